@@ -371,7 +371,7 @@ impl Driver {
     async fn pass_barriers(&mut self) {
         let barriers = std::mem::take(&mut self.inbox.lock().barriers);
         for (names, mut asker) in barriers.into_iter().filter(|(_, asker)| !asker.is_closed()) {
-            if self.zone.hasten(&names) || self.is_comparing() || !self.zone.holds(&*self.source, &names).await {
+            if self.zone.prioritize(&names) || self.is_comparing() || !self.zone.holds(&*self.source, &names).await {
                 self.inbox.lock().barriers.push((names, asker));
                 continue;
             }

@@ -106,7 +106,7 @@ impl ZoneReport {
         self.published = zone.current().map_or(0, |current| current.ours().count());
         self.held.clone_from(&plan.held);
         self.skipped.clone_from(&plan.skipped);
-        self.skipped.extend(zone.stuck());
+        self.skipped.extend(zone.blocked_changes());
         let quarantine = zone.quarantine().iter().map(|(owner, one)| QuarantineReport {
             owner: owner.clone(),
             words: one.words.clone(),

@@ -1,6 +1,6 @@
-//! One zone of one publisher: its known state, and the steps that reconcile it with the wanted records.
+//! Reconciles one DNS zone at one provider with the desired records.
 //!
-//! There are no tasks here; [`driver`](crate::driver) provides the time and triggers the steps.
+//! This module starts no tasks. [`driver`](crate::driver) provides the time and triggers the steps.
 //!
 //! ```text
 //!        read ─► current ─┐
@@ -8,21 +8,25 @@
 //! ```
 //!
 //! Invariants:
-//! * `current` is what was read, plus the changes made since; doubtful names are read again before they are planned.
-//! * Nothing is planned without a reading, and a failed reading changes nothing.
-//! * Only what was planned from the newest wanted state is applied.
+//! * `current` is the last listing of the zone, plus the changes made since. A name whose state is uncertain is read
+//!   again before it is planned.
+//! * Nothing is planned before the zone has been read, and a failed read changes no record.
+//! * A change is applied only if it matches the newest desired records.
+//!
+//! A *level* is the global, regional or availability zone name of a service. A level without addresses normally falls
+//! back to the next wider one with a CNAME.
 
-mod delegating;
+mod delegations;
+mod desired;
 mod fallbacks;
 mod handover;
+mod health_checks;
 mod outdated;
 mod partial;
 mod queue;
 mod reading;
 mod references;
 mod sending;
-mod unchecked;
-mod wishes;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -44,33 +48,33 @@ use crate::{
     lease::{Fence, Knowledge, ZoneLease},
 };
 
-pub use self::wishes::WantedSource;
-use self::{queue::Queue, references::Referrers, wishes::Wishes};
+pub use self::desired::WantedSource;
+use self::{desired::DesiredRecords, queue::Queue, references::Referrers};
 
 /// Delays between retries of a quarantined name.
-const BACKOFF: Backoff = Backoff { first: Duration::from_mins(1), max: Duration::from_hours(1) };
-/// Number of times a change may fail without an error before it counts as refused: by then, concurrent writes of others
-/// are over.
-const MOST_TRIES: u32 = 5;
-/// A name that was refused.
+const QUARANTINE_BACKOFF: Backoff = Backoff { first: Duration::from_mins(1), max: Duration::from_hours(1) };
+/// How often a change may have no effect, without an error, before it counts as refused. Concurrent writes by others
+/// are unlikely to explain that many failures.
+const MAX_IGNORED_ATTEMPTS: u32 = 5;
+/// A name whose change the provider has refused. It is retried with a backoff.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Quarantined {
-    /// Why, in the system's own words.
+    /// The provider's error message.
     pub words: String,
     /// Number of refusals.
     pub attempts: u32,
-    /// When it is tried again.
+    /// When the change is retried.
     pub until: Timestamp,
     /// The refused change; a different one is tried at once.
     change: Change,
 }
 
-/// Another zone that is published to the same system, perhaps with other settings.
+/// Another zone that is published to the same provider, possibly with other settings.
 #[derive(Clone)]
 pub struct Neighbour {
-    /// Its name.
+    /// The zone's name.
     pub apex: OwnerName,
-    /// Publishes it.
+    /// The zone's publisher.
     pub publisher: Arc<dyn Publisher>,
 }
 
@@ -79,33 +83,34 @@ pub struct PublishedZone {
     publisher: Arc<dyn Publisher>,
     manager: ManagerId,
     apex: OwnerName,
-    /// Those below this zone.
-    below: Vec<Neighbour>,
+    /// The neighbours whose apex is below this zone's.
+    child_zones: Vec<Neighbour>,
     pub(crate) cuts: Cuts,
     options: PlanOptions,
     leadership: Arc<dyn Leadership>,
     guard: Guard,
+    /// The provider's records; `None` until the zone has been read.
     current: Option<CurrentZone>,
-    /// Names whose state is in doubt.
-    doubtful: BTreeSet<OwnerName>,
-    /// Names that were changed, or came into doubt, since the current reading began.
-    since: BTreeSet<OwnerName>,
-    /// Names that were changed since the reading began that a preview waits for, if one does.
-    since_preview: Option<BTreeSet<OwnerName>>,
+    /// Names that may differ from `current` at the provider, and must be read again.
+    invalidated: BTreeSet<OwnerName>,
+    /// Names that were written or invalidated since the latest listing of the zone began.
+    changed_during_read: BTreeSet<OwnerName>,
+    /// Names that were written since the listing for a preview began; `None` if no preview is pending.
+    changed_during_preview: Option<BTreeSet<OwnerName>>,
     quarantine: BTreeMap<OwnerName, Quarantined>,
-    /// Number of times in a row that a change with unknown result turned out not to be made.
-    tries: BTreeMap<OwnerName, (u32, Change)>,
-    /// What made names change since they were last planned.
+    /// Changes with an unknown result, and how many times in a row each was sent.
+    attempts: BTreeMap<OwnerName, (u32, Change)>,
+    /// The event that changed each name. The deletion guard counts deletions per cause.
     causes: BTreeMap<OwnerName, Arc<str>>,
-    last: Plan,
+    last_plan: Plan,
     limitations: Limitations,
     queue: Queue,
     referrers: Referrers,
-    /// When to ask the budget again, if it had no tokens.
+    /// When to ask the rate limiter again, if it had no tokens.
     next_claim: Option<Instant>,
     /// Number of batches that could not take the whole queue.
-    batches: usize,
-    /// As measured in the last batch.
+    partial_batches: usize,
+    /// The average in the last batch, for estimating the backlog.
     time_per_change: Duration,
 }
 
@@ -114,35 +119,35 @@ pub struct PublishedZone {
 pub struct Step {
     /// Number of changes applied.
     pub done: usize,
-    /// Names that could not be published and are retried: after `error`, or after reading them again.
+    /// Names to retry, because `error` interrupted their change or because they must be read again.
     pub again: BTreeSet<OwnerName>,
     /// The error that ended the step.
     pub error: Option<PublishError>,
     /// Receipts for [`Publisher::verify`].
     pub receipts: Vec<String>,
-    /// Calls of [`Publisher::apply`].
+    /// Number of calls to [`Publisher::apply`].
     pub calls: usize,
 }
 
 /// The part of a zone to reconcile.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scope {
-    /// The whole zone, from a new reading of it.
+    /// The whole zone, which is read from the provider first.
     Zone,
-    /// These names, from what is known.
+    /// Only these names, which are compared with the cached records.
     Names(BTreeSet<OwnerName>),
 }
 
 impl Scope {
-    fn has(&self, owner: &OwnerName) -> bool {
+    fn contains(&self, owner: &OwnerName) -> bool {
         match self {
             Self::Zone => true,
             Self::Names(names) => names.contains(owner),
         }
     }
 
-    /// The names, where they are few.
-    fn names(self) -> BTreeSet<OwnerName> {
+    /// Returns the listed names, or an empty set for the whole zone.
+    fn into_names(self) -> BTreeSet<OwnerName> {
         match self {
             Self::Zone => BTreeSet::new(),
             Self::Names(names) => names,
@@ -151,7 +156,7 @@ impl Scope {
 }
 
 impl PublishedZone {
-    /// A zone that has not been read yet.
+    /// Creates a zone that has not been read yet.
     pub fn new(
         publisher: Arc<dyn Publisher>,
         manager: ManagerId,
@@ -160,41 +165,43 @@ impl PublishedZone {
         guard: GuardOptions,
         leadership: Arc<dyn Leadership>,
     ) -> Self {
-        let last = Plan::new(publisher.name(), apex.clone(), Vec::new(), Vec::new());
+        let last_plan = Plan::new(publisher.name(), apex.clone(), Vec::new(), Vec::new());
         Self {
             publisher,
             manager,
             apex,
-            below: Vec::new(),
+            child_zones: Vec::new(),
             cuts: Cuts::default(),
             options,
             leadership,
             guard: Guard::new(guard),
             current: None,
-            doubtful: BTreeSet::new(),
-            since: BTreeSet::new(),
-            since_preview: None,
+            invalidated: BTreeSet::new(),
+            changed_during_read: BTreeSet::new(),
+            changed_during_preview: None,
             quarantine: BTreeMap::new(),
-            tries: BTreeMap::new(),
+            attempts: BTreeMap::new(),
             causes: BTreeMap::new(),
-            last,
+            last_plan,
             limitations: Limitations::default(),
             queue: Queue::default(),
             referrers: Referrers::default(),
             next_claim: None,
-            batches: 0,
+            partial_batches: 0,
             time_per_change: Duration::from_millis(1),
         }
     }
 
-    /// Leaves to these zones what is theirs, if they are below this zone and the system stores both together.
+    /// Registers other zones at the same provider. If one is below this zone and the provider stores both together,
+    /// this zone does not touch its names.
     #[must_use]
     pub fn beside(self, zones: impl IntoIterator<Item = Neighbour>) -> Self {
-        let below = zones.into_iter().filter(|zone| zone.apex.is_below(&self.apex)).collect();
-        Self { below, ..self }
+        let child_zones = zones.into_iter().filter(|zone| zone.apex.is_below(&self.apex)).collect();
+        Self { child_zones, ..self }
     }
 
-    /// Publishes only while this site has the lease, which replaces the leadership.
+    /// Publishes only while this site holds the publishing lease, which replaces the leadership given to the
+    /// constructor.
     #[doc(hidden)]
     #[must_use]
     pub fn leased(self, lease: ZoneLease) -> Self {
@@ -205,7 +212,7 @@ impl PublishedZone {
         self.leadership.fence().map(|fence| &fence.lease)
     }
 
-    /// Moves on to the lease's current term. What was read in an earlier one is forgotten.
+    /// Switches to the current term of the publishing lease, and discards what was read and queued in an earlier term.
     pub(crate) fn enter_term(&mut self) {
         if let Some(ended) = self.leadership.fence().filter(|fence| !fence.is_current()) {
             self.leadership = Arc::new(Fence::current(ended.lease.clone()));
@@ -223,17 +230,17 @@ impl PublishedZone {
         &self.publisher
     }
 
-    /// Tells whether this program may write now.
+    /// Tells whether this replica may write now.
     pub fn leadership(&self) -> &Arc<dyn Leadership> {
         &self.leadership
     }
 
     /// The plan of the last comparison of the whole zone, with skipped and held names.
     pub fn last_plan(&self) -> &Plan {
-        &self.last
+        &self.last_plan
     }
 
-    /// What the publisher cannot express of traffic policies. Every plan and preview updates it.
+    /// The features of traffic policies that the publisher cannot express. Every plan and preview updates them.
     pub fn limitations(&self) -> &Limitations {
         &self.limitations
     }
@@ -244,7 +251,7 @@ impl PublishedZone {
         if self.queued() > 0 || self.cuts.is_exclusive {
             return false;
         }
-        match self.current.as_ref().filter(|_| self.doubtful.is_empty() && self.leadership.holds()) {
+        match self.current.as_ref().filter(|_| self.invalidated.is_empty() && self.leadership.holds()) {
             Some(current) => self.publisher.maintain(&self.apex, current, &*self.leadership).await,
             None => false,
         }
@@ -255,27 +262,28 @@ impl PublishedZone {
         &self.quarantine
     }
 
-    /// The records in the system, as far as they were read.
+    /// The cached records of the provider; `None` if the zone has not been read.
     pub fn current(&self) -> Option<&CurrentZone> {
         self.current.as_ref()
     }
 
-    /// When the first refused name is tried again.
+    /// When the next quarantined name is due for a retry.
     pub fn next_retry(&self) -> Option<Timestamp> {
-        self.quarantine.iter().filter(|(name, _)| !self.is_on_its_way(name)).map(|(_, one)| one.until).min()
+        self.quarantine.iter().filter(|(name, _)| !self.is_pending(name)).map(|(_, entry)| entry.until).min()
     }
 
-    /// Names whose wait is over.
+    /// The quarantined names that are due for a retry.
     pub fn due(&self, now: Timestamp) -> BTreeSet<OwnerName> {
         self.quarantine
             .iter()
-            .filter(|(name, one)| one.until <= now && !self.is_on_its_way(name))
+            .filter(|(name, entry)| entry.until <= now && !self.is_pending(name))
             .map(|(name, _)| name.clone())
             .collect()
     }
 
-    fn is_on_its_way(&self, owner: &OwnerName) -> bool {
-        self.queue.get(owner).is_some_and(|entry| entry.state != queue::State::Stale)
+    /// Whether the name has a queued change that does not need a new plan.
+    fn is_pending(&self, owner: &OwnerName) -> bool {
+        self.queue.get(owner).is_some_and(|entry| entry.state != queue::ChangeState::Stale)
     }
 
     /// Releases the held changes with this checksum, once.
@@ -283,15 +291,15 @@ impl PublishedZone {
         self.guard.release(checksum);
     }
 
-    /// Takes back a release that was not used.
+    /// Cancels a release that has not been used.
     pub fn withdraw(&mut self, checksum: &str) {
         self.guard.withdraw(checksum);
     }
 
-    /// Notes what made names change, so that the guard counts by cause. Held names keep the cause that they are held
-    /// for; otherwise a large loss could be split into small ones that pass.
+    /// Records why names have changed, because the deletion guard counts per cause. A held name keeps its original
+    /// cause; otherwise a mass deletion could be split into small ones that pass the guard.
     pub fn note_causes(&mut self, causes: impl IntoIterator<Item = (OwnerName, Arc<str>)>) {
-        let held: BTreeSet<&OwnerName> = self.last.held_names().collect();
+        let held: BTreeSet<&OwnerName> = self.last_plan.held_names().collect();
         for (owner, cause) in causes {
             if let Some(lease) = self.lease() {
                 lease.note_names([&owner].into_iter(), Knowledge::Changed);
@@ -304,14 +312,14 @@ impl PublishedZone {
         }
     }
 
-    /// Notes why names are checked that have not changed; any other cause replaces this one.
+    /// Records a cause only for names that have none yet. Use it for names that are checked without having changed.
     pub fn fill_causes(&mut self, causes: impl IntoIterator<Item = (OwnerName, Arc<str>)>) {
         for (owner, cause) in causes {
             self.causes.entry(owner).or_insert(cause);
         }
     }
 
-    /// The plan for the whole zone from a new reading, guarded, with nothing applied or noted.
+    /// Reads the zone and returns its plan, including what the deletion guard would hold. Nothing is applied or queued.
     ///
     /// # Errors
     ///
@@ -320,23 +328,23 @@ impl PublishedZone {
         self.plan_from(&self.read_zone().await?, source, now).await
     }
 
-    /// The plan for the whole zone, guarded, with nothing noted.
+    /// Like [`PublishedZone::preview`], for records that the caller has read.
     pub(crate) async fn plan_from(
         &self,
         current: &CurrentZone,
         source: &dyn WantedSource,
         now: Timestamp,
     ) -> Result<Plan, PublishError> {
-        let (mut plan, wishes) = self.draft(source, None, current).await?;
-        if !wishes.zone_known {
+        let (mut plan, desired) = self.draft(source, None, current).await?;
+        if !desired.zone_known {
             let why = SkipReason::Unpublishable("no Domain defines this zone; add one, or correct `zones`".to_owned());
             plan.skipped.push(Skipped { owner: self.apex.clone(), why });
         }
-        Ok(self.guarded(&mut self.guard.clone(), self.quarantined(plan, now), current, &wishes, now))
+        Ok(self.apply_guard(&mut self.guard.clone(), self.skip_quarantined(plan, now), current, &desired, now))
     }
 
-    /// Reconciles names with what is wanted now. With [`Scope::Zone`], or if nothing has been read yet, the zone is
-    /// read first. Waits for the publisher's rate limit, until nothing more can be sent.
+    /// Reconciles names with the desired records. With [`Scope::Zone`], or if nothing has been read yet, the zone is
+    /// read first. It waits for the publisher's rate limit, and returns when nothing more can be sent.
     pub async fn converge(&mut self, source: &dyn WantedSource, scope: Scope, now: Timestamp) -> Step {
         self.enter_term();
         let step = self.plan(source, scope, now).await;
@@ -347,35 +355,35 @@ impl PublishedZone {
     pub(crate) async fn plan(&mut self, source: &dyn WantedSource, scope: Scope, now: Timestamp) -> Step {
         if !self.leadership.holds() {
             self.forget();
-            return failed(PublishError::NotLeader, scope);
+            return failed_step(PublishError::NotLeader, scope);
         }
-        let whole = self.current.is_none();
+        let was_unread = self.current.is_none();
         if let Err(error) = self.read(&scope).await {
-            return failed(error, scope);
+            return failed_step(error, scope);
         }
-        self.bring_about(source, if whole { Scope::Zone } else { scope }, now).await
+        self.plan_and_enqueue(source, if was_unread { Scope::Zone } else { scope }, now).await
     }
 
-    /// Queues the changes from the known state to what is wanted now.
-    async fn bring_about(&mut self, source: &dyn WantedSource, scope: Scope, now: Timestamp) -> Step {
-        let Some(current) = self.current.take() else { return Step { again: scope.names(), ..Step::default() } };
-        self.note_handovers(&current);
-        let planned = self.planned(source, &scope, &current, now).await;
+    /// Plans the scope against the cached records, and queues the changes.
+    async fn plan_and_enqueue(&mut self, source: &dyn WantedSource, scope: Scope, now: Timestamp) -> Step {
+        let Some(current) = self.current.take() else { return Step { again: scope.into_names(), ..Step::default() } };
+        self.subscribe_to_handovers(&current);
+        let planned = self.guarded_plan(source, &scope, &current, now).await;
         self.current = Some(current);
         match planned {
             Ok((plan, scope)) => {
-                let unchecked = self.lacking_checks(&plan.changes);
+                let unchecked = self.names_missing_checks(&plan.changes);
                 self.enqueue(plan, &scope);
                 self.promote_unchecked(source, &unchecked).await;
                 Step::default()
             }
-            Err(error) => failed(error, scope),
+            Err(error) => failed_step(error, scope),
         }
     }
 
-    /// The guarded plan. If something new would be held, the whole zone is planned, so that one checksum covers
-    /// everything that is held.
-    async fn planned(
+    /// Returns the plan after the quarantine and the deletion guard, with the scope that it covers. If the guard would
+    /// hold another name, the whole zone is planned, so that one checksum covers everything that is held.
+    async fn guarded_plan(
         &mut self,
         source: &dyn WantedSource,
         scope: &Scope,
@@ -383,39 +391,41 @@ impl PublishedZone {
         now: Timestamp,
     ) -> Result<(Plan, Scope), PublishError> {
         if let Scope::Names(names) = scope {
-            // Held changes count together with new ones; otherwise a large loss could pass in parts.
-            let waiting: BTreeSet<OwnerName> = self.last.held_names().cloned().collect();
-            let mut names = names | &waiting;
-            let (plan, wishes) = loop {
-                let (plan, wishes) = self.draft(source, Some(&names), current).await?;
+            // Held changes count together with new ones; otherwise a mass deletion could pass in parts.
+            let already_held: BTreeSet<OwnerName> = self.last_plan.held_names().cloned().collect();
+            let mut names = names | &already_held;
+            let (plan, desired) = loop {
+                let (plan, desired) = self.draft(source, Some(&names), current).await?;
                 self.index_referrers(&plan.changes, current);
-                let related = &self.related(&plan.changes, current) | &wishes.related;
+                let related = &self.dependencies(&plan.changes, current) | &desired.related;
                 if related.is_subset(&names) {
-                    break (plan, wishes);
+                    break (plan, desired);
                 }
                 names.extend(related);
             };
             let mut guard = self.guard.clone();
-            let plan = self.guarded(&mut guard, self.quarantined(plan, now), current, &wishes, now);
-            if plan.held_names().all(|owner| waiting.contains(owner)) {
+            let plan = self.apply_guard(&mut guard, self.skip_quarantined(plan, now), current, &desired, now);
+            if plan.held_names().all(|owner| already_held.contains(owner)) {
                 self.guard = guard;
                 return Ok((plan, Scope::Names(names)));
             }
         }
-        let (plan, wishes) = self.draft(source, None, current).await?;
+        let (plan, desired) = self.draft(source, None, current).await?;
         self.index_referrers(&plan.changes, current);
         let mut guard = self.guard.clone();
-        let plan = self.guarded(&mut guard, self.quarantined(plan, now), current, &wishes, now);
+        let plan = self.apply_guard(&mut guard, self.skip_quarantined(plan, now), current, &desired, now);
         self.guard = guard;
         Ok((plan, Scope::Zone))
     }
 
-    /// Applies exactly what has this checksum: the plan; with `force`, also one held part of it, or the plan with
-    /// everything held. Other held changes stay held.
+    /// Applies the plan if it has this checksum. With `force`, the checksum may also be that of one hold, or of the
+    /// plan including all holds. Other held changes stay held.
+    ///
+    /// Returns `None`, and applies nothing, if the checksum no longer matches.
     ///
     /// # Errors
     ///
-    /// The zone cannot be read; or the plan has changed since (none: nothing was applied).
+    /// The zone cannot be read.
     pub async fn apply_reviewed(
         &mut self,
         source: &dyn WantedSource,
@@ -441,14 +451,15 @@ impl PublishedZone {
     ) -> Result<Option<BTreeSet<OwnerName>>, PublishError> {
         let mut plan = self.plan_from(&read, source, now).await?;
         let (skipped, mut held) = (plan.skipped.clone(), plan.held.clone());
-        // What a person has released does not count as lost, and is not held again while it is applied.
+        // The guard neither counts the changes that an operator has released, nor holds them again while they are
+        // applied.
         let mut released: Vec<String> = Vec::new();
         if force {
             let all = plan.changes.iter().chain(plan.held.iter().flat_map(|held| &held.changes)).cloned().collect();
-            let whole = Plan::new(&plan.publisher, plan.zone.clone(), all, plan.skipped.clone());
-            if whole.checksum == checksum {
+            let full_plan = Plan::new(&plan.publisher, plan.zone.clone(), all, plan.skipped.clone());
+            if full_plan.checksum == checksum {
                 released.extend(plan.held.iter().map(|held| held.checksum.clone()));
-                plan = whole;
+                plan = full_plan;
             } else if let Some(part) = plan.held.iter().find(|held| held.checksum == checksum) {
                 released.push(part.checksum.clone());
                 plan = Plan::new(&plan.publisher, plan.zone.clone(), part.changes.clone(), plan.skipped.clone());
@@ -465,27 +476,27 @@ impl PublishedZone {
         self.current = Some(read);
         let names: BTreeSet<_> = plan.changes.iter().map(|change| change.owner().clone()).collect();
         self.enqueue(plan, &Scope::Names(names.clone()));
-        (self.last.skipped, self.last.held) = (skipped, held);
-        // The first batch may not follow at once.
-        self.queue.round += 1;
+        (self.last_plan.skipped, self.last_plan.held) = (skipped, held);
+        // The first batch may be delayed, so its changes must be checked again before they are sent.
+        self.queue.generation += 1;
         Ok(Some(names))
     }
 
-    /// Removes refused changes that still have to wait.
-    fn quarantined(&self, plan: Plan, now: Timestamp) -> Plan {
-        let waits = |change: &Change| {
-            let one = self.quarantine.get(change.owner())?;
-            (one.until > now && is_same(&one.change, change)).then(|| one.words.clone())
+    /// Skips the quarantined changes that are not due for a retry.
+    fn skip_quarantined(&self, plan: Plan, now: Timestamp) -> Plan {
+        let refusal = |change: &Change| {
+            let entry = self.quarantine.get(change.owner())?;
+            (entry.until > now && has_same_result(&entry.change, change)).then(|| entry.words.clone())
         };
-        if !plan.changes.iter().any(|change| waits(change).is_some()) {
+        if !plan.changes.iter().any(|change| refusal(change).is_some()) {
             return plan;
         }
         let Plan { publisher, zone, changes, mut skipped, .. } = plan;
         let mut kept = Vec::new();
         for change in changes {
-            match waits(&change) {
-                Some(words) => {
-                    skipped.push(Skipped { owner: change.owner().clone(), why: SkipReason::Quarantined(words) });
+            match refusal(&change) {
+                Some(message) => {
+                    skipped.push(Skipped { owner: change.owner().clone(), why: SkipReason::Quarantined(message) });
                 }
                 None => kept.push(change),
             }
@@ -493,98 +504,107 @@ impl PublishedZone {
         Plan::new(&publisher, zone, kept, skipped)
     }
 
-    fn guarded(&self, guard: &mut Guard, plan: Plan, current: &CurrentZone, wishes: &Wishes, now: Timestamp) -> Plan {
-        let held: BTreeSet<&OwnerName> = self.last.held_names().collect();
+    /// Holds the changes that the deletion guard does not allow. Withdrawn names bypass the guard.
+    fn apply_guard(
+        &self,
+        guard: &mut Guard,
+        plan: Plan,
+        current: &CurrentZone,
+        desired: &DesiredRecords,
+        now: Timestamp,
+    ) -> Plan {
+        let held: BTreeSet<&OwnerName> = self.last_plan.held_names().collect();
         let cause = |owner: &OwnerName| {
-            let (told, noted) = (wishes.causes.get(owner), self.causes.get(owner));
-            match if held.contains(owner) { noted.or(told) } else { told.or(noted) } {
+            let (from_source, recorded) = (desired.causes.get(owner), self.causes.get(owner));
+            match if held.contains(owner) { recorded.or(from_source) } else { from_source.or(recorded) } {
                 Some(cause) => cause.to_string(),
                 None => "found when the zone was compared".to_owned(),
             }
         };
-        let world = World { current, cause: &cause, zone_known: wishes.zone_known };
-        let mut check = |plan| guard.check_new(plan, world, now, &|change| self.queue.has(change));
-        if wishes.withdrawn.is_empty() {
+        let world = World { current, cause: &cause, zone_known: desired.zone_known };
+        let mut check = |plan| guard.check_new(plan, world, now, &|change| self.queue.contains(change));
+        if desired.withdrawn.is_empty() {
             return check(plan);
         }
         let (withdrawn, others): (Vec<_>, _) =
-            plan.changes.into_iter().partition(|change| wishes.withdrawn.contains(change.owner()));
+            plan.changes.into_iter().partition(|change| desired.withdrawn.contains(change.owner()));
         let mut plan = check(Plan::new(&plan.publisher, plan.zone, others, plan.skipped));
         plan.changes.extend(withdrawn);
         Plan { held: plan.held, ..Plan::new(&plan.publisher, plan.zone, plan.changes, plan.skipped) }
     }
 
-    fn note_result(&mut self, owner: &OwnerName, standing: Option<Standing>) {
+    fn update_cache(&mut self, owner: &OwnerName, existing: Option<Standing>) {
         let Some(current) = &mut self.current else { return };
-        match standing {
-            Some(standing) => current.names.insert(owner.clone(), standing),
+        match existing {
+            Some(existing) => current.names.insert(owner.clone(), existing),
             None => current.names.remove(owner),
         };
     }
 
-    /// Repeats refused changes of several types one type at a time, so that a refused type blocks no other. The names
-    /// stay quarantined until nothing is left to change.
+    /// Retries refused changes that affect several record types, one type at a time, so that a refused type does not
+    /// block the others. The names stay quarantined until nothing is left to change.
     async fn apply_by_type(&mut self, changes: &BTreeMap<OwnerName, &Change>, applied: &mut Applied) {
         let refused = applied.refused.keys().filter_map(|owner| changes.get(owner));
-        let mut open: Vec<_> = refused.map(|change| (change, change.changed_families())).collect();
+        let mut remaining: Vec<_> = refused.map(|change| (change, change.changed_families())).collect();
         // The addresses at a zone cut must stay if its NS records are refused.
-        open.retain(|(change, families)| families.len() > 1 && self.cuts.above(change.owner()).is_none());
-        while let (false, Some(current)) = (open.is_empty(), &self.current) {
-            let parts = open.iter_mut().filter_map(|(change, families)| {
+        remaining.retain(|(change, families)| families.len() > 1 && self.cuts.above(change.owner()).is_none());
+        while let (false, Some(current)) = (remaining.is_empty(), &self.current) {
+            let parts = remaining.iter_mut().filter_map(|(change, families)| {
                 change.part(families.pop_first()?, current.names.get(change.owner()), self.options)
             });
             let parts = parts.collect();
-            let round = apply_changes(&*self.publisher, &self.apex, &self.manager, &self.leadership, parts).await;
-            open.retain(|(change, families)| !families.is_empty() && !round.unknown.contains_key(change.owner()));
-            applied.calls += round.calls;
-            applied.receipts.extend(round.receipts);
-            round.done.into_iter().for_each(|(owner, standing)| self.note_result(&owner, standing));
-            round.unknown.into_keys().for_each(|owner| self.doubt(owner));
-            // Some systems report a refusal as an outage, so only the next call can tell whether the error persists.
-            if round.error.is_some_and(|error| !matches!(error, PublishError::Unavailable { .. })) {
+            let result = apply_changes(&*self.publisher, &self.apex, &self.manager, &self.leadership, parts).await;
+            remaining.retain(|(change, families)| !families.is_empty() && !result.unknown.contains_key(change.owner()));
+            applied.calls += result.calls;
+            applied.receipts.extend(result.receipts);
+            result.done.into_iter().for_each(|(owner, existing)| self.update_cache(&owner, existing));
+            result.unknown.into_keys().for_each(|owner| self.doubt(owner));
+            // Some providers report a refusal as an outage, so only the next call can tell whether the error persists.
+            if result.error.is_some_and(|error| !matches!(error, PublishError::Unavailable { .. })) {
                 break;
             }
         }
     }
 
-    /// Treats changes as refused that have failed too often without an error.
-    fn give_up(&mut self, changes: &BTreeMap<OwnerName, &Change>, applied: &mut Applied) {
-        for (owner, words) in std::mem::take(&mut applied.unknown) {
+    /// Marks a change as refused once the provider has ignored it too often without an error.
+    fn refuse_ignored_changes(&mut self, changes: &BTreeMap<OwnerName, &Change>, applied: &mut Applied) {
+        for (owner, message) in std::mem::take(&mut applied.unknown) {
             let Some(&change) = changes.get(&owner) else { continue };
-            let known = self.quarantine.get(&owner).is_some_and(|one| is_same(&one.change, change));
-            let before = self.tries.remove(&owner).filter(|(_, before)| is_same(before, change));
-            let tries = before.map_or(0, |(tries, _)| tries) + 1;
-            if known || tries >= MOST_TRIES {
-                let words = format!("the system ignores the change without giving a reason: {words}");
-                applied.refused.insert(owner, words);
+            let is_quarantined =
+                self.quarantine.get(&owner).is_some_and(|entry| has_same_result(&entry.change, change));
+            let before = self.attempts.remove(&owner).filter(|(_, before)| has_same_result(before, change));
+            let attempts = before.map_or(0, |(attempts, _)| attempts) + 1;
+            if is_quarantined || attempts >= MAX_IGNORED_ATTEMPTS {
+                let message = format!("the system ignores the change without giving a reason: {message}");
+                applied.refused.insert(owner, message);
             } else {
-                self.tries.insert(owner.clone(), (tries, change.clone()));
-                applied.unknown.insert(owner, words);
+                self.attempts.insert(owner.clone(), (attempts, change.clone()));
+                applied.unknown.insert(owner, message);
             }
         }
     }
 }
 
 /// True if both changes have the same result.
-fn is_same(before: &Change, change: &Change) -> bool {
+fn has_same_result(before: &Change, change: &Change) -> bool {
     before.after() == change.after()
 }
 
-/// A failed step; its names are checked again.
-fn failed(error: PublishError, scope: Scope) -> Step {
-    Step { error: Some(error), again: scope.names(), ..Step::default() }
+/// Returns a failed step that asks for the names of the scope to be retried.
+fn failed_step(error: PublishError, scope: Scope) -> Step {
+    Step { error: Some(error), again: scope.into_names(), ..Step::default() }
 }
 
-/// The last report, with its entries for these names replaced by the new ones.
-fn merged(last: &Plan, plan: Plan, names: &BTreeSet<OwnerName>) -> Plan {
-    let skipped = last.skipped.iter().filter(|one| !names.contains(&one.owner)).cloned();
+/// Returns `plan`, which covers only `names`, with the other skipped and held names of the last plan.
+fn merge_plans(last_plan: &Plan, plan: Plan, names: &BTreeSet<OwnerName>) -> Plan {
+    let skipped = last_plan.skipped.iter().filter(|entry| !names.contains(&entry.owner)).cloned();
     let skipped = skipped.chain(plan.skipped).collect();
-    let mut held: Vec<_> = last.held.clone();
-    for one in &mut held {
-        one.changes.retain(|change| !names.contains(change.owner()));
+    let mut held: Vec<_> = last_plan.held.clone();
+    for entry in &mut held {
+        entry.changes.retain(|change| !names.contains(change.owner()));
     }
-    held.retain(|one| !one.changes.is_empty());
+    held.retain(|entry| !entry.changes.is_empty());
     held.extend(plan.held);
-    let held = held.into_iter().map(|one| (one.why, one.changes)).collect();
-    Plan::new(&last.publisher, last.zone.clone(), Vec::new(), skipped).with_held(plan.changes, held)
+    let held = held.into_iter().map(|entry| (entry.why, entry.changes)).collect();
+    Plan::new(&last_plan.publisher, last_plan.zone.clone(), Vec::new(), skipped).with_held(plan.changes, held)
 }

@@ -1,12 +1,14 @@
-//! Gives an empty level the addresses above it, if another writer's record excludes its CNAME (RFC 2181 section 10.1).
-//! The level would otherwise keep the addresses that it has lost.
+//! Replaces the fallback CNAME of an empty level with addresses, where the CNAME cannot be published.
+//!
+//! A CNAME cannot coexist with another writer's records (RFC 2181 section 10.1). Without this step, such a level would
+//! keep its old addresses. It gets the addresses of the next wider level instead.
 
 use std::collections::BTreeSet;
 
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
 use mcdns_plan::{CurrentZone, Omission, Ownership, Standing, WantedName, level, type_family};
 
-use super::{PublishedZone, WantedSource, wishes::Wishes};
+use super::{PublishedZone, WantedSource, desired::DesiredRecords};
 use crate::RoutedName;
 
 impl PublishedZone {
@@ -16,52 +18,56 @@ impl PublishedZone {
         source: &dyn WantedSource,
         names: &mut [RoutedName],
         current: &CurrentZone,
-        wishes: &mut Wishes,
+        desired: &mut DesiredRecords,
     ) {
         for name in names.iter_mut().filter(|name| name.wanted.rrset(RecordType::CNAME).is_some()) {
-            let own = &mut name.wanted;
-            let Some(kind) = current.names.get(&own.owner).and_then(|one| self.excluding_type(one)) else { continue };
-            let Some(mut above) = self.resolve_fallback(source, own) else { continue };
+            let wanted = &mut name.wanted;
+            let Some(kind) = current.names.get(&wanted.owner).and_then(|one| self.type_blocking_cname(one)) else {
+                continue;
+            };
+            let Some(mut above) = self.resolve_fallback(source, wanted) else { continue };
             let why = format!(
                 "CNAME: another writer has {kind} records here, so the name gets the addresses of {}",
                 above.owner
             );
-            wishes.omissions.entry(own.owner.clone()).or_default().push(Omission { types: Vec::new(), why });
+            desired.omissions.entry(wanted.owner.clone()).or_default().push(Omission { types: Vec::new(), why });
             above.rrsets.retain(|rrset| type_family(rrset.record_type) == RecordType::A);
-            (own.rrsets, own.targets, name.policy) = (above.rrsets, above.targets, None);
-            own.unsettled = own.unsettled.take().or(above.unsettled);
+            (wanted.rrsets, wanted.targets, name.policy) = (above.rrsets, above.targets, None);
+            wanted.unsettled = wanted.unsettled.take().or(above.unsettled);
         }
     }
 
-    /// The reported levels of the same services as these names. They include the flattened ones, which have to follow.
+    /// The skipped levels of the same services as `names`. They include the flattened levels, which must be planned
+    /// again whenever the addresses that they copy change.
     pub(super) fn skipped_levels(&self, names: &BTreeSet<OwnerName>) -> Vec<OwnerName> {
-        let globals: BTreeSet<_> = names.iter().filter_map(|name| self.global_of(name)).collect();
-        let follows =
-            |name: &&OwnerName| self.global_of(name).is_some_and(|one| names.contains(&one) || globals.contains(&one));
-        self.last.skipped.iter().map(|one| &one.owner).filter(follows).cloned().collect()
+        let globals: BTreeSet<_> = names.iter().filter_map(|name| self.global_name(name)).collect();
+        let is_affected = |name: &&OwnerName| {
+            self.global_name(name).is_some_and(|one| names.contains(&one) || globals.contains(&one))
+        };
+        self.last_plan.skipped.iter().map(|one| &one.owner).filter(is_affected).cloned().collect()
     }
 
-    /// A type that stays at the name, and can coexist with addresses.
-    fn excluding_type(&self, standing: &Standing) -> Option<RecordType> {
-        let staying = standing.all_sets().filter(|(_, ownership)| match ownership {
+    /// Returns a record type of another writer that rules out a CNAME at this name, but allows addresses.
+    fn type_blocking_cname(&self, existing: &Standing) -> Option<RecordType> {
+        let staying = existing.all_sets().filter(|(_, ownership)| match ownership {
             Ownership::Ours => false,
             Ownership::Unowned => !self.options.adopt,
-            Ownership::Foreign(_) => standing.former_owner(ownership).is_none(),
+            Ownership::Foreign(_) => existing.former_owner(ownership).is_none(),
         });
         staying.map(|(set, _)| set.record_type).find(|kind| type_family(*kind) != RecordType::A)
     }
 
-    /// The wider level with addresses that an empty level leads to.
+    /// Follows the fallback CNAMEs from an empty level to the first wider level that has addresses.
     fn resolve_fallback(&self, source: &dyn WantedSource, name: &WantedName) -> Option<WantedName> {
         let target = rdata_target(RecordType::CNAME, name.rrset(RecordType::CNAME)?.data().first()?)?;
-        let global = self.global_of(&name.owner).filter(|_| target.label_count() < name.owner.label_count())?;
-        let target = (target == global || self.global_of(&target) == Some(global)).then_some(target)?;
+        let global = self.global_name(&name.owner).filter(|_| target.label_count() < name.owner.label_count())?;
+        let target = (target == global || self.global_name(&target) == Some(global)).then_some(target)?;
         let above = source.wanted_name(self.zone_of(&target), &target)??;
         let has_addresses = above.rrset(RecordType::A).or(above.rrset(RecordType::AAAA)).is_some();
         if has_addresses { Some(above) } else { self.resolve_fallback(source, &above) }
     }
 
-    fn global_of(&self, name: &OwnerName) -> Option<OwnerName> {
+    fn global_name(&self, name: &OwnerName) -> Option<OwnerName> {
         Some(level(self.zone_of(name), name)?.1)
     }
 

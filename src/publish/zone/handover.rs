@@ -1,52 +1,54 @@
-//! Keeps a zone that has moved from `zones` to `delegate` published in its parent, until the NS records exist.
+//! When a zone moves from `zones` to `delegate`, its names stay published in the parent until the NS records exist.
+//! This period is the *handover*.
 //!
 //! The provider is not asked to run health checks for these names, because nothing would maintain them afterwards.
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, parse_txt};
 use mcdns_plan::{Change, CurrentZone, Ownership, Skipped, WantedName};
 
-use super::{PublishedZone, WantedSource, wishes::Wishes};
+use super::{PublishedZone, WantedSource, desired::DesiredRecords};
 use crate::{PublishError, RoutedName, delegation::is_cut};
 
-/// The name of a TXT record that keeps the handover going while the zone has no other name.
+/// The label of a TXT record that marks the handover, so that it continues even while the zone has no other names.
 const MARKER_LABEL: &[u8] = b"_mcdns-handover";
 const MARKER_TEXT: &str = "published here until the zone is delegated";
 const MARKER_TTL: Ttl = 300;
 
 impl PublishedZone {
-    /// Whether the parent answers for names of this zone with our records.
+    /// Whether the child zone is not delegated yet, and the parent still has our records for it.
     pub(super) fn is_in_handover(&self, cut: &OwnerName, current: &CurrentZone) -> bool {
         !is_cut(current, cut)
-            && current.names.iter().any(|(name, standing)| {
+            && current.names.iter().any(|(name, existing)| {
                 name.is_at_or_below(cut)
-                    && standing.ownership == Ownership::Ours
-                    && standing.former.is_none()
-                    && standing.group.sets().iter().any(|set| set.record_type != RecordType::DS)
+                    && existing.ownership == Ownership::Ours
+                    && existing.former.is_none()
+                    && existing.group.sets().iter().any(|set| set.record_type != RecordType::DS)
                     && !self.is_glue(name, cut)
             })
     }
 
     /// Subscribes to the changes of the zones in handover. Call it before their names are read.
-    pub(super) fn note_handovers(&self, current: &CurrentZone) {
-        let others = self.cuts.zones.iter().filter(|cut| !self.is_in_handover(cut, current));
-        self.cuts.unpublished.send_replace(others.cloned().collect());
+    pub(super) fn subscribe_to_handovers(&self, current: &CurrentZone) {
+        let unpublished = self.cuts.zones.iter().filter(|cut| !self.is_in_handover(cut, current));
+        self.cuts.unpublished.send_replace(unpublished.cloned().collect());
     }
 
-    /// Plans all names of the zone as names of the parent.
+    /// Plans all names of the child zone as names of the parent.
     pub(super) async fn draft_handover(
         &self,
         source: &dyn WantedSource,
         cut: &OwnerName,
         current: &CurrentZone,
-        wishes: &mut Wishes,
+        desired: &mut DesiredRecords,
     ) -> Result<(Vec<Change>, Vec<Skipped>), PublishError> {
-        let (mut plan, own) = self.draft_of(|| self.handover_names(source, cut), source, None, current, false).await?;
-        let is_included = |name: &OwnerName| own.zone_known && name.is_at_or_below(cut) && !self.is_glue(name, cut);
+        let (mut plan, child) =
+            self.draft_from(|| self.handover_names(source, cut), source, None, current, false).await?;
+        let is_included = |name: &OwnerName| child.zone_known && name.is_at_or_below(cut) && !self.is_glue(name, cut);
         plan.changes.retain(|change| is_included(change.owner()));
         plan.skipped.retain(|one| is_included(&one.owner));
-        wishes.withdrawn.extend(own.withdrawn.into_iter().filter(is_included));
-        wishes.causes.extend(own.causes);
-        wishes.omissions.extend(own.omissions);
+        desired.withdrawn.extend(child.withdrawn.into_iter().filter(is_included));
+        desired.causes.extend(child.causes);
+        desired.omissions.extend(child.omissions);
         Ok((plan.changes, plan.skipped))
     }
 
@@ -76,12 +78,13 @@ impl PublishedZone {
         }))
     }
 
-    /// Addresses at the cut become glue only together with its NS records.
+    /// Whether a name is that of a name server below the cut. Addresses at the cut itself become glue only when its NS
+    /// records are written.
     fn is_glue(&self, name: &OwnerName, cut: &OwnerName) -> bool {
         name != cut && self.publisher.registry().is_some_and(|registry| registry.is_name_server(name))
     }
 }
 
-pub(super) fn has_marker(cut: &OwnerName, current: &CurrentZone) -> bool {
+pub(super) fn has_handover_marker(cut: &OwnerName, current: &CurrentZone) -> bool {
     cut.child(MARKER_LABEL).is_ok_and(|name| current.names.contains_key(&name))
 }

@@ -1,12 +1,15 @@
-//! Keeps the holder of a lease from publishing an older report of a site than the destination has had.
+//! Keeps the holder of a publishing lease from overwriting a provider's records with older data.
 //!
-//! The holder may withdraw that site's addresses, because the site may be lost. It adds none, empties no name for want
-//! of them, and deletes no name that may come from the newer report.
+//! A previous holder may have published a newer report of some site than this holder has. This holder may still
+//! withdraw that site's addresses, because the site may be down. It does not add any of them, empty a name because they
+//! are missing, or delete a name that may come from the newer report.
 //!
-//! With a [`Gap`], the published form of any name may be newer than the wanted one. Names then only lose targets, and
-//! stay as they are when none would be left, unless those are known to be down and a current cluster can replace them.
+//! With a [`Gap`], the published records of any name may be newer than the desired ones. The holder then only removes
+//! targets. If no target would be left, the name stays as it is, unless its targets are known to be down and a cluster
+//! with current data can replace them.
 //!
-//! Without a stored lease, a silent server may be publishing too. Only targets that are known to be down are then withdrawn.
+//! If the provider does not store the lease, an unreachable server may be publishing too. The holder then withdraws
+//! only targets that are known to be down.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,27 +26,28 @@ use mcdns_plan::{Change, Content, CurrentZone, Desired, Group, Ownership, Record
 
 use super::{
     PublishedZone, WantedSource,
-    partial::{healthy_targets, in_wire_format, merge, plain_addresses},
+    partial::{healthy_targets, merge_addresses, plain_addresses, target_rdata},
 };
 use crate::{
     RoutedName,
     lease::{Gap, Knowledge, LeaseStatus, ZoneLease},
 };
 
-/// What a holder knows only from older reports.
-pub(super) struct Outdated<'a> {
+/// The restrictions on a lease holder whose data may be older than the published records.
+pub(super) struct Restrictions<'a> {
     lease: &'a ZoneLease,
+    /// The clusters whose data is outdated.
     clusters: BTreeSet<ClusterName>,
     gap: Option<Gap>,
-    /// Another server may have taken over unnoticed.
-    may_be_replaced: bool,
+    /// Another server may have taken over without this one noticing.
+    may_have_other_writer: bool,
     /// The names that may be written in spite of the gap.
     writable: BTreeSet<OwnerName>,
     pub(super) reason: String,
 }
 
-impl<'a> Outdated<'a> {
-    /// `None` if the holder has all that the lease names.
+impl<'a> Restrictions<'a> {
+    /// Returns `None` if the holder's data is up to date, so that no restriction applies.
     pub(super) fn of(lease: &'a ZoneLease) -> Option<Self> {
         let (LeaseStatus { behind, gap, repeated, is_unstored, .. }, clusters) = lease.outdated();
         let reason = match gap {
@@ -52,15 +56,16 @@ impl<'a> Outdated<'a> {
             _ if behind.is_empty() => format!("cluster {} has not been read since its site started", repeated.first()?),
             _ => format!("site {} may have newer facts than its last report here", behind.first()?),
         };
-        let may_be_replaced = is_unstored && gap.is_some();
-        Some(Self { lease, clusters, gap, may_be_replaced, writable: BTreeSet::new(), reason })
+        let may_have_other_writer = is_unstored && gap.is_some();
+        Some(Self { lease, clusters, gap, may_have_other_writer, writable: BTreeSet::new(), reason })
     }
 
-    /// False if any name may have targets of a site of which nothing is known.
+    /// False if a link or a server's report is missing. Any name may then have targets that this site does not know.
     pub(super) fn knows_all_sites(&self) -> bool {
         self.gap < Some(Gap::Report)
     }
 
+    /// Whether a change may be published. Call [`Self::restrict_names`] first.
     pub(super) fn allows(&self, change: &Change) -> bool {
         match change.after() {
             Some(_) => self.gap.is_none() || self.writable.contains(change.owner()),
@@ -68,8 +73,9 @@ impl<'a> Outdated<'a> {
         }
     }
 
-    /// Restricts the wanted names. Returns those that keep their published form and only lose targets.
-    pub(super) fn review(
+    /// Edits `names` to obey the restrictions, and records which of them may be written. Returns the records for the
+    /// names that keep their published sets and only lose targets.
+    pub(super) fn restrict_names(
         &mut self,
         zone: &PublishedZone,
         source: &dyn WantedSource,
@@ -87,45 +93,51 @@ impl<'a> Outdated<'a> {
             _ => BTreeSet::new(),
         };
         let mut reduced = BTreeMap::new();
-        // A name with known targets that is not wanted only loses those.
+        // A name that is no longer desired but has known targets is safe to write, because it loses only those.
         self.writable = known.keys().cloned().collect();
-        if self.may_be_replaced {
+        if self.may_have_other_writer {
             let wanted: BTreeSet<_> = names.iter().map(|name| &name.wanted.owner).collect();
             let owners: Vec<_> = scope.map_or_else(|| current.names.keys().collect(), |scope| scope.iter().collect());
             let unwanted = owners.into_iter().filter(|owner| !wanted.contains(owner));
             for published in
                 unwanted.filter_map(|owner| current.names.get(owner)).filter(|one| one.ownership == Ownership::Ours)
             {
-                let left = without_failed(zone, source, &published.group, &BTreeSet::new());
-                reduced.extend(has_target(zone, &left).then(|| self.reduced_to(left)));
+                let remaining = without_failed(zone, source, &published.group, &BTreeSet::new());
+                reduced.extend(has_target(zone, &remaining).then(|| self.withdrawal(remaining)));
             }
             self.writable.extend(reduced.keys().cloned());
         }
         for name in names {
             let owner = name.wanted.owner.clone();
-            let standing = current.names.get(&owner);
-            let published = standing.filter(|one| one.ownership == Ownership::Ours);
+            let existing = current.names.get(&owner);
+            let published = existing.filter(|one| one.ownership == Ownership::Ours);
             let is_workload = name.wanted.record.is_some() || !name.wanted.targets.is_empty();
             let has_newer_policy = name.policy.as_ref().is_some_and(|policy| newer.contains(&policy.source));
             let is_writable = if !is_workload {
-                // A link that vanishes changes names too.
+                // A missing link also makes names change, so a change counts only if all sites are known.
                 self.knows_all_sites() && self.lease.knowledge_of(&owner) == Some(Knowledge::Changed)
             } else if self.gap <= Some(Gap::Records) || has_newer_policy {
-                self.restrict(name, standing.map(|one| one.group.sets()).unwrap_or_default(), &BTreeSet::new());
+                self.remove_outdated_targets(
+                    name,
+                    existing.map(|one| one.group.sets()).unwrap_or_default(),
+                    &BTreeSet::new(),
+                );
                 true
             } else if let Some(next) = published.and_then(|one| self.failover(zone, source, name, &one.group)) {
                 *name = next;
                 true
             } else if let Some(published) = published {
-                let left = if self.may_be_replaced {
+                let remaining = if self.may_have_other_writer {
                     without_failed(zone, source, &published.group, &healthy_targets(name))
                 } else {
                     self.without_unwanted(zone, name, known.get(&owner), &published.group)
                 };
-                reduced.extend(remainder(zone, name, &published.group, &left).map(|group| self.reduced_to(group)));
-                // An emptied level refers to the one above, which adds no address.
+                reduced.extend(
+                    sets_after_withdrawal(zone, name, &published.group, &remaining).map(|group| self.withdrawal(group)),
+                );
+                // A level that has become empty gets a CNAME to the wider level, which adds no address.
                 let is_emptied = name.wanted.targets.is_empty() && has_target(zone, &published.group);
-                let may_be_live = self.may_be_replaced && has_target(zone, &left);
+                let may_be_live = self.may_have_other_writer && has_target(zone, &remaining);
                 reduced.contains_key(&owner) || is_emptied && !may_be_live && self.knows_all_targets(name)
             } else {
                 false
@@ -139,7 +151,7 @@ impl<'a> Outdated<'a> {
         reduced
     }
 
-    fn reduced_to(&self, group: Group) -> (OwnerName, Desired) {
+    fn withdrawal(&self, group: Group) -> (OwnerName, Desired) {
         let reason = format!("addresses are only withdrawn: {}", self.reason);
         (group.owner().clone(), Desired::Group { group, reason })
     }
@@ -148,7 +160,8 @@ impl<'a> Outdated<'a> {
         self.knows_all_sites() && name.wanted.unsettled.is_none()
     }
 
-    /// The name with the targets of current clusters, if they replace an address family whose published ones are all down.
+    /// If all published targets of an address family are down, returns the name with the targets of up-to-date
+    /// clusters. Returns `None` if no failover is needed or possible.
     fn failover(
         &self,
         zone: &PublishedZone,
@@ -158,22 +171,28 @@ impl<'a> Outdated<'a> {
     ) -> Option<RoutedName> {
         let mut next = self.knows_all_targets(name).then(|| name.clone())?;
         let external = name.policy.iter().flat_map(|policy| &policy.spec.external_targets);
-        self.restrict(&mut next, published.sets(), &external.map(|target| target.name.clone()).collect());
+        self.remove_outdated_targets(
+            &mut next,
+            published.sets(),
+            &external.map(|target| target.name.clone()).collect(),
+        );
         if !has_target(zone, published) || next.wanted.targets.iter().all(|one| is_published(one, published.sets())) {
             return None;
         }
         let failed = source.failed_targets(&name.wanted.owner);
         let has_healthy = next.wanted.targets.iter().any(|one| !failed.contains(&one.target));
-        let left = zone.without(published, &(&failed - &healthy_targets(name)));
-        let has = |group: &Group, wanted: &Rrset| group.sets().iter().any(|set| set.record_type == wanted.record_type);
-        let loses_family = next.wanted.rrsets.iter().any(|wanted| has(published, wanted) && !has(&left, wanted));
-        if self.may_be_replaced && has_target(zone, &left) {
-            merge(
+        let remaining = zone.without_targets(published, &(&failed - &healthy_targets(name)));
+        let has_type =
+            |group: &Group, wanted: &Rrset| group.sets().iter().any(|set| set.record_type == wanted.record_type);
+        let loses_family =
+            next.wanted.rrsets.iter().any(|wanted| has_type(published, wanted) && !has_type(&remaining, wanted));
+        if self.may_have_other_writer && has_target(zone, &remaining) {
+            merge_addresses(
                 &mut next.wanted,
-                left.sets().iter().filter(|set| zone.leads_to_target(set)).filter_map(plain_addresses).collect(),
+                remaining.sets().iter().filter(|set| zone.leads_to_target(set)).filter_map(plain_addresses).collect(),
             );
         }
-        (has_healthy && (loses_family || !has_target(zone, &left))).then_some(next)
+        (has_healthy && (loses_family || !has_target(zone, &remaining))).then_some(next)
     }
 
     /// The published sets without the targets that this site would not publish.
@@ -184,19 +203,19 @@ impl<'a> Outdated<'a> {
         known: Option<&BTreeSet<Target>>,
         published: &Group,
     ) -> Group {
-        let healthy: BTreeSet<_> = healthy_targets(name).iter().filter_map(in_wire_format).collect();
+        let healthy: BTreeSet<_> = healthy_targets(name).iter().filter_map(target_rdata).collect();
         let candidates = name.policy.iter().flat_map(|policy| &policy.candidates).flat_map(|pool| &pool.targets);
         let known: BTreeSet<_> =
-            candidates.flat_map(forms).chain(known.into_iter().flatten().filter_map(in_wire_format)).collect();
-        zone.retaining(published, |target| {
+            candidates.flat_map(possible_rdata).chain(known.into_iter().flatten().filter_map(target_rdata)).collect();
+        zone.filter_targets(published, |target| {
             healthy.contains(target)
                 || !self.knows_all_targets(name) && !known.contains(target)
                 || OwnerName::from_wire(target).is_ok_and(|host| host.is_at_or_below(zone.apex()))
         })
     }
 
-    /// Removes the unpublished targets of the outdated clusters, and of the `withheld` pools.
-    fn restrict(
+    /// Removes the targets of outdated clusters and of the `withheld` pools, unless `sets` already publishes them.
+    fn remove_outdated_targets(
         &self,
         RoutedName { wanted, policy, .. }: &mut RoutedName,
         sets: &[RecordSet],
@@ -236,18 +255,24 @@ fn without_failed(
     published: &Group,
     healthy: &BTreeSet<Target>,
 ) -> Group {
-    zone.without(published, &(&source.failed_targets(published.owner()) - healthy))
+    zone.without_targets(published, &(&source.failed_targets(published.owner()) - healthy))
 }
 
-/// The sets to write if only the targets in `left` should stay; `None` if those are all, or none.
-fn remainder(zone: &PublishedZone, name: &RoutedName, published: &Group, left: &Group) -> Option<Group> {
-    // An address family that is still wanted keeps its last addresses.
+/// Returns the sets to write so that only the targets in `remaining` stay; `None` if nothing would change, or if no
+/// target would be left.
+fn sets_after_withdrawal(
+    zone: &PublishedZone,
+    name: &RoutedName,
+    published: &Group,
+    remaining: &Group,
+) -> Option<Group> {
+    // An address family that is still desired keeps its last addresses.
     let emptied = published.sets().iter().filter(|set| {
         name.wanted.rrsets.iter().any(|wanted| wanted.record_type == set.record_type)
-            && left.sets().iter().all(|other| other.record_type != set.record_type)
+            && remaining.sets().iter().all(|other| other.record_type != set.record_type)
     });
-    let group = Group::new(published.owner().clone(), left.sets().iter().chain(emptied).cloned());
-    (group != *published && has_target(zone, left)).then_some(group)
+    let group = Group::new(published.owner().clone(), remaining.sets().iter().chain(emptied).cloned());
+    (group != *published && has_target(zone, remaining)).then_some(group)
 }
 
 fn has_target(zone: &PublishedZone, group: &Group) -> bool {
@@ -256,21 +281,21 @@ fn has_target(zone: &PublishedZone, group: &Group) -> bool {
 
 /// The addresses of targets as RDATA.
 fn addresses(targets: &[ClusterTarget]) -> BTreeSet<Vec<u8>> {
-    let encode = |address: &IpAddr| in_wire_format(&Target::Address(*address));
+    let encode = |address: &IpAddr| target_rdata(&Target::Address(*address));
     targets.iter().flat_map(|one| &one.addresses).filter_map(encode).collect()
 }
 
-/// A load balancer is published by its host name or by its addresses.
-fn forms(target: &ClusterTarget) -> BTreeSet<Vec<u8>> {
-    let mut forms = addresses(std::slice::from_ref(target));
-    forms.extend(in_wire_format(&target.target));
-    forms
+/// The RDATA under which a load balancer may be published: its host name and its addresses.
+fn possible_rdata(target: &ClusterTarget) -> BTreeSet<Vec<u8>> {
+    let mut possible_rdata = addresses(std::slice::from_ref(target));
+    possible_rdata.extend(target_rdata(&target.target));
+    possible_rdata
 }
 
 fn is_published(target: &ClusterTarget, sets: &[RecordSet]) -> bool {
-    let forms = forms(target);
+    let possible_rdata = possible_rdata(target);
     sets.iter().filter(|set| type_family(set.record_type) == RecordType::A).any(|set| match &set.content {
-        Content::Alias(host) => forms.contains(host.as_wire()),
-        Content::Data(data) => data.iter().any(|one| forms.contains(&**one)),
+        Content::Alias(host) => possible_rdata.contains(host.as_wire()),
+        Content::Data(data) => data.iter().any(|one| possible_rdata.contains(&**one)),
     })
 }

@@ -1,4 +1,7 @@
-//! Replaces the [known targets](super::WantedSource::known_targets) of a name, and keeps its other published addresses.
+//! Updates a name while some member clusters have not been read.
+//!
+//! Only its [known targets](super::WantedSource::known_targets) are replaced. Its other published addresses may belong
+//! to the unread members, so they stay.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,49 +18,51 @@ use crate::RoutedName;
 const REASON: &str = "the addresses of unread members stay";
 
 impl PublishedZone {
-    /// Settles the names that have known targets. Plain addresses are merged into `names`. Routed sets cannot be built
-    /// without their members, so they only lose targets; the result has those names.
-    pub(super) fn amend(
+    /// Adds the published addresses of unread members to those `names` that have known targets.
+    ///
+    /// Sets with a routing policy cannot be rebuilt without reading all members, so they only lose targets. Their
+    /// records are returned instead.
+    pub(super) fn keep_unread_addresses(
         &self,
         names: &mut Vec<RoutedName>,
         known: &BTreeMap<OwnerName, BTreeSet<Target>>,
         current: &CurrentZone,
     ) -> BTreeMap<OwnerName, Desired> {
-        let amended = names.extract_if(.., |name| known.contains_key(&name.wanted.owner));
-        let mut amended: BTreeMap<_, _> = amended.map(|name| (name.wanted.owner.clone(), name)).collect();
+        let partly_known = names.extract_if(.., |name| known.contains_key(&name.wanted.owner));
+        let mut partly_known: BTreeMap<_, _> = partly_known.map(|name| (name.wanted.owner.clone(), name)).collect();
         let mut routed = BTreeMap::new();
         for (owner, known) in known {
             let Some(published) = current.names.get(owner).filter(|one| one.ownership == Ownership::Ours) else {
                 continue;
             };
-            let others = self.without(&published.group, known).filtered(|set| self.leads_to_target(set));
-            // The rules for deletions decide about a name that has nothing left, such as an omitted level.
-            if others.is_empty() && !amended.contains_key(owner) {
+            let unread = self.without_targets(&published.group, known).filtered(|set| self.leads_to_target(set));
+            // A name with nothing left, such as an omitted level, is handled like any other deletion.
+            if unread.is_empty() && !partly_known.contains_key(owner) {
                 continue;
             }
-            let name = amended.entry(owner.clone()).or_insert_with(|| self.unwanted(owner));
+            let name = partly_known.entry(owner.clone()).or_insert_with(|| self.placeholder(owner));
             if name.wanted.unsettled.is_none() {
                 continue;
             }
-            if others.is_empty() {
-                // Failing addresses are better than no name.
+            if unread.is_empty() {
+                // Without replacements the name stays unsettled, because failing addresses are better than NXDOMAIN.
                 let has_addresses = name.wanted.rrsets.iter().any(|one| type_family(one.record_type) == RecordType::A);
                 name.wanted.unsettled.take_if(|_| has_addresses);
-            } else if let Some(others) = others.sets().iter().map(plain_addresses).collect::<Option<Vec<_>>>() {
-                merge(&mut name.wanted, others);
+            } else if let Some(unread) = unread.sets().iter().map(plain_addresses).collect::<Option<Vec<_>>>() {
+                merge_addresses(&mut name.wanted, unread);
             } else {
-                let group = self.without(&published.group, &(known - &healthy_targets(name)));
+                let group = self.without_targets(&published.group, &(known - &healthy_targets(name)));
                 if group != published.group {
                     routed.insert(owner.clone(), Desired::Group { group, reason: REASON.to_owned() });
                 }
             }
         }
-        names.extend(amended.into_values());
+        names.extend(partly_known.into_values());
         routed
     }
 
-    /// A name that no known workload has any longer.
-    fn unwanted(&self, owner: &OwnerName) -> RoutedName {
+    /// Returns an empty, unsettled name, for one that no known workload asks for any longer.
+    fn placeholder(&self, owner: &OwnerName) -> RoutedName {
         RoutedName::from(WantedName {
             owner: owner.clone(),
             apex: self.apex.clone(),
@@ -71,7 +76,8 @@ impl PublishedZone {
         })
     }
 
-    /// False for other types, and for the CNAME of an empty level.
+    /// Whether a set sends clients to a load balancer. False for other record types, and for a CNAME within the zone,
+    /// such as the fallback of an empty level.
     pub(super) fn leads_to_target(&self, set: &RecordSet) -> bool {
         let is_in_zone = |data: &[u8]| OwnerName::from_wire(data).is_ok_and(|name| name.is_at_or_below(&self.apex));
         match (set.record_type, &set.content) {
@@ -80,13 +86,13 @@ impl PublishedZone {
         }
     }
 
-    pub(super) fn without(&self, group: &Group, targets: &BTreeSet<Target>) -> Group {
-        let targets: BTreeSet<Vec<u8>> = targets.iter().filter_map(in_wire_format).collect();
-        self.retaining(group, |target| !targets.contains(target))
+    pub(super) fn without_targets(&self, group: &Group, targets: &BTreeSet<Target>) -> Group {
+        let targets: BTreeSet<Vec<u8>> = targets.iter().filter_map(target_rdata).collect();
+        self.filter_targets(group, |target| !targets.contains(target))
     }
 
     /// The group with only those addresses and host names, in wire format, for which `keep` is true.
-    pub(super) fn retaining(&self, group: &Group, keep: impl Fn(&[u8]) -> bool) -> Group {
+    pub(super) fn filter_targets(&self, group: &Group, keep: impl Fn(&[u8]) -> bool) -> Group {
         let mut sets = group.sets().to_vec();
         sets.retain_mut(|set| match &mut set.content {
             _ if type_family(set.record_type) != RecordType::A => true,
@@ -101,7 +107,7 @@ impl PublishedZone {
 }
 
 /// A target as the RDATA of an A, AAAA or CNAME record.
-pub(super) fn in_wire_format(target: &Target) -> Option<Vec<u8>> {
+pub(super) fn target_rdata(target: &Target) -> Option<Vec<u8>> {
     match target {
         Target::Address(IpAddr::V4(address)) => Some(address.octets().to_vec()),
         Target::Address(IpAddr::V6(address)) => Some(address.octets().to_vec()),
@@ -116,9 +122,10 @@ pub(super) fn plain_addresses(set: &RecordSet) -> Option<Rrset> {
     is_plain.then(|| Rrset::new(set.record_type, ttl, data.iter().cloned().collect::<Vec<_>>()))
 }
 
-pub(super) fn merge(wanted: &mut WantedName, others: Vec<Rrset>) {
+/// Adds addresses to a name, in place of any CNAME, and marks the name as settled.
+pub(super) fn merge_addresses(wanted: &mut WantedName, addresses: Vec<Rrset>) {
     wanted.rrsets.retain(|rrset| rrset.record_type != RecordType::CNAME);
-    for other in others {
+    for other in addresses {
         match wanted.rrsets.iter_mut().find(|rrset| rrset.record_type == other.record_type) {
             Some(own) => *own = Rrset::new(own.record_type, own.ttl, [own.data(), other.data()].concat()),
             None => wanted.rrsets.push(other),
@@ -128,7 +135,7 @@ pub(super) fn merge(wanted: &mut WantedName, others: Vec<Rrset>) {
     (wanted.reason, wanted.unsettled) = (format!("{}; {REASON}", wanted.reason), None);
 }
 
-/// The targets that routed sets may keep, which include standbys.
+/// The targets that sets with a routing policy may keep: the active ones and the healthy standbys.
 pub(super) fn healthy_targets(name: &RoutedName) -> BTreeSet<Target> {
     let standbys = name.policy.iter().flat_map(|policy| &policy.healthy).flat_map(|pool| &pool.targets);
     let all = name.wanted.targets.iter().chain(standbys);

@@ -1,4 +1,4 @@
-//! The changes that have passed the guard and are not made yet.
+//! The queue of changes that have passed the deletion guard and wait to be sent.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -11,39 +11,40 @@ use tokio::time::Instant;
 
 use crate::budget::Demand;
 
-/// At most one change for each name. Those of one urgency leave in the order of their arrival.
+/// Holds at most one change per name. Changes of the same urgency are sent first in, first out.
 #[derive(Default)]
 pub(super) struct Queue {
-    entries: HashMap<OwnerName, Entry>,
-    /// By urgency, then position.
+    entries: HashMap<OwnerName, QueuedChange>,
+    /// The names that can be sent, indexed by urgency and ordered by position.
     ready: [BTreeMap<u64, OwnerName>; 4],
     ready_cost: [u64; 4],
     postponed: BTreeSet<(Instant, OwnerName)>,
-    /// By the name that they wait for.
+    /// The blocked names, keyed by the name that they wait for.
     blocked: BTreeMap<OwnerName, BTreeSet<OwnerName>>,
-    positions: u64,
-    /// Advances whenever the wanted records may have changed.
-    pub(super) round: u64,
+    last_position: u64,
+    /// Increases whenever the desired records may have changed. A change from an earlier generation is checked again
+    /// before it is sent.
+    pub(super) generation: u64,
 }
 
-pub(super) struct Entry {
+pub(super) struct QueuedChange {
     pub(super) change: Arc<Change>,
     pub(super) urgency: Urgency,
     pub(super) cost: u64,
-    pub(super) state: State,
-    /// The round in which it was planned.
-    pub(super) round: u64,
+    pub(super) state: ChangeState,
+    /// The [`Queue::generation`] in which the change was planned.
+    pub(super) generation: u64,
     position: u64,
 }
 
 #[derive(Clone, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum ChangeState {
     Ready,
-    /// Ready for its interim change only.
+    /// The publisher has deferred the change, but an interim change that removes unwanted targets can be sent.
     Interim,
     /// In the current batch.
     Picked,
-    /// Handed back by the publisher until then.
+    /// The publisher has deferred the change until this time.
     Postponed(Instant),
     /// Waits for the change of another name.
     Blocked(OwnerName),
@@ -52,97 +53,97 @@ pub(super) enum State {
 }
 
 impl Queue {
-    pub(super) fn get(&self, owner: &OwnerName) -> Option<&Entry> {
+    pub(super) fn get(&self, owner: &OwnerName) -> Option<&QueuedChange> {
         self.entries.get(owner)
     }
 
-    /// In no particular order.
+    /// The queued names, in no particular order.
     pub(super) fn names(&self) -> impl ExactSizeIterator<Item = &OwnerName> {
         self.entries.keys()
     }
 
-    /// True if a change from and to the same records is queued.
-    pub(super) fn has(&self, change: &Change) -> bool {
-        self.get(change.owner()).is_some_and(|Entry { change: queued, .. }| {
+    /// Whether a change with the same old and new records is queued.
+    pub(super) fn contains(&self, change: &Change) -> bool {
+        self.get(change.owner()).is_some_and(|QueuedChange { change: queued, .. }| {
             queued.after() == change.after()
                 && queued.before().map(|one| &one.group) == change.before().map(|one| &one.group)
         })
     }
 
-    /// Adds a change. It takes the position of the one that it replaces, unless that has had its turn.
+    /// Adds a change. If it replaces one for the same name, it inherits that position, unless the old change is stale.
     pub(super) fn push(&mut self, change: Change, urgency: Urgency, cost: u64) {
-        self.positions += 1;
-        let earlier = self.remove(change.owner()).filter(|entry| entry.state != State::Stale);
-        let position = earlier.map_or(self.positions, |entry| entry.position);
-        self.insert(Entry {
+        self.last_position += 1;
+        let earlier = self.remove(change.owner()).filter(|entry| entry.state != ChangeState::Stale);
+        let position = earlier.map_or(self.last_position, |entry| entry.position);
+        self.insert(QueuedChange {
             change: Arc::new(change),
             urgency,
             cost,
-            state: State::Ready,
-            round: self.round,
+            state: ChangeState::Ready,
+            generation: self.generation,
             position,
         });
     }
 
-    fn insert(&mut self, entry: Entry) {
+    fn insert(&mut self, entry: QueuedChange) {
         let owner = entry.change.owner().clone();
         match &entry.state {
-            State::Ready | State::Interim => {
+            ChangeState::Ready | ChangeState::Interim => {
                 self.ready[entry.urgency as usize].insert(entry.position, owner.clone());
                 self.ready_cost[entry.urgency as usize] += entry.cost;
             }
-            State::Postponed(until) => _ = self.postponed.insert((*until, owner.clone())),
-            State::Blocked(by) => _ = self.blocked.entry(by.clone()).or_default().insert(owner.clone()),
-            State::Picked | State::Stale => {}
+            ChangeState::Postponed(until) => _ = self.postponed.insert((*until, owner.clone())),
+            ChangeState::Blocked(blocker) => _ = self.blocked.entry(blocker.clone()).or_default().insert(owner.clone()),
+            ChangeState::Picked | ChangeState::Stale => {}
         }
         self.entries.insert(owner, entry);
     }
 
-    pub(super) fn remove(&mut self, owner: &OwnerName) -> Option<Entry> {
+    pub(super) fn remove(&mut self, owner: &OwnerName) -> Option<QueuedChange> {
         let entry = self.entries.remove(owner)?;
         match &entry.state {
-            State::Ready | State::Interim => {
+            ChangeState::Ready | ChangeState::Interim => {
                 self.ready[entry.urgency as usize].remove(&entry.position);
                 self.ready_cost[entry.urgency as usize] -= entry.cost;
             }
-            State::Postponed(until) => _ = self.postponed.remove(&(*until, owner.clone())),
-            State::Blocked(by) => _ = self.blocked.get_mut(by).map(|waiting| waiting.remove(owner)),
-            State::Picked | State::Stale => {}
+            ChangeState::Postponed(until) => _ = self.postponed.remove(&(*until, owner.clone())),
+            ChangeState::Blocked(blocker) => _ = self.blocked.get_mut(blocker).map(|waiting| waiting.remove(owner)),
+            ChangeState::Picked | ChangeState::Stale => {}
         }
         Some(entry)
     }
 
-    pub(super) fn set(&mut self, owner: &OwnerName, state: State) {
+    pub(super) fn set_state(&mut self, owner: &OwnerName, state: ChangeState) {
         if let Some(entry) = self.remove(owner) {
-            self.insert(Entry { state, ..entry });
+            self.insert(QueuedChange { state, ..entry });
         }
     }
 
-    /// Makes a change at least this urgent. A blocked one is picked again, and so passes the urgency on.
+    /// Raises the urgency of a change. A blocked change becomes ready, so that the next batch promotes its blocker too.
     pub(super) fn promote(&mut self, owner: &OwnerName, urgency: Urgency) {
         if self.get(owner).is_some_and(|entry| urgency < entry.urgency)
             && let Some(entry) = self.remove(owner)
         {
-            let state = if matches!(entry.state, State::Blocked(_)) { State::Ready } else { entry.state };
-            self.insert(Entry { urgency, state, ..entry });
+            let state = if matches!(entry.state, ChangeState::Blocked(_)) { ChangeState::Ready } else { entry.state };
+            self.insert(QueuedChange { urgency, state, ..entry });
         }
     }
 
-    /// Makes the changes ready that wait for this name.
-    pub(super) fn unblock(&mut self, by: &OwnerName) {
-        for owner in self.blocked.remove(by).unwrap_or_default() {
-            self.set(&owner, State::Ready);
+    /// Marks the changes that wait for this name as ready.
+    pub(super) fn unblock(&mut self, blocker: &OwnerName) {
+        for owner in self.blocked.remove(blocker).unwrap_or_default() {
+            self.set_state(&owner, ChangeState::Ready);
         }
     }
 
-    /// Makes the changes ready whose time has come.
+    /// Marks the postponed changes that are due as ready.
     pub(super) fn resume(&mut self, now: Instant) {
         while let Some((_, owner)) = self.postponed.first().filter(|(until, _)| *until <= now).cloned() {
-            self.set(&owner, State::Ready);
+            self.set_state(&owner, ChangeState::Ready);
         }
     }
 
-    pub(super) fn first(&self, urgency: Urgency) -> Option<&Entry> {
+    pub(super) fn first(&self, urgency: Urgency) -> Option<&QueuedChange> {
         self.get(self.ready[urgency as usize].values().next()?)
     }
 
@@ -161,7 +162,7 @@ impl Queue {
 
     /// Each blocked name, and the name that it waits for.
     pub(super) fn blocked(&self) -> impl Iterator<Item = (&OwnerName, &OwnerName)> {
-        self.blocked.iter().flat_map(|(by, waiting)| waiting.iter().map(move |owner| (owner, by)))
+        self.blocked.iter().flat_map(|(blocker, waiting)| waiting.iter().map(move |owner| (owner, blocker)))
     }
 
     pub(super) fn cost(&self) -> u64 {

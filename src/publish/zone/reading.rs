@@ -1,10 +1,8 @@
-//! Reads what the system holds: the whole zone in the background, or single names.
+//! Reads the provider's records: the whole zone in the background, or single names.
 //!
-//! ```text
-//!   begin_reading ──────────── the publisher lists the zone ───────────► compare: plan for all of it
-//!        └─ meanwhile names are changed, or come in doubt: what is known of them is newer than what is listed,
-//!           and where they are few they are read by themselves
-//! ```
+//! Publishing continues between [`PublishedZone::begin_reading`] and [`PublishedZone::compare`], so a listing may be
+//! outdated when it arrives. For names that were written or invalidated meanwhile, the cached state overrides the
+//! listing. If there are few such names, they are also read again individually.
 
 use std::{collections::BTreeSet, future::Future};
 
@@ -12,57 +10,57 @@ use mcdns_dns::OwnerName;
 use mcdns_model::Timestamp;
 use mcdns_plan::{CurrentZone, ManagerId, Plan};
 
-use super::{Neighbour, PublishedZone, Scope, Step, WantedSource, failed, queue::Queue};
+use super::{Neighbour, PublishedZone, Scope, Step, WantedSource, failed_step, queue::Queue};
 use crate::{PublishError, Publisher, ReadName, Retry, lease::record_name};
 
-/// More names than this are not read one by one: the zone is read instead.
-const READ_SINGLY: usize = 16;
+/// The maximum number of names that are read individually. For more, the whole zone is read.
+const MAX_SINGLE_READS: usize = 16;
 
 impl PublishedZone {
-    /// Forgets what was read and queued, because another program may have written since.
+    /// Discards the cached records and the queue, because another writer may have changed the zone.
     pub fn forget(&mut self) {
         self.guard.carried_out(false);
         self.queue = Queue::default();
         self.current = None;
-        self.doubtful.clear();
+        self.invalidated.clear();
     }
 
-    /// Marks a name that somebody else may have changed: it is read again before it is planned.
+    /// Invalidates a name that another writer may have changed, so that it is read again before it is planned.
     pub fn doubt(&mut self, owner: OwnerName) {
-        self.since.insert(owner.clone());
-        self.doubtful.insert(owner);
+        self.changed_during_read.insert(owner.clone());
+        self.invalidated.insert(owner);
     }
 
-    /// True if the whole zone has to be read: it never was, or too much of it is in doubt.
+    /// Whether the whole zone must be read, because it is not cached or too many names are invalidated.
     pub fn needs_reading(&self) -> bool {
-        self.current.is_none() || self.doubtful.len() > READ_SINGLY
+        self.current.is_none() || self.invalidated.len() > MAX_SINGLE_READS
     }
 
     /// True if this name can be planned without reading the whole zone.
     pub fn is_known(&self, owner: &OwnerName) -> bool {
-        self.current.is_some() && !(self.needs_reading() && self.doubtful.contains(owner))
+        self.current.is_some() && !(self.needs_reading() && self.invalidated.contains(owner))
     }
 
-    /// Reads the whole zone, for [`PublishedZone::compare`]; single names can be published meanwhile. Of several
-    /// readings, only the last one started counts.
+    /// Starts to list the zone for [`PublishedZone::compare`]. Single names can be published meanwhile. If listings
+    /// overlap, only the one that started last may be used.
     pub fn begin_reading(&mut self) -> impl Future<Output = Result<CurrentZone, PublishError>> + Send + 'static {
-        self.since.clear();
-        self.reading()
+        self.changed_during_read.clear();
+        self.list_zone()
     }
 
-    /// The same for [`PublishedZone::preview_of`].
+    /// Like [`PublishedZone::begin_reading`], for [`PublishedZone::preview_of`].
     pub fn begin_preview(&mut self) -> impl Future<Output = Result<CurrentZone, PublishError>> + Send + 'static {
-        self.since_preview = Some(BTreeSet::new());
-        self.reading()
+        self.changed_during_preview = Some(BTreeSet::new());
+        self.list_zone()
     }
 
-    fn reading(&self) -> impl Future<Output = Result<CurrentZone, PublishError>> + Send + 'static {
-        let (publisher, apex, below) = (self.publisher.clone(), self.apex.clone(), self.below.clone());
+    fn list_zone(&self) -> impl Future<Output = Result<CurrentZone, PublishError>> + Send + 'static {
+        let (publisher, apex, child_zones) = (self.publisher.clone(), self.apex.clone(), self.child_zones.clone());
         let manager = self.manager.clone();
-        async move { read_own(&*publisher, &manager, &apex, &below).await }
+        async move { list_own_names(&*publisher, &manager, &apex, &child_zones).await }
     }
 
-    /// Like [`PublishedZone::preview`], from the last reading started by [`PublishedZone::begin_preview`].
+    /// Like [`PublishedZone::preview`], with the result of the last [`PublishedZone::begin_preview`].
     ///
     /// # Errors
     ///
@@ -70,32 +68,32 @@ impl PublishedZone {
     pub async fn preview_of(
         &mut self,
         source: &dyn WantedSource,
-        reading: Result<CurrentZone, PublishError>,
+        listing: Result<CurrentZone, PublishError>,
         now: Timestamp,
     ) -> Result<Plan, PublishError> {
-        let read = self.end_preview(reading)?;
+        let read = self.end_preview(listing)?;
         self.plan_from(&read, source, now).await
     }
 
-    /// The reading started by [`PublishedZone::begin_preview`], with the changes made since.
+    /// Returns the listing from [`PublishedZone::begin_preview`], updated with the changes made since it began.
     pub(crate) fn end_preview(
         &mut self,
-        reading: Result<CurrentZone, PublishError>,
+        listing: Result<CurrentZone, PublishError>,
     ) -> Result<CurrentZone, PublishError> {
-        let since = self.since_preview.take().unwrap_or_default();
-        let read = renewed(reading?, self.current.as_ref(), &since);
-        self.recall(&since);
+        let changed = self.changed_during_preview.take().unwrap_or_default();
+        let read = with_recent_changes(listing?, self.current.as_ref(), &changed);
+        self.invalidate_if_few(&changed);
         Ok(read)
     }
 
-    /// Reconciles the whole zone with what is wanted now, from the last reading started.
+    /// Reconciles the whole zone, with the result of the last [`PublishedZone::begin_reading`].
     pub async fn compare(
         &mut self,
         source: &dyn WantedSource,
-        reading: Result<CurrentZone, PublishError>,
+        listing: Result<CurrentZone, PublishError>,
         now: Timestamp,
     ) -> Step {
-        let step = self.plan_reading(source, reading, now).await;
+        let step = self.plan_reading(source, listing, now).await;
         self.flush(source, step, now).await
     }
 
@@ -103,88 +101,95 @@ impl PublishedZone {
     pub(crate) async fn plan_reading(
         &mut self,
         source: &dyn WantedSource,
-        reading: Result<CurrentZone, PublishError>,
+        listing: Result<CurrentZone, PublishError>,
         now: Timestamp,
     ) -> Step {
         if !self.leadership.holds() {
             self.forget();
-            return failed(PublishError::NotLeader, Scope::Zone);
+            return failed_step(PublishError::NotLeader, Scope::Zone);
         }
-        match reading {
-            Ok(reading) => self.current = Some(renewed(reading, self.current.as_ref(), &self.since)),
-            Err(error) => return failed(error, Scope::Zone),
+        match listing {
+            Ok(listing) => {
+                self.current = Some(with_recent_changes(listing, self.current.as_ref(), &self.changed_during_read));
+            }
+            Err(error) => return failed_step(error, Scope::Zone),
         }
-        self.doubtful.retain(|owner| self.since.contains(owner));
-        self.recall(&self.since.clone());
-        if let Err(error) = self.read(&Scope::Names(self.doubtful.clone())).await {
-            return failed(error, Scope::Zone);
+        self.invalidated.retain(|owner| self.changed_during_read.contains(owner));
+        self.invalidate_if_few(&self.changed_during_read.clone());
+        if let Err(error) = self.read(&Scope::Names(self.invalidated.clone())).await {
+            return failed_step(error, Scope::Zone);
         }
-        self.bring_about(source, Scope::Zone, now).await
+        self.plan_and_enqueue(source, Scope::Zone, now).await
     }
 
-    /// Has these names read again: a publisher that keeps data of a reading did not see their changes in it. With more
-    /// names, this might never end in a zone that changes all the time; the next reading includes them.
-    fn recall(&mut self, since: &BTreeSet<OwnerName>) {
-        if since.len() <= READ_SINGLY {
-            self.doubtful.extend(since.iter().cloned());
+    /// Invalidates the names that changed during a listing, because a publisher that caches the listing has missed
+    /// their changes. Too many names would force another listing, which might never end in a busy zone, so those wait
+    /// for the next regular one.
+    fn invalidate_if_few(&mut self, changed: &BTreeSet<OwnerName>) {
+        if changed.len() <= MAX_SINGLE_READS {
+            self.invalidated.extend(changed.iter().cloned());
         }
     }
 
-    /// Reads what is needed for the scope.
+    /// Reads the invalidated names of the scope, or the whole zone if necessary.
     pub(super) async fn read(&mut self, scope: &Scope) -> Result<(), PublishError> {
-        let doubtful: BTreeSet<OwnerName> = match scope {
-            Scope::Names(names) if self.current.is_some() => names & &self.doubtful,
-            _ => return self.read_anew().await,
+        let invalidated: BTreeSet<OwnerName> = match scope {
+            Scope::Names(names) if self.current.is_some() => names & &self.invalidated,
+            _ => return self.reload_zone().await,
         };
-        if doubtful.len() > READ_SINGLY {
-            return self.read_anew().await;
+        if invalidated.len() > MAX_SINGLE_READS {
+            return self.reload_zone().await;
         }
-        let others = others(&*self.publisher, &self.apex, &self.below).await?;
-        for owner in doubtful {
-            if is_theirs(&others, &owner) {
-                self.doubtful.remove(&owner);
+        let colocated = colocated_zones(&*self.publisher, &self.apex, &self.child_zones).await?;
+        for owner in invalidated {
+            if is_in_any_zone(&colocated, &owner) {
+                self.invalidated.remove(&owner);
                 continue;
             }
-            let (ReadName::Standing(standing), Some(current)) =
+            let (ReadName::Standing(existing), Some(current)) =
                 (self.publisher.read_name(&self.apex, &owner).await?, &mut self.current)
             else {
-                return self.read_anew().await;
+                return self.reload_zone().await;
             };
-            match standing {
-                Some(standing) => current.names.insert(owner.clone(), *standing),
+            match existing {
+                Some(existing) => current.names.insert(owner.clone(), *existing),
                 None => current.names.remove(&owner),
             };
-            self.doubtful.remove(&owner);
+            self.invalidated.remove(&owner);
         }
         Ok(())
     }
 
-    async fn read_anew(&mut self) -> Result<(), PublishError> {
+    async fn reload_zone(&mut self) -> Result<(), PublishError> {
         self.current = None;
         self.current = Some(self.read_zone().await?);
-        self.doubtful.clear();
+        self.invalidated.clear();
         Ok(())
     }
 
-    /// Reads the zone as it is now.
+    /// Lists the zone without updating the cache.
     pub(super) async fn read_zone(&self) -> Result<CurrentZone, PublishError> {
-        read_own(&*self.publisher, &self.manager, &self.apex, &self.below).await
+        list_own_names(&*self.publisher, &self.manager, &self.apex, &self.child_zones).await
     }
 }
 
-/// The listing, with the known state of names that were changed since: it may have read them before that.
-fn renewed(mut read: CurrentZone, known: Option<&CurrentZone>, since: &BTreeSet<OwnerName>) -> CurrentZone {
-    let Some(known) = known else { return read };
-    for owner in since {
-        match known.names.get(owner) {
-            Some(standing) => read.names.insert(owner.clone(), standing.clone()),
+/// Overrides a listing with the cached state of the names that changed while it ran.
+fn with_recent_changes(
+    mut read: CurrentZone,
+    cached: Option<&CurrentZone>,
+    changed: &BTreeSet<OwnerName>,
+) -> CurrentZone {
+    let Some(cached) = cached else { return read };
+    for owner in changed {
+        match cached.names.get(owner) {
+            Some(existing) => read.names.insert(owner.clone(), existing.clone()),
             None => read.names.remove(owner),
         };
     }
     read
 }
 
-/// Reads a zone without the names that belong to other zones.
+/// Lists a zone, without the record of the publishing lease and the names of child zones.
 #[tracing::instrument(
     name = "read",
     level = "debug",
@@ -192,51 +197,52 @@ fn renewed(mut read: CurrentZone, known: Option<&CurrentZone>, since: &BTreeSet<
     fields(publisher = publisher.name(), zone = %apex),
     err(level = "debug")
 )]
-async fn read_own(
+async fn list_own_names(
     publisher: &dyn Publisher,
     manager: &ManagerId,
     apex: &OwnerName,
-    below: &[Neighbour],
+    child_zones: &[Neighbour],
 ) -> Result<CurrentZone, PublishError> {
     let mut read = publisher.read(apex).await?.of(apex);
     if let Some(lease) = record_name(manager, apex) {
         read.names.remove(&lease);
     }
-    let others = others(publisher, apex, below).await?;
-    if !others.is_empty() {
-        read.names.retain(|owner, _| !is_theirs(&others, owner));
-        read.unreadable.retain(|owner, _| !is_theirs(&others, owner));
+    let colocated = colocated_zones(publisher, apex, child_zones).await?;
+    if !colocated.is_empty() {
+        read.names.retain(|owner, _| !is_in_any_zone(&colocated, owner));
+        read.unreadable.retain(|owner, _| !is_in_any_zone(&colocated, owner));
     }
     Ok(read)
 }
 
-/// The zones below this one that the system stores together with it. This zone leaves their names alone, and omits the
-/// delegation, which would hide them.
-pub(super) async fn others<'a>(
+/// The child zones that the provider stores together with this one. This zone does not touch their names, and omits
+/// their delegations, which would hide them.
+pub(super) async fn colocated_zones<'a>(
     publisher: &dyn Publisher,
     apex: &OwnerName,
-    below: &'a [Neighbour],
+    child_zones: &'a [Neighbour],
 ) -> Result<Vec<&'a OwnerName>, PublishError> {
-    let mut others = Vec::new();
-    if below.is_empty() {
-        return Ok(others);
+    let mut colocated = Vec::new();
+    if child_zones.is_empty() {
+        return Ok(colocated);
     }
-    let here = publisher.store(apex).await?.id;
-    for child in below {
-        let is_here = match child.publisher.store(&child.apex).await {
-            Ok(store) => store.id == here,
-            // A person has to mend its settings or permissions. Until then nobody knows, so its names are left alone.
+    let own_store = publisher.store(apex).await?.id;
+    for child in child_zones {
+        let is_colocated = match child.publisher.store(&child.apex).await {
+            Ok(store) => store.id == own_store,
+            // The child's location is unknown until an operator fixes its settings or permissions. Assuming that it is
+            // here protects its names.
             Err(error) if error.retry() == Retry::Slowly => true,
             Err(error) => return Err(error),
         };
-        if is_here {
-            others.push(&child.apex);
+        if is_colocated {
+            colocated.push(&child.apex);
         }
     }
-    Ok(others)
+    Ok(colocated)
 }
 
 /// True if a name belongs to one of these zones.
-pub(super) fn is_theirs(others: &[&OwnerName], owner: &OwnerName) -> bool {
-    others.iter().any(|zone| owner.is_at_or_below(zone))
+pub(super) fn is_in_any_zone(zones: &[&OwnerName], owner: &OwnerName) -> bool {
+    zones.iter().any(|zone| owner.is_at_or_below(zone))
 }

@@ -1,8 +1,9 @@
 //! Keeps CNAMEs and aliases within a zone from dangling between batches.
 //!
-//! A new reference waits for its target, and a target stays until the references to it are gone. Both are decided
-//! against `current` when a change is picked, because a batch may be applied in part. A change only waits for a name
-//! that is *unfinished*: queued, quarantined, held or skipped. Any other reference dangles in the wanted records too.
+//! A new reference waits for its target, and a target stays until the references to it are gone. Both are checked
+//! against `current` when a change is picked, because a batch may be applied only in part. A change waits only for a
+//! name that is *unfinished*: queued, quarantined, held or skipped. Waiting for any other name would not help, because
+//! the reference dangles in the desired records too.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -11,12 +12,12 @@ use mcdns_plan::{
     Change, Content, CurrentZone, Group, Ownership, RecordSet, SkipReason, Standing, active_targets, level, type_family,
 };
 
-use super::{PublishedZone, queue::State};
+use super::{PublishedZone, queue::ChangeState};
 
-/// Resolvers follow no longer chains.
+/// The longest chain that is followed. Resolvers give up on longer ones.
 const MAX_CHAIN: usize = 16;
 
-/// By target, the names that may refer to it.
+/// For each target, the names that may have a CNAME or alias to it.
 #[derive(Default)]
 pub(super) struct Referrers(HashMap<OwnerName, BTreeSet<OwnerName>>);
 
@@ -32,7 +33,7 @@ impl Referrers {
     }
 }
 
-/// The view from which one batch is picked.
+/// Finds the dependencies between changes while a batch is picked.
 pub(super) struct References<'a> {
     pub(super) zone: &'a PublishedZone,
     pub(super) current: &'a CurrentZone,
@@ -40,9 +41,9 @@ pub(super) struct References<'a> {
 }
 
 impl<'a> References<'a> {
-    /// The name that has to change first.
+    /// Returns the name that this change must wait for, if any.
     pub(super) fn blocker(&self, change: &Change) -> Option<OwnerName> {
-        // A delegation writes no references.
+        // Delegations have their own order. A change that adds a CNAME or alias is not part of one.
         if let Some(cut) = self.cut_above(change.owner()).filter(|_| new_references(change).next().is_none()) {
             return self.delegation_blocker(cut, change);
         }
@@ -50,12 +51,13 @@ impl<'a> References<'a> {
             return self.unfinished_referrer(change.owner());
         }
         new_references(change).find_map(|set| {
-            [false, true].into_iter().find_map(|with_batch| self.follow(change, set, with_batch).err().flatten())
+            [false, true].into_iter().find_map(|with_batch| self.check_chain(change, set, with_batch).err().flatten())
         })
     }
 
-    /// Follows a reference to its records, before or after the batch. The error has the unfinished name on the way.
-    fn follow(&self, change: &Change, from: &RecordSet, with_batch: bool) -> Result<(), Option<OwnerName>> {
+    /// Checks that a reference resolves, either now or, if `with_batch`, after the current batch. If it dangles, the
+    /// error has the first unfinished name in the chain, if any.
+    fn check_chain(&self, change: &Change, from: &RecordSet, with_batch: bool) -> Result<(), Option<OwnerName>> {
         let (mut next, mut unfinished) = (target(from), None);
         for _ in 0..MAX_CHAIN {
             let Some(name) = next.filter(|name| name.is_at_or_below(&self.zone.apex)) else { return Ok(()) };
@@ -66,85 +68,89 @@ impl<'a> References<'a> {
                 break;
             }
             let entry = self.zone.queue.get(&name);
-            let sets: Vec<_> = match entry.filter(|entry| with_batch && entry.state == State::Picked) {
+            let sets: Vec<_> = match entry.filter(|entry| with_batch && entry.state == ChangeState::Picked) {
                 Some(entry) => entry.change.after().into_iter().flat_map(Group::sets).collect(),
                 None => self.sets(&name).collect(),
             };
-            // A name that is only partly skipped may never get other records. Waiting for them would deny a new name.
-            let is_enough = sets.iter().any(|set| leads(set) || change.before().is_none());
+            // A partly skipped name may never get its other records. A new name that waited for them would stay
+            // NXDOMAIN.
+            let is_enough = sets.iter().any(|set| answers_address_queries(set) || change.before().is_none());
             if self.is_changing(&name) || !is_enough && self.is_skipped(&name) {
                 unfinished.get_or_insert_with(|| name.clone());
             }
             let answers = |set: &&RecordSet| {
                 [from.record_type, RecordType::CNAME].contains(&set.record_type)
-                    || from.record_type == RecordType::CNAME && leads(set)
+                    || from.record_type == RecordType::CNAME && answers_address_queries(set)
             };
-            let Some(set) = sets.into_iter().find(answers).filter(|_| !self.is_uncertain(&name)) else { break };
+            let Some(set) = sets.into_iter().find(answers).filter(|_| !self.may_be_applied(&name)) else { break };
             next = target(set);
         }
         Err(unfinished)
     }
 
-    /// An unfinished name whose chain leads through `owner`.
+    /// Returns an unfinished name whose chain of CNAMEs or aliases passes through `owner`.
     fn unfinished_referrer(&self, owner: &OwnerName) -> Option<OwnerName> {
-        let (mut open, mut seen, mut found) = (vec![owner], HashSet::new(), None);
-        while let Some(name) = open.pop() {
+        let (mut to_visit, mut seen, mut found) = (vec![owner], HashSet::new(), None);
+        while let Some(name) = to_visit.pop() {
             for referrer in self.zone.referrers.of(name) {
                 let refers = self.sets(referrer).filter_map(target).any(|one| one == *name);
                 if referrer == owner {
-                    // The names of a loop answer nothing, and would wait for each other.
-                    if refers && name != owner && !self.is_uncertain(name) {
+                    // Names in a loop do not resolve anyway, and would wait for each other forever.
+                    if refers && name != owner && !self.may_be_applied(name) {
                         return None;
                     }
-                } else if (refers || self.is_uncertain(referrer)) && seen.insert(referrer) {
-                    // Other reasons to skip a name may last for ever, and so would the addresses of a deleted Service.
+                } else if (refers || self.may_be_applied(referrer)) && seen.insert(referrer) {
+                    // A skipped name blocks only if it is unsettled. Other reasons may be permanent, and would keep the
+                    // addresses of a deleted Service published.
                     let is_unsettled = self.skip_reasons(referrer).any(|why| matches!(why, SkipReason::Unsettled(_)));
                     found = found.or((self.is_changing(referrer) || is_unsettled).then_some(referrer));
-                    open.push(referrer);
+                    to_visit.push(referrer);
                 }
             }
         }
         found.cloned()
     }
 
-    /// A change that takes unwanted targets out of a name whose own change has to wait.
-    pub(super) fn interim(&self, change: &Change) -> Option<Change> {
+    /// Returns an interim change that removes unwanted targets from a name while its full change has to wait.
+    pub(super) fn interim_change(&self, change: &Change) -> Option<Change> {
         if self.zone.cuts.above(change.owner()).is_some() {
             return None;
         }
         let before = change.before().filter(|one| one.ownership == Ownership::Ours && one.former.is_none())?;
-        let after = self.skipping_a_level(change).or_else(|| self.reduced(&before.group, change.after()?))?;
+        let after = self
+            .fallback_to_global(change)
+            .or_else(|| self.without_unwanted_targets(&before.group, change.after()?))?;
         let reason = format!("{}; the rest of the change waits", change.reason());
         (after != before.group).then(|| Change::Replace { before: before.clone(), after, reason })
     }
 
-    /// An emptied level, referring to its global name instead of the level above.
-    fn skipping_a_level(&self, change: &Change) -> Option<Group> {
+    /// Points an empty level directly at the global name instead of the next wider level, if that resolves.
+    fn fallback_to_global(&self, change: &Change) -> Option<Group> {
         let [set] = change.after()?.sets() else { return None };
         let (_, global) = level(&self.zone.apex, change.owner())?;
-        let (_, same) = level(&self.zone.apex, &target(set)?)?;
+        let (_, target_global) = level(&self.zone.apex, &target(set)?)?;
         let set = RecordSet { content: Content::Data([global.as_wire().into()].into()), ..set.clone() };
-        let is_usable = same == global
+        let is_usable = target_global == global
             && self.zone.queue.get(&global).is_none_or(|entry| !is_removal(&entry.change))
             && set.record_type == RecordType::CNAME
-            && [false, true].into_iter().all(|with_batch| self.follow(change, &set, with_batch).is_ok());
+            && [false, true].into_iter().all(|with_batch| self.check_chain(change, &set, with_batch).is_ok());
         is_usable.then(|| Group::new(change.owner().clone(), [set]))
     }
 
     /// The published sets without unwanted targets, if every client still gets an answer.
-    fn reduced(&self, before: &Group, after: &Group) -> Option<Group> {
+    fn without_unwanted_targets(&self, before: &Group, after: &Group) -> Option<Group> {
         let (active, wanted) = (active_targets(before), active_targets(after));
-        let left = self.zone.retaining(before, |target| wanted.contains(target) || !active.contains(target));
+        let remaining = self.zone.filter_targets(before, |target| wanted.contains(target) || !active.contains(target));
         let has = |group: &Group, set: &RecordSet| group.set(set.record_type, set.identifier.as_deref()).is_some();
-        // Only a weighted set can go: the others of its type take over its clients.
+        // Only a weighted set can be removed, because the other sets of its type take over its clients.
         let is_covered = |set: &RecordSet| {
             let is_peer = |other: &RecordSet| {
                 other.properties.get("aws/weight").is_some_and(|weight| weight != "0")
                     && other.properties.get("mcdns/at") == set.properties.get("mcdns/at")
             };
-            has(&left, set) || left.sets_of(set.record_type).any(is_peer)
+            has(&remaining, set) || remaining.sets_of(set.record_type).any(is_peer)
         };
-        before.sets().iter().all(is_covered).then_some(left)
+        before.sets().iter().all(is_covered).then_some(remaining)
     }
 
     pub(super) fn sets(&self, name: &OwnerName) -> impl Iterator<Item = &'a RecordSet> + use<'a> {
@@ -155,35 +161,37 @@ impl<'a> References<'a> {
         self.zone.queue.get(name).is_some() || self.zone.quarantine.contains_key(name) || self.held.contains(name)
     }
 
-    /// True if the queued change of a name may have been made.
-    fn is_uncertain(&self, name: &OwnerName) -> bool {
-        self.zone.doubtful.contains(name) && self.zone.queue.get(name).is_some()
+    /// Whether the queued change of a name may already have been applied.
+    fn may_be_applied(&self, name: &OwnerName) -> bool {
+        self.zone.invalidated.contains(name) && self.zone.queue.get(name).is_some()
     }
 
-    /// Delegated and unreadable names do not count: they have records that `current` lacks.
+    /// Whether the last plan skipped a name. Delegated and unreadable names do not count, because they have records
+    /// that `current` lacks.
     fn is_skipped(&self, name: &OwnerName) -> bool {
         self.skip_reasons(name).any(|why| !why.is_occluded() && !matches!(why, SkipReason::Unreadable(_)))
     }
 
     fn skip_reasons(&self, name: &OwnerName) -> impl Iterator<Item = &SkipReason> {
-        let skipped = &self.zone.last.skipped;
+        let skipped = &self.zone.last_plan.skipped;
         let reasons = skipped[skipped.partition_point(|one| one.owner < *name)..].iter();
         reasons.take_while(move |one| one.owner == *name).map(|one| &one.why)
     }
 }
 
 impl PublishedZone {
-    /// Indexes the published references, if one of these changes needs them.
+    /// Indexes the published references if any of these changes is a removal, which must wait for its referrers.
     pub(super) fn index_referrers(&mut self, changes: &[Change], current: &CurrentZone) {
         if changes.iter().any(is_removal) {
-            for standing in current.names.values().filter(|one| one.ownership == Ownership::Ours) {
-                self.referrers.add(&standing.group);
+            for existing in current.names.values().filter(|one| one.ownership == Ownership::Ours) {
+                self.referrers.add(&existing.group);
             }
         }
     }
 
-    /// The names that these changes may have to wait for. Only a plan shows whether they are unfinished.
-    pub(super) fn related(&self, changes: &[Change], current: &CurrentZone) -> BTreeSet<OwnerName> {
+    /// The names that these changes may have to wait for. They must be planned too, to find out whether they are
+    /// unfinished.
+    pub(super) fn dependencies(&self, changes: &[Change], current: &CurrentZone) -> BTreeSet<OwnerName> {
         let is_missing = |name: &OwnerName| {
             let is_helper = name.labels().next().is_some_and(|label| label.starts_with(b"_mcdns-"));
             name.is_at_or_below(&self.apex)
@@ -204,7 +212,7 @@ fn target(set: &RecordSet) -> Option<OwnerName> {
     }
 }
 
-fn leads(set: &RecordSet) -> bool {
+fn answers_address_queries(set: &RecordSet) -> bool {
     type_family(set.record_type) == RecordType::A
 }
 
@@ -215,8 +223,8 @@ fn new_references(change: &Change) -> impl Iterator<Item = &RecordSet> {
     })
 }
 
-/// True if the name vanishes, or no longer answers address queries.
+/// Whether a change deletes the name, or leaves it without an answer to address queries.
 fn is_removal(change: &Change) -> bool {
-    let has_target = |group: &Group| group.sets().iter().any(leads);
+    let has_target = |group: &Group| group.sets().iter().any(answers_address_queries);
     change.after().is_none_or(|after| !has_target(after) && change.before().is_some_and(|one| has_target(&one.group)))
 }

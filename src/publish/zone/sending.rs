@@ -1,7 +1,8 @@
 //! Sends the queue, one batch at a time.
 //!
-//! A plan is guarded and queued as a whole. Before a batch leaves, only its own names are planned again, which keeps
-//! the work linear. A change that is no longer the same goes through the guard again instead of being sent.
+//! A plan passes the deletion guard and is queued as a whole. Before a batch is sent, only its own names are planned
+//! again, which keeps the total work linear. A change that now differs goes through the guard again instead of being
+//! sent.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
@@ -15,18 +16,19 @@ use mcdns_plan::{Change, HeldWhy, Plan, SkipReason, Skipped, Urgency, urgencies}
 use tokio::time::Instant;
 
 use super::{
-    BACKOFF, PublishedZone, Quarantined, Scope, Step, WantedSource, failed, is_same, merged,
-    queue::{Queue, State},
+    PublishedZone, QUARANTINE_BACKOFF, Quarantined, Scope, Step, WantedSource, failed_step, has_same_result,
+    merge_plans,
+    queue::{ChangeState, Queue},
     references::{References, Referrers},
 };
 use crate::{Applied, PublishError, apply_changes, budget::Grant};
 
-/// How often a zone that waits for tokens repeats its claim.
-const POLL: Duration = Duration::from_millis(100);
+/// How often a zone that waits for tokens asks the rate limiter again.
+const TOKEN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// This many throttled batches in a row are reported as an error.
 const MAX_THROTTLED: u32 = 5;
-/// Without a budget, the urgencies take turns to go first in one of this many batches.
-const FAIR_EVERY: usize = 8;
+/// Without a rate limit, one in this many batches starts with a lower urgency, so that no urgency starves.
+const FAIRNESS_INTERVAL: usize = 8;
 
 impl Step {
     /// Adds the result of a later step.
@@ -44,7 +46,9 @@ impl PublishedZone {
     pub(super) fn enqueue(&mut self, plan: Plan, scope: &Scope) {
         let changed: HashSet<&OwnerName> = plan.changes.iter().map(Change::owner).collect();
         let planned: Vec<OwnerName> = match scope {
-            Scope::Zone => self.queue.names().chain(self.queue.blocked().map(|(_, by)| by)).cloned().collect(),
+            Scope::Zone => {
+                self.queue.names().chain(self.queue.blocked().map(|(_, blocker)| blocker)).cloned().collect()
+            }
             Scope::Names(names) => names.iter().cloned().collect(),
         };
         for owner in &planned {
@@ -57,11 +61,11 @@ impl PublishedZone {
             self.queue.push(change.clone(), urgency, self.publisher.cost(&self.apex, change).into());
         }
         // Names that are up to date by now, are held, or are not ours to change need no retry.
-        let is_open = |owner: &OwnerName| !scope.has(owner) || changed.contains(owner);
+        let is_unresolved = |owner: &OwnerName| !scope.contains(owner) || changed.contains(owner);
         let refused = plan.skipped.iter().filter(|one| matches!(one.why, SkipReason::Quarantined(_)));
         let refused: HashSet<&OwnerName> = refused.map(|one| &one.owner).collect();
-        self.quarantine.retain(|owner, _| is_open(owner) || refused.contains(owner));
-        self.tries.retain(|owner, _| is_open(owner));
+        self.quarantine.retain(|owner, _| is_unresolved(owner) || refused.contains(owner));
+        self.attempts.retain(|owner, _| is_unresolved(owner));
         for held in &plan.held {
             let HeldWhy::Loss { cause, .. } = &held.why else { continue };
             let cause: Arc<str> = cause.as_str().into();
@@ -69,31 +73,32 @@ impl PublishedZone {
         }
         // The cause of a name that is up to date no longer matters.
         let waiting: HashSet<&OwnerName> = plan.held_names().chain(plan.skipped.iter().map(|one| &one.owner)).collect();
-        self.causes.retain(|owner, _| is_open(owner) || waiting.contains(owner));
-        self.last = match scope {
+        self.causes.retain(|owner, _| is_unresolved(owner) || waiting.contains(owner));
+        self.last_plan = match scope {
             Scope::Zone => plan,
-            Scope::Names(names) => merged(&self.last, plan, names),
+            Scope::Names(names) => merge_plans(&self.last_plan, plan, names),
         };
     }
 
-    /// Continues a step until nothing more can be sent. What is left is in [`Step::again`].
+    /// Sends batches until nothing more can be sent. Returns `step` with their results, and with the unsent names in
+    /// [`Step::again`].
     pub(super) async fn flush(&mut self, source: &dyn WantedSource, mut step: Step, now: Timestamp) -> Step {
-        let began = Instant::now();
-        // A conflict concerns only its own batch.
+        let started = Instant::now();
+        // A conflict affects only its own batch, so sending continues.
         while let (Some(time), None | Some(PublishError::Conflict { .. })) = (self.next_batch(), &step.error) {
             if time > Instant::now() {
                 tokio::time::sleep_until(time).await;
             }
-            step.add(self.send(source, later(now, began)).await.0);
+            step.add(self.send(source, current_time(now, started)).await.0);
         }
         step.again.extend(self.queue.names().cloned());
         for owner in &step.again {
-            self.queue.set(owner, State::Stale);
+            self.queue.set_state(owner, ChangeState::Stale);
         }
         step
     }
 
-    /// Sends the next batch, if the budget allows one. Also returns the names whose change was made.
+    /// Sends the next batch, if the rate limit allows one. Also returns the names whose change is complete.
     pub(crate) async fn send(&mut self, source: &dyn WantedSource, now: Timestamp) -> (Step, Vec<OwnerName>) {
         let publisher = self.publisher.clone();
         self.queue.resume(Instant::now());
@@ -103,20 +108,20 @@ impl PublishedZone {
             let claim =
                 publisher.budget().map(|budget| budget.claim(publisher.name(), &self.apex, self.queue.demands()));
             if matches!(claim, Some(None)) {
-                self.next_claim = Some(Instant::now() + POLL);
+                self.next_claim = Some(Instant::now() + TOKEN_POLL_INTERVAL);
                 break;
             }
             let grant = claim.flatten();
-            let batch = self.pick(grant.as_ref());
+            let batch = self.pick_batch(grant.as_ref());
             if let Some(replanned) = self.replan_outdated(source, &batch, now).await {
                 step.add(replanned);
             } else if !batch.is_empty() {
                 let batch = self.with_unchecked(source, batch).await;
-                step.add(self.carry_out(batch, grant, now, &mut done).await);
+                step.add(self.apply_batch(batch, grant, now, &mut done).await);
                 break;
             }
         }
-        self.queue.round += 1;
+        self.queue.generation += 1;
         if step.error == Some(PublishError::NotLeader) {
             step.again.extend(self.queue.names().cloned());
             self.forget();
@@ -127,40 +132,41 @@ impl PublishedZone {
         (step, done)
     }
 
-    /// Takes the most urgent changes that wait for no other.
-    fn pick(&mut self, grant: Option<&Grant<'_>>) -> Vec<Arc<Change>> {
+    /// Picks the most urgent changes that are not blocked. A blocked change may contribute an interim change.
+    fn pick_batch(&mut self, grant: Option<&Grant<'_>>) -> Vec<Arc<Change>> {
         let Some(current) = &self.current else { return Vec::new() };
         let mut order = grant.map_or(Urgency::ALL.to_vec(), |grant| vec![grant.urgency]);
-        let most = self.publisher.capabilities().max_groups.max(1);
-        if grant.is_none() && self.queue.names().len() > most {
-            self.batches += 1;
-            order.rotate_left(if self.batches.is_multiple_of(FAIR_EVERY) {
-                1 + self.batches / FAIR_EVERY % 3
+        let max_changes = self.publisher.capabilities().max_groups.max(1);
+        if grant.is_none() && self.queue.names().len() > max_changes {
+            self.partial_batches += 1;
+            order.rotate_left(if self.partial_batches.is_multiple_of(FAIRNESS_INTERVAL) {
+                1 + self.partial_batches / FAIRNESS_INTERVAL % 3
             } else {
                 0
             });
         }
-        let held = self.last.held_names().cloned().collect();
+        let held = self.last_plan.held_names().cloned().collect();
         let (mut batch, mut tokens) = (Vec::new(), grant.map_or(u64::MAX, |grant| grant.tokens));
         while let Some(entry) = order.iter().find_map(|urgency| self.queue.first(*urgency)) {
             let (change, urgency, cost) = (entry.change.clone(), entry.urgency, entry.cost);
-            if batch.len() == most || cost > tokens {
+            if batch.len() == max_changes || cost > tokens {
                 break;
             }
             let references = References { zone: self, current, held: &held };
             let blocker = references.blocker(&change);
             let is_imminent = |name: &OwnerName| {
                 self.queue.get(name).is_some_and(|other| {
-                    matches!(other.state, State::Ready | State::Picked) && references.blocker(&other.change).is_none()
+                    matches!(other.state, ChangeState::Ready | ChangeState::Picked)
+                        && references.blocker(&other.change).is_none()
                 })
             };
-            let waits = entry.state == State::Interim || blocker.as_ref().is_some_and(|name| !is_imminent(name));
-            let interim = if waits { references.interim(&change) } else { None };
+            let waits = entry.state == ChangeState::Interim || blocker.as_ref().is_some_and(|name| !is_imminent(name));
+            let interim = if waits { references.interim_change(&change) } else { None };
             if let (Some(blocker), None) = (blocker, &interim) {
                 self.queue.promote(&blocker, urgency);
-                self.queue.set(change.owner(), State::Blocked(blocker));
+                self.queue.set_state(change.owner(), ChangeState::Blocked(blocker));
             } else {
-                self.queue.set(change.owner(), State::Picked);
+                self.queue.set_state(change.owner(), ChangeState::Picked);
                 tokens -= cost;
                 batch.push(interim.map_or(change, Arc::new));
             }
@@ -168,21 +174,22 @@ impl PublishedZone {
         batch
     }
 
-    /// Plans a batch again, and returns it to the queue, if one of its changes may no longer be the wanted one.
+    /// If a change in the batch may be outdated, plans the batch again and returns it to the queue. Returns `None` if
+    /// the batch can be sent.
     async fn replan_outdated(
         &mut self,
         source: &dyn WantedSource,
         batch: &[Arc<Change>],
         now: Timestamp,
     ) -> Option<Step> {
-        let outdated = self.outdated(source, batch).await.transpose()?;
+        let outdated = self.check_outdated(source, batch).await.transpose()?;
         let (known, unknown): (BTreeSet<_>, _) =
             batch.iter().map(|change| change.owner().clone()).partition(|owner| self.is_known(owner));
         let mut step = match outdated {
-            // Other names may be lost too, and the guard has to see them together.
-            Ok(true) => self.bring_about(source, Scope::Zone, now).await,
+            // Other names may have been deleted too, and the guard must count all deletions together.
+            Ok(true) => self.plan_and_enqueue(source, Scope::Zone, now).await,
             Ok(false) => Step::default(),
-            Err(error) => failed(error, Scope::Zone),
+            Err(error) => failed_step(error, Scope::Zone),
         };
         if step.error.is_none() {
             step = self.plan(source, Scope::Names(known), now).await;
@@ -191,30 +198,37 @@ impl PublishedZone {
         }
         step.again.extend(unknown);
         for owner in &step.again {
-            self.queue.set(owner, State::Stale);
+            self.queue.set_state(owner, ChangeState::Stale);
         }
         Some(step)
     }
 
-    /// `None` if the batch is still wanted; otherwise whether one of its names is now to be deleted instead.
-    async fn outdated(&self, source: &dyn WantedSource, batch: &[Arc<Change>]) -> Result<Option<bool>, PublishError> {
+    /// Returns `None` if the batch is up to date. Otherwise returns whether the new plan deletes one of its names.
+    async fn check_outdated(
+        &self,
+        source: &dyn WantedSource,
+        batch: &[Arc<Change>],
+    ) -> Result<Option<bool>, PublishError> {
         let entries = batch.iter().filter_map(|change| self.queue.get(change.owner()));
-        let old: HashMap<_, _> =
-            entries.filter(|one| one.round != self.queue.round).map(|one| (one.change.owner(), &one.change)).collect();
-        let is_doubtful = batch.iter().any(|change| self.doubtful.contains(change.owner()));
+        let old: HashMap<_, _> = entries
+            .filter(|one| one.generation != self.queue.generation)
+            .map(|one| (one.change.owner(), &one.change))
+            .collect();
+        let is_invalidated = batch.iter().any(|change| self.invalidated.contains(change.owner()));
         let Some(current) = self.current.as_ref().filter(|_| !old.is_empty()) else {
-            return Ok(is_doubtful.then_some(false));
+            return Ok(is_invalidated.then_some(false));
         };
         let names =
             batch.iter().map(|change| change.owner()).filter(|owner| old.contains_key(owner)).cloned().collect();
         let (plan, _) = self.draft(source, Some(&names), current).await?;
         let (same, other): (Vec<_>, Vec<_>) = plan.changes.iter().partition(|change| {
-            old.get(change.owner()).is_some_and(|old| is_same(old, change) && old.before() == change.before())
+            old.get(change.owner()).is_some_and(|old| has_same_result(old, change) && old.before() == change.before())
         });
-        Ok((is_doubtful || same.len() < old.len()).then(|| other.iter().any(|change| change.after().is_none())))
+        Ok((is_invalidated || same.len() < old.len()).then(|| other.iter().any(|change| change.after().is_none())))
     }
 
-    async fn carry_out(
+    /// Applies a batch, and updates the cache, the queue and the quarantine. Adds the completed names to `done`.
+    async fn apply_batch(
         &mut self,
         batch: Vec<Arc<Change>>,
         grant: Option<Grant<'_>>,
@@ -223,24 +237,24 @@ impl PublishedZone {
     ) -> Step {
         let changes: BTreeMap<OwnerName, &Change> =
             batch.iter().map(|change| (change.owner().clone(), &**change)).collect();
-        self.since.extend(changes.keys().cloned());
-        if let Some(since) = &mut self.since_preview {
-            since.extend(changes.keys().cloned());
+        self.changed_during_read.extend(changes.keys().cloned());
+        if let Some(changed) = &mut self.changed_during_preview {
+            changed.extend(changes.keys().cloned());
         }
-        let (began, copies) = (Instant::now(), batch.iter().map(|change| Change::clone(change)).collect());
+        let (started, copies) = (Instant::now(), batch.iter().map(|change| Change::clone(change)).collect());
         let mut applied = apply_changes(&*self.publisher, &self.apex, &self.manager, &self.leadership, copies).await;
-        let handed_back = grant.and_then(|grant| handed_back(grant, &mut applied));
+        let deferred = grant.and_then(|grant| handle_throttling(grant, &mut applied));
         if !applied.done.is_empty() {
-            self.time_per_change = began.elapsed() / u32::try_from(batch.len()).unwrap_or(u32::MAX);
+            self.time_per_change = started.elapsed() / u32::try_from(batch.len()).unwrap_or(u32::MAX);
         }
-        // After other errors, the queue keeps the release.
+        // After any other failure, an operator's release stays valid for the queued changes.
         if !applied.done.is_empty() || applied.refused.len() == batch.len() {
             self.guard.carried_out(!applied.done.is_empty());
         }
-        for (owner, standing) in &mut applied.done {
+        for (owner, existing) in &mut applied.done {
             self.quarantine.remove(owner);
             self.causes.remove(owner);
-            self.note_result(owner, standing.take());
+            self.update_cache(owner, existing.take());
         }
         if applied.error.is_none() {
             self.apply_by_type(&changes, &mut applied).await;
@@ -248,48 +262,51 @@ impl PublishedZone {
         for owner in applied.unknown.keys() {
             self.doubt(owner.clone());
         }
-        self.tries.retain(|owner, _| !changes.contains_key(owner) || applied.unknown.contains_key(owner));
+        self.attempts.retain(|owner, _| !changes.contains_key(owner) || applied.unknown.contains_key(owner));
         if applied.error.is_none() {
-            self.give_up(&changes, &mut applied);
+            self.refuse_ignored_changes(&changes, &mut applied);
         }
         let (mut again, held) = (BTreeSet::new(), HashSet::new());
         for change in &batch {
             let owner = change.owner();
-            let is_whole = self.queue.get(owner).is_some_and(|entry| Arc::ptr_eq(&entry.change, change));
+            let is_full_change = self.queue.get(owner).is_some_and(|entry| Arc::ptr_eq(&entry.change, change));
             change.after().into_iter().for_each(|after| self.referrers.add(after));
             self.queue.unblock(owner);
-            if let Some(words) = applied.refused.get(owner) {
-                // What is refused waits from now on, however long this has taken.
-                self.refuse(change, words, later(now, began));
-            } else if let Some(state) = handed_back.as_ref().filter(|_| applied.left.contains(owner)) {
-                let has_interim = |current| References { zone: self, current, held: &held }.interim(change).is_some();
-                let is_split = is_whole && *state != State::Ready && self.current.as_ref().is_some_and(has_interim);
-                self.queue.set(owner, if is_split { State::Interim } else { state.clone() });
+            if let Some(message) = applied.refused.get(owner) {
+                // The backoff starts at the end of the call, however long that took.
+                self.quarantine_change(change, message, current_time(now, started));
+            } else if let Some(state) = deferred.as_ref().filter(|_| applied.left.contains(owner)) {
+                let has_interim =
+                    |current| References { zone: self, current, held: &held }.interim_change(change).is_some();
+                let is_split =
+                    is_full_change && *state != ChangeState::Ready && self.current.as_ref().is_some_and(has_interim);
+                self.queue.set_state(owner, if is_split { ChangeState::Interim } else { state.clone() });
             } else if applied.left.contains(owner) || applied.unknown.contains_key(owner) {
-                self.queue.set(owner, State::Stale);
+                self.queue.set_state(owner, ChangeState::Stale);
                 again.insert(owner.clone());
-            } else if is_whole {
+            } else if is_full_change {
                 self.queue.remove(owner);
                 done.push(owner.clone());
             } else {
-                // The rest of the change is found to be outdated when it is picked.
-                self.queue.set(owner, State::Ready);
+                // Only an interim change was applied. The rest is planned again when it is next picked.
+                self.queue.set_state(owner, ChangeState::Ready);
             }
         }
         Step { done: applied.done.len(), again, error: applied.error, receipts: applied.receipts, calls: applied.calls }
     }
 
     /// Moves a change from the queue to the quarantine.
-    fn refuse(&mut self, change: &Change, words: &str, now: Timestamp) {
-        let before = self.quarantine.get(change.owner()).filter(|one| is_same(&one.change, change));
+    fn quarantine_change(&mut self, change: &Change, message: &str, now: Timestamp) {
+        let before = self.quarantine.get(change.owner()).filter(|one| has_same_result(&one.change, change));
         let attempts = before.map_or(0, |one| one.attempts) + 1;
-        let until = now.plus_seconds(i64::try_from(BACKOFF.delay(attempts - 1).as_secs()).unwrap_or(i64::MAX));
-        let one = Quarantined { words: words.to_owned(), attempts, until, change: change.clone() };
+        let until =
+            now.plus_seconds(i64::try_from(QUARANTINE_BACKOFF.delay(attempts - 1).as_secs()).unwrap_or(i64::MAX));
+        let one = Quarantined { words: message.to_owned(), attempts, until, change: change.clone() };
         self.quarantine.insert(change.owner().clone(), one);
         self.queue.remove(change.owner());
     }
 
-    /// When to call [`PublishedZone::send`]; none if only a new plan can give it something to do.
+    /// When to call [`PublishedZone::send`]; `None` if nothing can be sent until the next plan.
     pub(crate) fn next_batch(&self) -> Option<Instant> {
         self.current.as_ref()?;
         if self.queue.has_ready() {
@@ -303,31 +320,33 @@ impl PublishedZone {
     }
 
     /// Moves the queued changes of these names ahead of routine work. Returns false if there are none.
-    pub(crate) fn hasten(&mut self, names: &BTreeSet<OwnerName>) -> bool {
+    pub(crate) fn prioritize(&mut self, names: &BTreeSet<OwnerName>) -> bool {
         for owner in names {
             self.queue.promote(owner, Urgency::AvailabilityZone);
         }
         self.next_batch().is_some() && names.iter().any(|owner| self.is_queued(owner))
     }
 
-    /// The number of queued changes, while any can be sent.
+    /// The number of queued changes, or 0 if none can be sent until the next plan.
     pub(crate) fn queued(&self) -> usize {
         self.next_batch().map_or(0, |_| self.queue.names().len())
     }
 
-    /// The changes that wait for a name whose own change is not on its way.
-    pub(crate) fn stuck(&self) -> impl Iterator<Item = Skipped> {
+    /// Reports the changes that wait for a name whose own change is not about to be sent.
+    pub(crate) fn blocked_changes(&self) -> impl Iterator<Item = Skipped> {
         let is_idle = self.next_batch().is_none();
-        self.queue.blocked().filter(move |(_, by)| is_idle || !self.is_queued(by)).map(|(owner, by)| Skipped {
-            owner: owner.clone(),
-            why: SkipReason::Unsettled(format!(
-                "{by} has to change first, or {} would lead nowhere",
-                if self.cuts.above(owner).is_some() { "the delegation" } else { "a CNAME or alias" }
-            )),
+        self.queue.blocked().filter(move |(_, blocker)| is_idle || !self.is_queued(blocker)).map(|(owner, blocker)| {
+            Skipped {
+                owner: owner.clone(),
+                why: SkipReason::Unsettled(format!(
+                    "{blocker} has to change first, or {} would lead nowhere",
+                    if self.cuts.above(owner).is_some() { "the delegation" } else { "a CNAME or alias" }
+                )),
+            }
         })
     }
 
-    /// The time that the queue takes at the budget's rate, or else at that of the last batch.
+    /// Estimates how long the queue will take, from the rate limit or else from the speed of the last batch.
     pub(crate) fn backlog(&self) -> Duration {
         let cost = self.queue.cost();
         let Some(budget) = self.publisher.budget() else {
@@ -339,15 +358,18 @@ impl PublishedZone {
     }
 }
 
-/// The state of the changes that a publisher with a budget has handed back, which is no error.
-fn handed_back(grant: Grant<'_>, applied: &mut Applied) -> Option<State> {
+/// Finishes a grant of the rate limiter. If the batch was throttled, returns the queue state for its unsent changes,
+/// and clears the error unless that has happened too often in a row.
+fn handle_throttling(grant: Grant<'_>, applied: &mut Applied) -> Option<ChangeState> {
     let throttled = grant.finish(matches!(applied.error, Some(PublishError::Throttled { after: None, .. })));
     let Some(PublishError::Throttled { after, .. }) = applied.error else { return None };
     applied.error.take_if(|_| throttled < MAX_THROTTLED);
-    Some(after.map_or(State::Ready, |wait| State::Postponed(Instant::now() + wait.max(POLL))))
+    Some(
+        after.map_or(ChangeState::Ready, |wait| ChangeState::Postponed(Instant::now() + wait.max(TOKEN_POLL_INTERVAL))),
+    )
 }
 
-/// The present time, if it was `now` at `began`.
-fn later(now: Timestamp, began: Instant) -> Timestamp {
-    now.plus_seconds(i64::try_from(began.elapsed().as_secs()).unwrap_or(0))
+/// Advances `now`, the wall-clock time at `started`, to the present.
+fn current_time(now: Timestamp, started: Instant) -> Timestamp {
+    now.plus_seconds(i64::try_from(started.elapsed().as_secs()).unwrap_or(0))
 }

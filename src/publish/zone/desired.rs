@@ -1,4 +1,4 @@
-//! The wanted records of a zone, in the form of a publisher.
+//! Fetches the desired records of a zone, translates them for a publisher, and drafts a plan.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,51 +14,50 @@ use mcdns_plan::{
 
 use super::{
     Neighbour, PublishedZone,
-    outdated::Outdated,
-    reading::{is_theirs, others},
+    outdated::Restrictions,
+    reading::{colocated_zones, is_in_any_zone},
 };
 use crate::{
     Limitation, PublishError, Retry, RoutedName, Translation, Unpublishable, delegation::Delegation,
     lease::record_name, ownership::parse_labels,
 };
 
-/// The source of the records that a zone should hold; it is queried afresh each time.
+/// The source of a zone's desired records. It is queried again for every plan.
 pub trait WantedSource: Send + Sync + 'static {
-    /// All names, with empty levels according to the publisher's settings; none if there is no such zone.
+    /// All names, with empty levels according to the publisher's settings; `None` if there is no such zone.
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>>;
 
-    /// One name, as in [`WantedSource::wanted_names`]. The outer option is none if there is no such zone.
+    /// One name, as in [`WantedSource::wanted_names`]. The outer option is `None` if there is no such zone.
     fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>>;
 
-    /// Those of these names that are wanted, as in [`WantedSource::wanted_name`]; none if there is no such zone.
-    /// Override it if one query is cheaper than many.
+    /// Like [`WantedSource::wanted_name`] for several names. It omits those that should not exist, and returns `None`
+    /// if there is no such zone. Override it if one query is cheaper than many.
     fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
-        let asked: Option<Vec<_>> = owners.iter().map(|owner| self.wanted_name(apex, owner)).collect();
-        Some(asked?.into_iter().flatten().collect())
+        let names: Option<Vec<_>> = owners.iter().map(|owner| self.wanted_name(apex, owner)).collect();
+        Some(names?.into_iter().flatten().collect())
     }
 
-    /// The given names, or all, with their routed sets; none if there is no such zone. The loop calls this. By default,
-    /// no name has routed sets.
+    /// The given names, or all, with their routed sets; `None` if there is no such zone. The publishing loop calls this
+    /// method. By default, no name has routed sets.
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         let names = owners.map_or_else(|| self.wanted_names(apex), |owners| self.wanted_of(apex, owners))?;
         Some(names.into_iter().map(RoutedName::from).collect())
     }
 
-    /// Those of these names that a health check or a drain has emptied. The guard does not count their deletion as a
-    /// loss.
+    /// The names among `owners` that a health check or a drain has emptied. The deletion guard does not count them.
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let _ = owners;
         BTreeSet::new()
     }
 
-    /// Why names may be missing although they exist, if that is so. No name is then deleted, except those in
+    /// Returns a reason if the source may be missing names that exist. No name is then deleted, except those in
     /// [`WantedSource::withdrawn_names`].
     fn incomplete(&self) -> Option<String> {
         None
     }
 
-    /// The targets that the source has seen at those of these names, or of all, that are only partly known and have
-    /// lost a target. The wanted targets replace these, and other published addresses stay.
+    /// For each name that is only partly known and has lost a target, the targets that the source has seen there.
+    /// `owners` limits the names. The desired targets replace these, and other published addresses stay.
     fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
         let _ = owners;
         BTreeMap::new()
@@ -71,149 +70,157 @@ pub trait WantedSource: Send + Sync + 'static {
         BTreeSet::new()
     }
 
-    /// Those of these policies whose version among linked sites is higher than `version`.
+    /// The subset of `policies` whose version, as shared among linked sites, is higher than `version`.
     #[doc(hidden)]
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         let _ = (version, policies);
         BTreeSet::new()
     }
 
-    /// The delegation of a zone; none if the zone is not served.
+    /// The delegation of a zone; `None` if the zone is not served.
     #[doc(hidden)]
     fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
         let _ = zone;
         None
     }
 
-    /// Causes of changed names that have not been passed to [`PublishedZone::note_causes`] yet. Queried after the
-    /// names: a comparison also finds changes made since it was requested, and the guard must count them under their
+    /// The causes of changes that have not been passed to [`PublishedZone::note_causes`] yet. It is called after the
+    /// names are fetched, because those may include newer changes, which the deletion guard must count under the right
     /// cause.
     fn untold_causes(&self) -> BTreeMap<OwnerName, Arc<str>> {
         BTreeMap::new()
     }
 }
 
-/// The name without ownership records of external-dns, which it keeps in mcdns through the webhook; none if it has nothing
-/// else. Elsewhere they would say that external-dns owns what mcdns publishes.
-fn without_marks(mut name: RoutedName) -> Option<RoutedName> {
-    let is_mark = |rrset: &Rrset| {
+/// Removes the ownership TXT records that external-dns stores in mcdns through the webhook. At a provider they would
+/// claim that external-dns owns what mcdns publishes. Returns `None` if the name had only such records.
+fn without_ownership_records(mut name: RoutedName) -> Option<RoutedName> {
+    let is_ownership_record = |rrset: &Rrset| {
         let mut texts = rrset.data().iter().map(|data| display_rdata(rrset.record_type, data));
         rrset.record_type == RecordType::TXT && texts.all(|text| parse_labels(&text).is_some())
     };
-    let had_some = !name.is_empty();
-    name.wanted.rrsets.retain(|rrset| !is_mark(rrset));
-    name.routed.retain(|set| !is_mark(&set.rrset));
-    (!had_some || !name.is_empty()).then_some(name)
+    let had_records = !name.is_empty();
+    name.wanted.rrsets.retain(|rrset| !is_ownership_record(rrset));
+    name.routed.retain(|set| !is_ownership_record(&set.rrset));
+    (!had_records || !name.is_empty()).then_some(name)
 }
 
-/// The wanted records of a zone, in the form of a publisher.
+/// The desired records of a zone as translated for a publisher, with the context that the deletion guard needs.
 #[derive(Default)]
-pub(super) struct Wishes {
-    desired: BTreeMap<OwnerName, Desired>,
+pub(super) struct DesiredRecords {
+    records: BTreeMap<OwnerName, Desired>,
     pub(super) omissions: BTreeMap<OwnerName, Vec<Omission>>,
     /// False if the source does not have the zone.
     pub(super) zone_known: bool,
-    /// Causes of changed names that the zone does not have yet.
+    /// The result of [`WantedSource::untold_causes`].
     pub(super) causes: BTreeMap<OwnerName, Arc<str>>,
     /// Names that are deleted because of a health check, a drain or a delegation.
     pub(super) withdrawn: BTreeSet<OwnerName>,
-    /// Names that have to be planned together with these.
+    /// Further names that must be part of the same plan.
     pub(super) related: BTreeSet<OwnerName>,
     limitations: BTreeMap<OwnerName, Vec<Limitation>>,
 }
 
 impl PublishedZone {
-    /// The unguarded plan for these names, or for the whole zone.
+    /// Plans these names, or the whole zone. The quarantine and the deletion guard are not applied yet.
     pub(super) async fn draft(
         &self,
         source: &dyn WantedSource,
         names: Option<&BTreeSet<OwnerName>>,
         current: &CurrentZone,
-    ) -> Result<(Plan, Wishes), PublishError> {
+    ) -> Result<(Plan, DesiredRecords), PublishError> {
         if self.cuts.zones.is_empty() {
-            self.draft_as(source, names, current, true).await
+            self.draft_records(source, names, current, true).await
         } else {
             Box::pin(self.draft_with_delegations(source, names, current, true)).await
         }
     }
 
-    /// Like [`PublishedZone::draft`]. Without `has_checks`, the provider is not asked to run health checks.
-    pub(super) async fn draft_as(
+    /// Like [`PublishedZone::draft`], but ignores `delegate`. Without `with_health_checks`, the provider is not asked
+    /// to run health checks.
+    pub(super) async fn draft_records(
         &self,
         source: &dyn WantedSource,
         names: Option<&BTreeSet<OwnerName>>,
         current: &CurrentZone,
-        has_checks: bool,
-    ) -> Result<(Plan, Wishes), PublishError> {
-        self.draft_of(|| source.routed_names(&self.apex, names), source, names, current, has_checks).await
+        with_health_checks: bool,
+    ) -> Result<(Plan, DesiredRecords), PublishError> {
+        self.draft_from(|| source.routed_names(&self.apex, names), source, names, current, with_health_checks).await
     }
 
-    /// Like [`PublishedZone::draft_as`], for the names that `wanted` returns.
-    pub(super) async fn draft_of(
+    /// Like [`PublishedZone::draft_records`], for the names that `wanted` returns.
+    pub(super) async fn draft_from(
         &self,
         wanted: impl FnOnce() -> Option<Vec<RoutedName>>,
         source: &dyn WantedSource,
         names: Option<&BTreeSet<OwnerName>>,
         current: &CurrentZone,
-        has_checks: bool,
-    ) -> Result<(Plan, Wishes), PublishError> {
-        // Asked first: the source may become complete after it has returned the names.
-        let (incomplete, mut outdated) = (source.incomplete(), self.lease().and_then(Outdated::of));
+        with_health_checks: bool,
+    ) -> Result<(Plan, DesiredRecords), PublishError> {
+        // Checked first, because the source may become complete just after it has returned incomplete names.
+        let (incomplete, mut restrictions) = (source.incomplete(), self.lease().and_then(Restrictions::of));
         let wanted = wanted();
-        let mut wishes = Wishes { causes: source.untold_causes(), zone_known: wanted.is_some(), ..Wishes::default() };
+        let mut desired = DesiredRecords {
+            causes: source.untold_causes(),
+            zone_known: wanted.is_some(),
+            ..DesiredRecords::default()
+        };
         let mut wanted = wanted.unwrap_or_default();
-        self.flatten_blocked_fallbacks(source, &mut wanted, current, &mut wishes);
-        wishes.related.extend(names.into_iter().flat_map(|names| self.skipped_levels(names)));
+        self.flatten_blocked_fallbacks(source, &mut wanted, current, &mut desired);
+        desired.related.extend(names.into_iter().flat_map(|names| self.skipped_levels(names)));
         let known =
-            if incomplete.is_some() && wishes.zone_known { source.known_targets(names) } else { BTreeMap::new() };
-        let reduced =
-            outdated.as_mut().map(|outdated| outdated.review(self, source, names, &mut wanted, &known, current));
-        let routed = self.amend(&mut wanted, &known, current);
-        for policy in wanted.iter_mut().filter(|_| !has_checks).filter_map(|name| name.policy.as_mut()) {
+            if incomplete.is_some() && desired.zone_known { source.known_targets(names) } else { BTreeMap::new() };
+        let reduced = restrictions
+            .as_mut()
+            .map(|restrictions| restrictions.restrict_names(self, source, names, &mut wanted, &known, current));
+        let routed = self.keep_unread_addresses(&mut wanted, &known, current);
+        for policy in wanted.iter_mut().filter(|_| !with_health_checks).filter_map(|name| name.policy.as_mut()) {
             Arc::make_mut(policy).check = None;
         }
-        self.translate(wanted, current, &mut wishes).await?;
-        wishes.desired.extend(routed.into_iter().chain(reduced.into_iter().flatten()));
-        if has_checks {
-            self.limitations.replace(names, std::mem::take(&mut wishes.limitations));
+        self.translate(wanted, current, &mut desired).await?;
+        desired.records.extend(routed.into_iter().chain(reduced.into_iter().flatten()));
+        if with_health_checks {
+            self.limitations.replace(names, std::mem::take(&mut desired.limitations));
         }
-        let Wishes { desired, omissions, .. } = &wishes;
+        let DesiredRecords { records, omissions, .. } = &desired;
         let names: BTreeSet<&OwnerName> = match names {
             Some(names) => names.iter().collect(),
-            None => current.names.keys().chain(desired.keys()).collect(),
+            None => current.names.keys().chain(records.keys()).collect(),
         };
         let publisher = self.publisher.name();
-        let plan = plan_with_omissions(publisher, &self.apex, current, desired, omissions, names, self.options);
+        let plan = plan_with_omissions(publisher, &self.apex, current, records, omissions, names, self.options);
         let deleted = plan.changes.iter().filter(|change| change.after().is_none());
         let deleted: BTreeSet<OwnerName> = deleted.map(|change| change.owner().clone()).collect();
-        if !deleted.is_empty() && outdated.as_ref().is_none_or(Outdated::knows_all_sites) {
-            wishes.withdrawn = source.withdrawn_names(&deleted);
+        if !deleted.is_empty() && restrictions.as_ref().is_none_or(Restrictions::knows_all_sites) {
+            desired.withdrawn = source.withdrawn_names(&deleted);
         }
         let mut kept = if incomplete.is_some() { deleted } else { BTreeSet::new() };
-        if let Some(outdated) = &outdated {
-            kept.extend(plan.changes.iter().filter(|one| !outdated.allows(one)).map(|one| one.owner().clone()));
+        if let Some(restrictions) = &restrictions {
+            kept.extend(plan.changes.iter().filter(|one| !restrictions.allows(one)).map(|one| one.owner().clone()));
         }
-        let Some(why) = incomplete.or(outdated.map(|outdated| outdated.reason)) else { return Ok((plan, wishes)) };
-        let kept = &kept - &wishes.withdrawn;
+        let Some(why) = incomplete.or(restrictions.map(|restrictions| restrictions.reason)) else {
+            return Ok((plan, desired));
+        };
+        let kept = &kept - &desired.withdrawn;
         let Plan { publisher, zone, mut changes, mut skipped, .. } = plan;
         changes.retain(|change| !kept.contains(change.owner()));
         skipped.extend(kept.into_iter().map(|owner| Skipped { owner, why: SkipReason::Unsettled(why.clone()) }));
-        Ok((Plan::new(&publisher, zone, changes, skipped), wishes))
+        Ok((Plan::new(&publisher, zone, changes, skipped), desired))
     }
 
-    /// True if the system is known to hold the addresses that are wanted at these names now.
+    /// Whether the provider is known to have the desired addresses at these names.
     pub async fn holds(&self, source: &dyn WantedSource, names: &BTreeSet<OwnerName>) -> bool {
-        let Some(current) = self.current.as_ref().filter(|_| self.doubtful.is_disjoint(names)) else { return false };
+        let Some(current) = self.current.as_ref().filter(|_| self.invalidated.is_disjoint(names)) else { return false };
         let draft = Box::pin(self.draft_with_delegations(source, Some(names), current, false));
-        let Ok((plan, wishes)) = draft.await else { return false };
-        // Ignored properties and other types do not keep traffic anywhere.
+        let Ok((plan, desired)) = draft.await else { return false };
+        // Ignored properties and omitted records of other types do not affect where traffic goes.
         let is_harmless = |skipped: &Skipped| {
-            wishes.omissions.get(&skipped.owner).into_iter().flatten().any(|omission| {
+            desired.omissions.get(&skipped.owner).into_iter().flatten().any(|omission| {
                 matches!(&skipped.why, SkipReason::Unpublishable(why) if *why == omission.why)
                     && omission.types.iter().all(|one| type_family(*one) != RecordType::A)
             })
         };
-        wishes.zone_known
+        desired.zone_known
             && names.iter().all(|name| !current.unreadable.contains_key(name))
             && plan.changes.iter().all(|change| !change.changed_families().contains(&RecordType::A))
             && plan.skipped.iter().all(is_harmless)
@@ -224,25 +231,25 @@ impl PublishedZone {
         &self,
         names: Vec<RoutedName>,
         current: &CurrentZone,
-        wishes: &mut Wishes,
+        desired: &mut DesiredRecords,
     ) -> Result<(), PublishError> {
         let mut fitting = Vec::with_capacity(names.len());
         let mut omit = |owner: &OwnerName, omissions: Vec<Omission>| {
             if !omissions.is_empty() {
-                wishes.omissions.entry(owner.clone()).or_default().extend(omissions);
+                desired.omissions.entry(owner.clone()).or_default().extend(omissions);
             }
         };
-        let others = others(&*self.publisher, &self.apex, &self.below).await?;
-        let ours = names.into_iter().filter(|name| !is_theirs(&others, &name.wanted.owner));
+        let colocated = colocated_zones(&*self.publisher, &self.apex, &self.child_zones).await?;
+        let ours = names.into_iter().filter(|name| !is_in_any_zone(&colocated, &name.wanted.owner));
         let lease = record_name(&self.manager, &self.apex);
-        for RoutedName { wanted, routed, policy } in ours.filter_map(without_marks) {
+        for RoutedName { wanted, routed, policy } in ours.filter_map(without_ownership_records) {
             let owner = wanted.owner.clone();
             if lease.as_ref() == Some(&owner) {
                 let why = "the name is reserved for the lease of linked sites; choose another one";
-                wishes.desired.insert(owner, Desired::Unpublishable(why.to_owned()));
+                desired.records.insert(owner, Desired::Unpublishable(why.to_owned()));
                 continue;
             }
-            match self.delegated(wanted).await? {
+            match self.with_provider_name_servers(wanted).await? {
                 Ok(wanted) => {
                     let name = RoutedName { wanted, routed, policy };
                     let fit = |part: &RoutedName| part.fit(self.publisher.capabilities());
@@ -253,47 +260,50 @@ impl PublishedZone {
                     }
                     omit(&owner, omissions);
                 }
-                Err(why) => _ = wishes.desired.insert(owner, Desired::Unpublishable(why.0)),
+                Err(why) => _ = desired.records.insert(owner, Desired::Unpublishable(why.0)),
             }
         }
         self.publisher.prepare_routed(&self.apex, &fitting).await?;
         for name in fitting {
             let translate = |part: &RoutedName| self.publisher.translate_routed(part);
-            let standing = current.names.get(&name.wanted.owner);
+            let existing = current.names.get(&name.wanted.owner);
             let (translation, mut omissions) =
-                if name.is_empty() { (None, Vec::new()) } else { name.largest_part(standing, translate) };
+                if name.is_empty() { (None, Vec::new()) } else { name.largest_part(existing, translate) };
             if let Some(policy) = &name.policy {
                 let output = format!("publisher {}", self.publisher.name());
                 let limitation =
                     |message| Limitation { policy: policy.source.clone(), output: output.clone(), message };
                 let limitations: Vec<_> = self.publisher.limitations(&name).into_iter().map(limitation).collect();
-                wishes.limitations.extend((!limitations.is_empty()).then(|| (name.wanted.owner.clone(), limitations)));
+                desired.limitations.extend((!limitations.is_empty()).then(|| (name.wanted.owner.clone(), limitations)));
             }
             let WantedName { owner, reason, unsettled, .. } = name.wanted;
             let Translation { group, ignored } = translation.unwrap_or_else(|| Group::new(owner.clone(), []).into());
             omissions.extend(ignored.into_iter().map(|why| Omission { types: Vec::new(), why }));
             omit(&owner, omissions);
-            let desired = match unsettled {
+            let records = match unsettled {
                 Some(why) => Desired::Unsettled { group, reason, why },
                 None => Desired::Group { group, reason },
             };
-            wishes.desired.insert(owner, desired);
+            desired.records.insert(owner, records);
         }
         Ok(())
     }
 
-    /// Replaces the delegation to our name servers by one to the system's own, if these serve the child zone. Our glue is
-    /// returned without RRsets, so that it is not wanted.
-    async fn delegated(&self, wanted: WantedName) -> Result<Result<WantedName, Unpublishable>, PublishError> {
+    /// If the provider's own name servers serve a child zone, points the delegation at them instead of ours. Our glue
+    /// is then returned without RRsets, so that it is not published.
+    async fn with_provider_name_servers(
+        &self,
+        wanted: WantedName,
+    ) -> Result<Result<WantedName, Unpublishable>, PublishError> {
         if wanted.infrastructure != Some(Infrastructure::Delegation) {
             return Ok(Ok(wanted));
         }
-        // The same zone may be published twice: for everybody, and in private.
-        for child in self.below.iter().filter(|child| wanted.owner.is_at_or_below(&child.apex)) {
-            let servers = match self.servers_of(child).await {
+        // The same zone may be published twice, as a public and as a private zone.
+        for child in self.child_zones.iter().filter(|child| wanted.owner.is_at_or_below(&child.apex)) {
+            let servers = match self.provider_name_servers(child).await {
                 Ok(Some(servers)) => servers,
                 Ok(None) => continue,
-                // A person has to fix the child zone; the rest of this one is published.
+                // An operator has to fix the child zone. The rest of this zone is still published.
                 Err(error) if error.retry() == Retry::Slowly => return Ok(Err(Unpublishable(error.to_string()))),
                 Err(error) => return Err(error),
             };
@@ -305,9 +315,9 @@ impl PublishedZone {
         Ok(Ok(wanted))
     }
 
-    /// The system's own name servers for a zone below; none if the delegation leads to ours.
-    async fn servers_of(&self, child: &Neighbour) -> Result<Option<Vec<OwnerName>>, PublishError> {
-        // Those who can ask a private zone need no delegation; others are referred to our servers.
+    /// The provider's name servers for a child zone; `None` if the delegation should point at ours.
+    async fn provider_name_servers(&self, child: &Neighbour) -> Result<Option<Vec<OwnerName>>, PublishError> {
+        // Clients of a private zone need no delegation, and all others are referred to our servers.
         if self.publisher.store(&self.apex).await?.private || child.publisher.store(&child.apex).await?.private {
             return Ok(None);
         }
@@ -322,7 +332,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_external_dns_notes_for_itself_is_not_published() {
+    fn ownership_records_of_external_dns_are_not_published() {
         let apex: OwnerName = "example.com".parse().expect("a name");
         let wanted = |texts: &[&str]| {
             let rrset = |text: &&str| {
@@ -344,8 +354,8 @@ mod tests {
                 infrastructure,
             })
         };
-        assert_eq!(without_marks(wanted(&["\"heritage=external-dns,external-dns/owner=default\""])), None);
+        assert_eq!(without_ownership_records(wanted(&["\"heritage=external-dns,external-dns/owner=default\""])), None);
         let ordinary = wanted(&["\"v=spf1 -all\""]);
-        assert_eq!(without_marks(ordinary.clone()), Some(ordinary));
+        assert_eq!(without_ownership_records(ordinary.clone()), Some(ordinary));
     }
 }
