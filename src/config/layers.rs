@@ -166,6 +166,15 @@ impl<'a> Layers<'a> {
         self.finish(field, found, default, |items| join(items, F::show))
     }
 
+    /// Parses the field's variable, or else its value in the file. Returns `None` if `skip` is true for that text.
+    pub(super) fn parse_unless<F: Format>(&mut self, field: &Field<F>, skip: fn(&str) -> bool) -> Option<F::Value> {
+        match self.variable(field) {
+            Some((name, text)) if !skip(&text) => Some(self.parse_variable::<F>(name, &text)?.value),
+            None if !skip(self.text(field)?) => self.parse(field),
+            _ => None,
+        }
+    }
+
     fn parse_variable<F: Format>(&mut self, name: String, text: &str) -> Option<Setting<F::Value>> {
         let value = F::parse(text).map_err(|misfit| self.refuse_variable(&name, misfit)).ok()?;
         Some(Setting { value, origin: Origin::Environment(name) })

@@ -335,7 +335,7 @@ impl Settings {
             Ok(Self {
                 rows,
                 source,
-                secret_sections: secret_files::SecretSections::new(file, root.clone()),
+                secret_sections: secret_files::SecretSections::new(file, root.clone(), &settings.keys),
                 ..settings
             })
         } else {

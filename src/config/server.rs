@@ -118,7 +118,7 @@ fn random_secret() -> Option<[u8; COOKIE_SECRET]> {
     })
 }
 
-pub(super) fn read_cookie_secrets(layers: &mut Layers<'_>, section: &schema::Cookies) -> Option<CookieSecrets> {
+fn read_cookie_secrets(layers: &mut Layers<'_>, section: &schema::Cookies) -> Option<CookieSecrets> {
     let current = layers.optional(&section.secret, None);
     let other = layers.optional(&section.other_secret, None);
     let file = layers.optional(&section.secret_file, None);
