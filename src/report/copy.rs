@@ -1,7 +1,7 @@
-//! Copies a version of a report to another place.
+//! Copies a version of a report to the host cluster of another site.
 //!
-//! A copy may skip versions, so the slots of the original are not safe for it. Each copy therefore chooses its own, and
-//! has the same shards and sequence number under an index of its own.
+//! A copy may skip versions, so a slot that is free in the original may be in use in the copy. Each copy therefore
+//! chooses its own slots and has its own index. The shards and the sequence number are the same.
 
 use std::sync::Arc;
 
@@ -10,13 +10,13 @@ use mcdns_model::{report::SiteReport, site::SiteHeader};
 
 use crate::{
     Objects, Reader, Unusable,
-    kept::better_lists,
+    merge::newer_lists,
     wire::{Index, MAX_DATA, Slot, encode},
 };
 
 /// The name of the index of a copy.
 pub const COPY_NAME: &str = "report";
-/// Higher sequence numbers count as damage, because a writer could not continue above all of them.
+/// A report with a higher sequence number counts as damaged, so that a writer always has room to continue above it.
 const MAX_SEQUENCE: u64 = 1 << 53;
 
 /// One complete version of a report, with its shards still encoded.
@@ -29,7 +29,7 @@ pub struct Encoded {
 }
 
 impl Encoded {
-    /// Takes the version that the index `name` describes.
+    /// Reads the version that the index `name` describes.
     pub fn read(objects: &Objects, name: &str) -> Result<Self, Unusable> {
         let get = |name: &str| match objects.get(name) {
             None => Err(Unusable::Missing(name.to_owned())),
@@ -43,42 +43,44 @@ impl Encoded {
         if sequence > MAX_SEQUENCE {
             return Err(Unusable::Damaged(name.to_owned(), "its sequence number is too high".to_owned()));
         }
-        let shards = index.shards.iter().enumerate().map(|(number, slot)| get(&slot.object(name, number)).cloned());
+        let shards =
+            index.shards.iter().enumerate().map(|(number, slot)| get(&slot.object_name(name, number)).cloned());
         let shards = shards.collect::<Result<_, _>>()?;
         Ok(Self { sequence, summary, index, shards })
     }
 
-    /// Its sequence number.
+    /// The sequence number of this version.
     pub fn sequence(&self) -> u64 {
         self.sequence
     }
 
-    /// Its header, if a linked site wrote it.
+    /// The site header. Only reports of linked sites have one.
     pub fn header(&self) -> Option<&SiteHeader> {
         self.index.site.as_ref()
     }
 
-    /// When a linked site wrote it.
+    /// When this version was written. Only linked sites record that.
     pub fn written(&self) -> Option<mcdns_model::Timestamp> {
         self.index.written
     }
 
-    /// The number of its shards.
+    /// The number of shards.
     pub fn shard_count(&self) -> usize {
         self.shards.len()
     }
 
-    /// Whether it has later entries than `report` in any list, whatever the sequence numbers are.
-    pub fn completes(&self, report: &SiteReport) -> bool {
-        !better_lists(report, &outline(&self.index)).is_empty()
+    /// Whether this version has newer data for a list that is unread or stale in `report`, even if `report` has the
+    /// higher sequence number.
+    pub fn has_newer_lists(&self, report: &SiteReport) -> bool {
+        !newer_lists(report, &without_shards(&self.index)).is_empty()
     }
 
-    /// Returns this version with the entries that the copy in `target` knows better, if there are any. A restored site must
-    /// take them over before it replaces that copy.
-    pub fn completed_from(&self, target: &Objects) -> Option<Arc<SiteReport>> {
-        let (_, found) = Index::read(target, COPY_NAME).ok()?;
-        let is_behind = !better_lists(&outline(&self.index), &outline(&found)).is_empty();
-        if !is_behind || found.site?.epoch != self.header()?.epoch {
+    /// Returns this version merged with the newer lists of the copy in `target`, or `None` if the copy has none. A site
+    /// that was restored from a backup must adopt those lists before it overwrites the copy.
+    pub fn merged_with_copy(&self, target: &Objects) -> Option<Arc<SiteReport>> {
+        let (_, existing) = Index::read(target, COPY_NAME).ok()?;
+        let is_behind = !newer_lists(&without_shards(&self.index), &without_shards(&existing)).is_empty();
+        if !is_behind || existing.site?.epoch != self.header()?.epoch {
             return None;
         }
         let (mut reader, mut objects) = (Reader::new(COPY_NAME), target.clone());
@@ -91,31 +93,33 @@ impl Encoded {
     ///
     /// # Errors
     ///
-    /// The sequence number of the copy, if that is another version of the same epoch and not an older one.
+    /// Fails with the copy's sequence number if the copy belongs to the same epoch, differs from this version, and is
+    /// not older.
     pub fn plan_copy(&self, target: &Objects) -> Result<Vec<(String, SiteReportSpec)>, u64> {
-        let found = Index::read(target, COPY_NAME).ok();
+        let existing = Index::read(target, COPY_NAME).ok();
         let (mut index, mut writes) = (self.index.clone(), Vec::new());
         for (number, (slot, shard)) in index.shards.iter_mut().zip(&self.shards).enumerate() {
-            let in_use = found.as_ref().and_then(|(_, found)| found.shards.get(number)).map(|slot| slot.slot);
+            let in_use = existing.as_ref().and_then(|(_, existing)| existing.shards.get(number)).map(|slot| slot.slot);
             let (used, free) = if in_use == Some('a') { ('a', 'b') } else { ('b', 'a') };
             let sequence = slot.sequence;
-            let name = |slot| Slot { slot, sequence }.object(COPY_NAME, number);
+            let name = |slot| Slot { slot, sequence }.object_name(COPY_NAME, number);
             let present = [used, free].into_iter().find(|slot| target.get(&name(*slot)) == Some(shard));
             writes.extend(present.is_none().then(|| (name(free), shard.clone())));
             slot.slot = present.unwrap_or(free);
         }
-        // Other slots can make an index at the size limit exceed it. Readers then report it as damaged.
+        // Different slots compress differently, so an index at the size limit may no longer fit. An empty object is
+        // written then, which readers report as damaged.
         let spec = encode(&index, self.sequence, self.summary.clone()).unwrap_or_default();
         writes.extend((target.get(COPY_NAME) != Some(&spec)).then(|| (COPY_NAME.to_owned(), spec)));
         let epoch = |index: &Index| index.site.as_ref().map(|header| header.epoch);
-        match found.filter(|(_, found)| !writes.is_empty() && epoch(found) == epoch(&index)) {
+        match existing.filter(|(_, existing)| !writes.is_empty() && epoch(existing) == epoch(&index)) {
             Some((sequence, _)) if (self.sequence..=MAX_SEQUENCE).contains(&sequence) => Err(sequence),
             _ => Ok(writes),
         }
     }
 }
 
-/// Returns what an index says about the lists.
-fn outline(index: &Index) -> SiteReport {
+/// Returns a report with only the list states and the header, which is all that [`newer_lists`] needs.
+fn without_shards(index: &Index) -> SiteReport {
     SiteReport { scopes: index.scopes(), site: index.site.clone(), ..SiteReport::default() }
 }

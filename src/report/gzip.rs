@@ -12,11 +12,11 @@ pub fn encode(value: &impl Serialize, max_json: usize, level: Compression) -> Op
     encoder.write_all(&json).and_then(|()| encoder.finish()).ok()
 }
 
-/// Reads what [`encode`] wrote.
+/// Decompresses and parses the output of [`encode`].
 ///
 /// # Errors
 ///
-/// The data is cut, fails its checksum, has more than `max_json` bytes of JSON, or is not a `T`.
+/// The data is truncated, fails its checksum, has more than `max_json` bytes of JSON, or is not a `T`.
 pub fn decode<T: DeserializeOwned>(data: &[u8], max_json: usize) -> io::Result<T> {
     let mut json = Vec::new();
     GzDecoder::new(data).take(max_json as u64 + 1).read_to_end(&mut json)?;
@@ -36,7 +36,7 @@ mod tests {
         let data = encode(&12345, 5, Compression::fast()).expect("it fits");
         assert_eq!(decode::<u32>(&data, 5).ok(), Some(12345));
         assert_eq!(encode(&12345, 4, Compression::fast()), None);
-        // A part of this JSON would be valid too.
+        // A prefix of this JSON is valid too, so the decoder must not just stop at the limit.
         assert!(decode::<u32>(&data, 3).is_err());
     }
 }

@@ -5,15 +5,16 @@
 //!   mcdns.0a     mcdns.0b     mcdns.1a     mcdns.1b
 //! ```
 //!
-//! Each shard has two objects, its slots. The writer fills the slots that the index does not name, and then replaces the
-//! index. That one write commits the version, so a reader sees all of a change or none of it, wherever the writer stops.
+//! Each shard has two objects, called slots. The writer fills the slots that the index does not refer to, and then
+//! replaces the index. That last write commits the version, so a reader sees all of a change or none of it, even if the
+//! writer crashes.
 //!
-//! This crate is internal to mcdns and no interface.
+//! This crate is internal to mcdns, and its API may change in any release.
 
 mod copy;
 pub mod gzip;
-mod kept;
 mod losses;
+mod merge;
 mod planner;
 mod reader;
 #[cfg(test)]
@@ -26,8 +27,8 @@ use mcdns_api::report::SiteReportSpec;
 use thiserror::Error;
 
 pub use copy::{COPY_NAME, Encoded};
-pub use kept::{completed, has_kept_entries};
 pub use losses::take_large_loss;
+pub use merge::{has_kept_entries, merged};
 pub use planner::{ENTRIES_PER_SHARD, MAX_HISTORY, Planner, TooLarge};
 pub use reader::{Reader, Version};
 pub use wire::{decode_entry, encode_entry};
@@ -41,19 +42,19 @@ pub enum Unusable {
     /// An object does not exist.
     #[error("SiteReport {0} does not exist")]
     Missing(String),
-    /// An object cannot be decoded, or is not the one that the index names.
+    /// An object cannot be decoded, or belongs to another version than the index expects.
     #[error("SiteReport {0} is damaged: {1}")]
     Damaged(String, String),
-    /// A later release wrote an object.
+    /// An object has the format of a newer mcdns release.
     #[error("SiteReport {0} has format {1}, which this release cannot read")]
     NewerFormat(String, i64),
-    /// The host was restored from a backup.
+    /// The sequence number has not increased, as happens when the host cluster is restored from a backup.
     #[error("SiteReport {0} is older than a version that this server has seen")]
     Outdated(String),
 }
 
 /// Whether an object belongs to the report whose index has the name `report`.
-pub fn is_part(report: &str, object: &str) -> bool {
+pub fn is_report_object(report: &str, object: &str) -> bool {
     let shard = object.strip_prefix(report).and_then(|rest| rest.strip_prefix('.')?.strip_suffix(['a', 'b']));
     object == report || shard.is_some_and(|number| number.parse::<u16>().is_ok())
 }

@@ -21,18 +21,19 @@ use thiserror::Error;
 
 use crate::{
     Objects, take_large_loss,
-    wire::{Contents, Index, MAX_DATA, MAX_SHARDS, Slot, decode_shard, encode, encode_shard},
+    wire::{Index, MAX_DATA, MAX_SHARDS, ShardContents, Slot, decode_shard, encode, encode_shard},
 };
 
 /// The number of shards doubles when they have more entries than this on average.
 pub const ENTRIES_PER_SHARD: usize = 1000;
-/// The shortest time between two writes of a shard for mere numbers of endpoints.
-const COUNTS_PAUSE: Duration = Duration::from_secs(10);
-/// The most shards that a version writes for mere numbers of endpoints, so that urgent changes do not wait for them.
-const COUNT_SHARDS: usize = 2;
-/// The most ranges of skipped numbers in an index. The earliest ones are joined.
-const MAX_SKIPPED: usize = 8;
-/// The most ranges in [`Losses::history`], one for each start of a writer. An older reader applies its own guard.
+/// The minimum time between two writes of a shard in which only endpoint counts have changed.
+const COUNT_UPDATE_INTERVAL: Duration = Duration::from_secs(10);
+/// The maximum number of such shards in one version, so that they do not delay urgent changes.
+const MAX_COUNT_UPDATES: usize = 2;
+/// The maximum number of ranges in [`Index::skipped`]. Beyond it, the two oldest ranges are merged.
+const MAX_SKIPPED_RANGES: usize = 8;
+/// The maximum number of ranges in [`Losses::history`]; each start of a writer adds one. A reader whose last version is
+/// older than the history applies its own deletion guard.
 pub const MAX_HISTORY: usize = 64;
 
 /// The report does not fit into its objects.
@@ -40,69 +41,73 @@ pub const MAX_HISTORY: usize = 64;
 #[error("the report does not fit into {MAX_SHARDS} objects of {} KiB", MAX_DATA >> 10)]
 pub struct TooLarge;
 
-/// The report as it is and as it should be. After a failed write, start again from the objects in the host.
+/// Compares the desired report with the stored one, and plans the writes. It assumes that they succeed, so after a
+/// failed write the caller must call [`Planner::resume`] again.
 #[derive(Debug)]
 pub struct Planner {
     name: String,
     sequence: u64,
-    /// [`Index::origin`]; `None` until a lost report is written again.
+    /// See [`Index::origin`]. `None` if there was no valid index and no version has been planned yet.
     origin: Option<u64>,
     skipped: Vec<Range<u64>>,
     /// No version has been planned yet.
-    is_resumed: bool,
-    parts: Vec<Part>,
-    entries: usize,
-    /// What the index in the host says; `None` if there is no valid one.
+    is_first_plan: bool,
+    shards: Vec<ShardState>,
+    entry_count: usize,
+    /// The Domain and the list states in the stored index; `None` if there is no valid index.
     written: Option<(Arc<str>, BTreeMap<Scope, ScopeReport>)>,
     domain: Arc<str>,
     header: Option<SiteHeader>,
-    /// The losses up to the written version.
+    /// The deletion history, up to the stored version.
     losses: Option<Losses>,
     /// [`SiteHeader::releases`] in the last version that this planner wrote.
     releases: Option<u64>,
-    /// The entries that have a [`facts::Key::Lost`].
+    /// The entries that are marked as part of a mass deletion, with a [`facts::Key::Lost`].
     lost: BTreeSet<ObjectKey>,
     lists: BTreeMap<Scope, BTreeMap<ResourceKind, ListState>>,
-    dates: BTreeMap<ListId, u64>,
+    list_versions: BTreeMap<ListId, u64>,
     /// The report in the host is missing, or older than one that this replica has seen.
     is_outdated: bool,
-    /// False until the first version with this header. That is written in any case, because other servers may have seen
-    /// a later one.
-    has_written: bool,
+    /// Whether a version with the current header has been planned. The first one is written even if nothing has
+    /// changed, because other servers may have seen a later version than the stored one.
+    is_header_written: bool,
 }
 
+/// The desired and the stored contents of one shard.
 #[derive(Debug, Default)]
-struct Part {
-    wanted: Contents,
+struct ShardState {
+    desired: ShardContents,
     /// `None` if the host has no valid copy.
-    written: Option<Contents>,
-    /// The slot that the index in the host names.
+    written: Option<ShardContents>,
+    /// The slot that the stored index refers to.
     slot: Option<Slot>,
-    /// When the part must be compared with the written one.
+    /// When to compare `desired` with `written`. Zero means at once; any other time means that only endpoint counts
+    /// have changed.
     due: Option<Duration>,
     written_at: Option<Duration>,
 }
 
 impl Planner {
-    /// Continues the report in `objects` with a sequence number above theirs and above `seen`. It has no entries yet.
+    /// Continues the report in `objects`, with sequence numbers above both its own and `seen`. The desired report
+    /// starts empty, so the caller must set all entries before it plans.
     pub fn resume(name: &str, objects: &Objects, seen: u64) -> Self {
         let index = Index::read(objects, name).ok();
         let slots = index.iter().flat_map(|(_, index)| &index.shards).enumerate();
-        let parts = slots.map(|(number, slot)| Part {
-            written: decode_shard(objects, &slot.object(name, number), slot.sequence).ok(),
+        let shards = slots.map(|(number, slot)| ShardState {
+            written: decode_shard(objects, &slot.object_name(name, number), slot.sequence).ok(),
             slot: Some(*slot),
-            ..Part::default()
+            ..ShardState::default()
         });
-        let mut parts: Vec<Part> = parts.collect();
-        parts.resize_with(parts.len().max(1), Part::default);
-        for part in &mut parts {
-            part.due = Some(Duration::ZERO);
+        let mut shards: Vec<ShardState> = shards.collect();
+        shards.resize_with(shards.len().max(1), ShardState::default);
+        for shard in &mut shards {
+            shard.due = Some(Duration::ZERO);
         }
-        // The sequence numbers of damaged objects may be anything.
-        let shards = parts.iter().filter_map(|part| Some(part.slot?.sequence));
+        // The shards' sequence numbers are taken from the index, because a damaged object may have any number.
+        let sequences = shards.iter().filter_map(|shard| Some(shard.slot?.sequence));
         Self {
             name: name.to_owned(),
-            sequence: shards.chain(index.iter().map(|(sequence, _)| *sequence)).fold(seen, u64::max),
+            sequence: sequences.chain(index.iter().map(|(sequence, _)| *sequence)).fold(seen, u64::max),
             origin: index.as_ref().map(|(_, index)| index.origin),
             skipped: index.iter().flat_map(|(_, index)| index.skipped.clone()).collect(),
             is_outdated: index.as_ref().is_none_or(|(sequence, _)| *sequence < seen),
@@ -110,14 +115,14 @@ impl Planner {
             releases: None,
             lost: BTreeSet::new(),
             written: index.map(|(_, index)| (index.domain.clone(), index.scopes())),
-            is_resumed: true,
-            parts,
-            entries: 0,
-            has_written: false,
+            is_first_plan: true,
+            shards,
+            entry_count: 0,
+            is_header_written: false,
             domain: "".into(),
             header: None,
             lists: BTreeMap::new(),
-            dates: BTreeMap::new(),
+            list_versions: BTreeMap::new(),
         }
     }
 
@@ -129,20 +134,22 @@ impl Planner {
         }
     }
 
-    /// Sets [`ScopeReport::repeated`].
-    pub fn set_dates(&mut self, dates: BTreeMap<ListId, u64>) {
-        self.dates = dates;
+    /// Sets the version that the entries of each stale list are from. See [`ScopeReport::repeated`].
+    pub fn set_dates(&mut self, list_versions: BTreeMap<ListId, u64>) {
+        self.list_versions = list_versions;
     }
 
-    /// Replaces the entries of all clusters.
+    /// Replaces all entries of kind [`ResourceKind::Cluster`].
     pub fn set_clusters(&mut self, clusters: Shard) {
         let known = self
-            .parts
+            .shards
             .iter()
-            .flat_map(|part| part.wanted.entries.keys().take_while(|key| key.kind == ResourceKind::Cluster));
-        let gone: Vec<ObjectKey> = known.filter(|key| !clusters.contains_key(key)).cloned().collect();
-        for (key, entry) in
-            gone.into_iter().map(|key| (key, None)).chain(clusters.into_iter().map(|(key, entry)| (key, Some(entry))))
+            .flat_map(|shard| shard.desired.entries.keys().take_while(|key| key.kind == ResourceKind::Cluster));
+        let removed: Vec<ObjectKey> = known.filter(|key| !clusters.contains_key(key)).cloned().collect();
+        for (key, entry) in removed
+            .into_iter()
+            .map(|key| (key, None))
+            .chain(clusters.into_iter().map(|(key, entry)| (key, Some(entry))))
         {
             self.set(key, entry);
         }
@@ -150,157 +157,170 @@ impl Planner {
 
     /// Stores or removes an entry.
     pub fn set(&mut self, key: ObjectKey, entry: Option<Arc<Entry>>) {
-        let number = shard_of(&key, self.parts.len());
-        let part = &mut self.parts[number];
-        let before = part.wanted.entries.remove(&key);
-        let entry = entry.map(|entry| &*part.wanted.entries.entry(key).or_insert(entry));
+        let number = shard_of(&key, self.shards.len());
+        let shard = &mut self.shards[number];
+        let before = shard.desired.entries.remove(&key);
+        let entry = entry.map(|entry| &*shard.desired.entries.entry(key).or_insert(entry));
         let due = match (&before, entry) {
             _ if before.as_ref() == entry => return,
             (Some(before), Some(entry)) if before.is_equal_but_for_counts(entry) => {
-                part.written_at.map_or(Duration::from_nanos(1), |at| at + COUNTS_PAUSE)
+                shard.written_at.map_or(Duration::from_nanos(1), |at| at + COUNT_UPDATE_INTERVAL)
             }
             _ => Duration::ZERO,
         };
-        part.due = Some(part.due.map_or(due, |other| other.min(due)));
-        self.entries = self.entries + usize::from(entry.is_some()) - usize::from(before.is_some());
+        shard.due = Some(shard.due.map_or(due, |other| other.min(due)));
+        self.entry_count = self.entry_count + usize::from(entry.is_some()) - usize::from(before.is_some());
     }
 
-    /// Sets what a linked site says about itself.
+    /// Sets the site header; `None` if the site is not linked.
     pub fn set_header(&mut self, header: Option<SiteHeader>) {
-        self.has_written &= self.header == header;
+        self.is_header_written &= self.header == header;
         self.header = header;
     }
 
     /// Stores or removes a statement.
     pub fn set_statement(&mut self, key: StatementKey, statement: Option<Arc<Statement>>) {
-        let number = bucket(&key, self.parts.len());
-        let part = &mut self.parts[number];
-        if part.wanted.statements.get(&key) != statement.as_ref() {
-            let before = part.wanted.statements.remove(&key);
-            self.entries = self.entries + usize::from(statement.is_some()) - usize::from(before.is_some());
-            part.wanted.statements.extend(statement.map(|statement| (key, statement)));
-            part.due = Some(Duration::ZERO);
+        let number = bucket(&key, self.shards.len());
+        let shard = &mut self.shards[number];
+        if shard.desired.statements.get(&key) != statement.as_ref() {
+            let before = shard.desired.statements.remove(&key);
+            self.entry_count = self.entry_count + usize::from(statement.is_some()) - usize::from(before.is_some());
+            shard.desired.statements.extend(statement.map(|statement| (key, statement)));
+            shard.due = Some(Duration::ZERO);
         }
     }
 
-    /// When [`Planner::plan`] has work without another change, on the clock of its argument `elapsed`.
+    /// When to call [`Planner::plan`] again if nothing else changes, on the same clock as its argument `elapsed`.
     pub fn next_due(&self) -> Option<Duration> {
-        self.parts.iter().filter_map(|part| part.due).min()
+        self.shards.iter().filter_map(|shard| shard.due).min()
     }
 
-    /// Returns the objects of the next version in the order of writing, the index last; none if nothing is due.
-    /// `elapsed` is from a monotonic clock.
+    /// Returns the objects of the next version in the order in which they must be written, with the index last. The
+    /// result is empty if nothing is due. `elapsed` is from a monotonic clock.
     pub fn plan(&mut self, now: Timestamp, elapsed: Duration) -> Result<Vec<(String, SiteReportSpec)>, TooLarge> {
-        // A leader without any copy of the report still continues above what other servers have seen.
+        // The clock is a lower bound, so that a leader that has lost the report still continues above the numbers that
+        // other servers have seen.
         let sequence = self.sequence.saturating_add(1).max(now.0.try_into().unwrap_or_default());
-        self.state_losses(sequence);
-        while self.entries > self.parts.len() * ENTRIES_PER_SHARD && self.parts.len() < MAX_SHARDS {
+        self.mark_mass_deletions(sequence);
+        while self.entry_count > self.shards.len() * ENTRIES_PER_SHARD && self.shards.len() < MAX_SHARDS {
             self.split();
         }
-        let shards = loop {
+        let specs = loop {
             let encoded = self
                 .take_due(elapsed)
                 .into_iter()
-                .map(|number| Some((number, encode_shard(&self.parts[number].wanted, sequence)?)));
+                .map(|number| Some((number, encode_shard(&self.shards[number].desired, sequence)?)));
             match encoded.collect::<Option<Vec<_>>>() {
                 Some(shards) => break shards,
-                None if self.parts.len() < MAX_SHARDS => self.split(),
+                None if self.shards.len() < MAX_SHARDS => self.split(),
                 None => return Err(TooLarge),
             }
         };
         let (mut objects, mut changed) = (Vec::new(), BTreeSet::new());
-        for (number, spec) in shards {
-            let part = &mut self.parts[number];
-            changed.extend(part.changed_scopes().unwrap_or_else(|| self.lists.keys().cloned().collect()));
-            let slot = Slot { slot: if part.slot.is_some_and(|old| old.slot == 'a') { 'b' } else { 'a' }, sequence };
-            (part.slot, part.written, part.written_at) = (Some(slot), Some(part.wanted.clone()), Some(elapsed));
-            objects.push((slot.object(&self.name, number), spec));
+        for (number, spec) in specs {
+            let shard = &mut self.shards[number];
+            changed.extend(shard.changed_scopes().unwrap_or_else(|| self.lists.keys().cloned().collect()));
+            let slot = Slot { slot: if shard.slot.is_some_and(|old| old.slot == 'a') { 'b' } else { 'a' }, sequence };
+            (shard.slot, shard.written, shard.written_at) = (Some(slot), Some(shard.desired.clone()), Some(elapsed));
+            objects.push((slot.object_name(&self.name, number), spec));
         }
         let report = |(scope, lists): (&Scope, &BTreeMap<ResourceKind, ListState>)| {
-            let date = |&kind: &ResourceKind| Some((kind, *self.dates.get(&ListId { scope: scope.clone(), kind })?));
-            let repeated: BTreeMap<_, _> = lists.keys().filter_map(date).collect();
-            // A reading that equals the one in a restored host may still differ from a later copy at another server.
-            let is_first_reading =
-                self.header.is_some() && !self.has_written && lists.values().any(|state| *state == ListState::Current);
-            let is_new = changed.contains(scope) || self.is_outdated || is_first_reading;
+            let version =
+                |&kind: &ResourceKind| Some((kind, *self.list_versions.get(&ListId { scope: scope.clone(), kind })?));
+            let repeated: BTreeMap<_, _> = lists.keys().filter_map(version).collect();
+            // The host may have been restored. Fresh data gets a new sequence number even if it equals the stored data,
+            // because another server may have a later version that differs.
+            let is_first_read = self.header.is_some()
+                && !self.is_header_written
+                && lists.values().any(|state| *state == ListState::Current);
+            let is_new = changed.contains(scope) || self.is_outdated || is_first_read;
             let before = self.written.as_ref().and_then(|(_, scopes)| scopes.get(scope));
             let before = before.filter(|before| !is_new && before.lists == *lists && before.repeated == repeated);
             let new = || ScopeReport { sequence, changed: Some(now), lists: lists.clone(), repeated };
             (scope.clone(), before.cloned().unwrap_or_else(new))
         };
-        let wanted = (self.domain.clone(), self.lists.iter().map(report).collect());
-        if objects.is_empty() && self.has_written && self.written.as_ref() == Some(&wanted) {
+        let desired = (self.domain.clone(), self.lists.iter().map(report).collect());
+        if objects.is_empty() && self.is_header_written && self.written.as_ref() == Some(&desired) {
             return Ok(objects);
         }
         let origin = *self.origin.get_or_insert(sequence);
-        let mut index =
-            Index::new(origin, wanted.0.clone(), &wanted.1, self.parts.iter().filter_map(|part| part.slot).collect());
+        let mut index = Index::new(
+            origin,
+            desired.0.clone(),
+            &desired.1,
+            self.shards.iter().filter_map(|shard| shard.slot).collect(),
+        );
         (index.site, index.written) = (self.header.clone(), self.header.as_ref().map(|_| now));
         index.losses = self.extend_history(sequence);
-        if std::mem::take(&mut self.is_resumed) {
+        if std::mem::take(&mut self.is_first_plan) {
             self.skipped.push(self.sequence.saturating_add(1)..sequence);
         }
-        if self.skipped.len() > MAX_SKIPPED {
+        if self.skipped.len() > MAX_SKIPPED_RANGES {
             self.skipped[0].start = self.skipped.remove(0).start;
         }
         index.skipped.clone_from(&self.skipped);
-        let summary = format!("index of {} entries in {} shards", self.entries, self.parts.len());
+        let summary = format!("index of {} entries in {} shards", self.entry_count, self.shards.len());
         objects.push((self.name.clone(), encode(&index, sequence, summary).ok_or(TooLarge)?));
-        (self.sequence, self.written, self.is_outdated, self.has_written) = (sequence, Some(wanted), false, true);
+        (self.sequence, self.written, self.is_outdated, self.is_header_written) =
+            (sequence, Some(desired), false, true);
         Ok(objects)
     }
 
-    /// States the entries that the next version loses at once, and no longer those that have returned.
-    fn state_losses(&mut self, sequence: u64) {
+    /// Marks the entries that the next version removes in a mass deletion, so that other sites can hold them. Removes
+    /// the marks of entries that have returned.
+    fn mark_mass_deletions(&mut self, sequence: u64) {
         let key_of = |key| StatementKey::Fact(facts::Key::Lost(key));
-        let is_wanted =
-            |parts: &[Part], key: &ObjectKey| parts[shard_of(key, parts.len())].wanted.entries.contains_key(key);
-        let mut stated = Vec::new();
+        let is_desired = |shards: &[ShardState], key: &ObjectKey| {
+            shards[shard_of(key, shards.len())].desired.entries.contains_key(key)
+        };
+        let mut marks = Vec::new();
         if let Some(header) = &self.header {
             let losses = self.losses.get_or_insert(Losses { sudden_at: sequence, history: Vec::new() });
-            for part in self.parts.iter().filter(|_| self.is_resumed) {
-                let Some(written) = &part.written else {
+            for shard in self.shards.iter().filter(|_| self.is_first_plan) {
+                let Some(written) = &shard.written else {
                     losses.history.clear();
                     continue;
                 };
-                // A loss from before the history concerns no reader.
+                // Marks from before the start of the history are dropped, because no reader uses them.
                 let start = losses.history.first().map_or(u64::MAX, |range| *range.start());
-                stated.extend(written.statements.iter().filter_map(|(key, statement)| match (key, &**statement) {
+                marks.extend(written.statements.iter().filter_map(|(key, statement)| match (key, &**statement) {
                     (StatementKey::Fact(facts::Key::Lost(key)), Statement::Fact(facts::Statement::LostAt(at))) => {
                         (*at > start).then(|| (key.clone(), Arc::clone(statement)))
                     }
                     _ => None,
                 }));
             }
-            let due = self.parts.iter().filter(|part| part.due == Some(Duration::ZERO));
-            let missing = due.flat_map(|part| part.written_keys().filter(|key| !part.wanted.entries.contains_key(key)));
-            // Another release may have put an entry into another shard.
-            let mut lost = missing.filter(|key| !is_wanted(&self.parts, key)).cloned().collect();
+            let due = self.shards.iter().filter(|shard| shard.due == Some(Duration::ZERO));
+            let missing =
+                due.flat_map(|shard| shard.written_keys().filter(|key| !shard.desired.entries.contains_key(key)));
+            // Another mcdns release may have hashed the entry to a different shard, so it may only have moved.
+            let mut lost = missing.filter(|key| !is_desired(&self.shards, key)).cloned().collect();
             if self.releases.is_none_or(|releases| header.releases <= releases) {
-                let before = self.parts.iter().flat_map(Part::written_keys);
+                let before = self.shards.iter().flat_map(ShardState::written_keys);
                 for key in take_large_loss(&mut lost, before, header.deletion_guard) {
                     losses.sudden_at = sequence;
-                    stated.push((key, Arc::new(Statement::Fact(facts::Statement::LostAt(sequence)))));
+                    marks.push((key, Arc::new(Statement::Fact(facts::Statement::LostAt(sequence)))));
                 }
             }
         } else {
             self.losses = None;
         }
-        for (key, statement) in stated {
+        for (key, statement) in marks {
             self.lost.insert(key.clone());
             self.set_statement(key_of(key), Some(statement));
         }
-        let ended = self.lost.extract_if(.., |key| self.header.is_none() || is_wanted(&self.parts, key));
-        for key in ended.collect::<Vec<_>>() {
+        let unmarked = self.lost.extract_if(.., |key| self.header.is_none() || is_desired(&self.shards, key));
+        for key in unmarked.collect::<Vec<_>>() {
             self.set_statement(key_of(key), None);
         }
     }
 
-    /// Adds a version to the history. A restored report must not claim the versions that followed its backup.
+    /// Adds a version to the history. Each planner starts a new range, so that a restored report does not claim to
+    /// descend from the versions that were written after its backup.
     fn extend_history(&mut self, sequence: u64) -> Option<Losses> {
         self.releases = self.header.as_ref().map(|header| header.releases);
         let history = &mut self.losses.as_mut()?.history;
-        let start = history.pop_if(|_| !self.is_resumed).map_or(sequence, |range| *range.start());
+        let start = history.pop_if(|_| !self.is_first_plan).map_or(sequence, |range| *range.start());
         history.push(start..=sequence);
         history.drain(..history.len().saturating_sub(MAX_HISTORY));
         self.losses.clone()
@@ -309,18 +329,18 @@ impl Planner {
     /// Returns the shards that are due and differ from the written ones.
     fn take_due(&mut self, elapsed: Duration) -> Vec<usize> {
         let mut due: Vec<_> =
-            self.parts.iter().zip(0..).filter_map(|(part, number)| Some((part.due?, number))).collect();
+            self.shards.iter().zip(0..).filter_map(|(shard, number)| Some((shard.due?, number))).collect();
         due.sort_unstable();
-        let (mut numbers, mut for_counts) = (Vec::new(), 0);
+        let (mut numbers, mut count_updates) = (Vec::new(), 0);
         for (at, number) in due {
-            if !at.is_zero() && (at > elapsed || for_counts == COUNT_SHARDS) {
+            if !at.is_zero() && (at > elapsed || count_updates == MAX_COUNT_UPDATES) {
                 break;
             }
-            let part: &mut Part = &mut self.parts[number];
-            part.due = None;
-            if part.written.as_ref() != Some(&part.wanted) {
+            let shard: &mut ShardState = &mut self.shards[number];
+            shard.due = None;
+            if shard.written.as_ref() != Some(&shard.desired) {
                 numbers.push(number);
-                for_counts += usize::from(!at.is_zero());
+                count_updates += usize::from(!at.is_zero());
             }
         }
         numbers
@@ -328,38 +348,39 @@ impl Planner {
 
     /// Doubles the number of shards. All of them are written in the next version.
     fn split(&mut self) {
-        let wanted: Vec<Contents> = self.parts.iter_mut().map(|part| std::mem::take(&mut part.wanted)).collect();
-        let count = self.parts.len() * 2;
-        self.parts.resize_with(count, Part::default);
-        for Contents { entries, statements } in wanted {
+        let desired: Vec<ShardContents> =
+            self.shards.iter_mut().map(|shard| std::mem::take(&mut shard.desired)).collect();
+        let count = self.shards.len() * 2;
+        self.shards.resize_with(count, ShardState::default);
+        for ShardContents { entries, statements } in desired {
             for (key, entry) in entries {
-                self.parts[shard_of(&key, count)].wanted.entries.insert(key, entry);
+                self.shards[shard_of(&key, count)].desired.entries.insert(key, entry);
             }
             for (key, statement) in statements {
-                self.parts[bucket(&key, count)].wanted.statements.insert(key, statement);
+                self.shards[bucket(&key, count)].desired.statements.insert(key, statement);
             }
         }
-        for part in &mut self.parts {
-            part.due = Some(Duration::ZERO);
+        for shard in &mut self.shards {
+            shard.due = Some(Duration::ZERO);
         }
     }
 }
 
-impl Part {
+impl ShardState {
     fn written_keys(&self) -> impl Iterator<Item = &ObjectKey> {
         self.written.iter().flat_map(|written| written.entries.keys())
     }
 
     /// The clusters whose entries differ from the written ones; `None` if those are unknown.
     fn changed_scopes(&self) -> Option<BTreeSet<Scope>> {
-        let (written, wanted) = (&self.written.as_ref()?.entries, &self.wanted.entries);
-        let pairs = [(written, wanted), (wanted, written)].into_iter();
+        let (written, desired) = (&self.written.as_ref()?.entries, &self.desired.entries);
+        let pairs = [(written, desired), (desired, written)].into_iter();
         let changed = pairs.flat_map(|(one, other)| one.iter().filter(|(key, entry)| other.get(key) != Some(entry)));
         Some(changed.map(|(key, _)| key.scope.clone()).collect())
     }
 }
 
-/// Only the writer needs this function, so it may change between releases.
+/// Chooses the shard of an entry. Readers do not depend on the choice, so it may change between releases.
 fn shard_of(key: &ObjectKey, shards: usize) -> usize {
     bucket(&(&key.scope, &key.namespace, &key.name), shards)
 }

@@ -1,4 +1,4 @@
-//! Assembles versions of a report from its objects, and keeps the last good one.
+//! Assembles versions of a report from its objects, and keeps the last valid one.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -7,7 +7,7 @@ use mcdns_model::report::{Shard, SiteReport};
 
 use crate::{
     Objects, Unusable,
-    kept::{self, Dates},
+    merge::{self, ListVersions},
     wire::{Index, decode_shard},
 };
 
@@ -16,11 +16,11 @@ use crate::{
 pub struct Reader {
     name: String,
     latest: Option<Arc<SiteReport>>,
-    /// The origins of all versions so far.
+    /// The [`Index::origin`] of every version read so far.
     origins: BTreeSet<u64>,
     /// The lists of `latest` that come from an earlier version.
-    kept: Dates,
-    /// The shards of `latest` before those lists displaced any entries.
+    kept: ListVersions,
+    /// The shards of `latest` as they were decoded, before the kept lists replaced any entries.
     decoded: Vec<Arc<Shard>>,
     /// The objects of `latest`: the index, and the shards in order.
     index: Option<SiteReportSpec>,
@@ -30,19 +30,20 @@ pub struct Reader {
 /// A new version of the report.
 #[derive(Debug, Clone)]
 pub struct Version {
-    /// Its contents.
+    /// The decoded report.
     pub report: Arc<SiteReport>,
-    /// Its objects that the previous version did not have, the index last. Storing them in order keeps a copy.
+    /// The objects that have changed since the previous version, with the index last. Storing them in this order keeps
+    /// a local copy consistent.
     pub objects: Vec<(String, SiteReportSpec)>,
 }
 
 impl Reader {
-    /// A reader of the report whose index has this name.
+    /// Creates a reader for the report whose index has this name.
     pub fn new(name: &str) -> Self {
         Self {
             name: name.to_owned(),
             latest: None,
-            kept: Dates::new(),
+            kept: ListVersions::new(),
             decoded: Vec::new(),
             origins: BTreeSet::new(),
             index: None,
@@ -55,12 +56,13 @@ impl Reader {
         &self.name
     }
 
-    /// The last good version.
+    /// The last valid version.
     pub fn latest(&self) -> Option<&Arc<SiteReport>> {
         self.latest.as_ref()
     }
 
-    /// Returns the version that `objects` hold, unless it is the latest. Only changed shards are decoded.
+    /// Reads the version in `objects`. Returns `None` if it has not changed since the last successful call. Only
+    /// changed shards are decoded.
     pub fn read(&mut self, objects: &Objects) -> Result<Option<Version>, Unusable> {
         let is_unchanged = |(name, spec): &(String, SiteReportSpec)| objects.get(name) == Some(spec);
         if self.index.is_some()
@@ -72,11 +74,11 @@ impl Reader {
         let (sequence, index) = Index::read(objects, &self.name)?;
         let (mut shards, mut statements, mut changed) = (Vec::new(), Vec::new(), Vec::new());
         for (number, slot) in index.shards.iter().enumerate() {
-            let name = slot.object(&self.name, number);
-            let is_named = |known: &&(String, SiteReportSpec)| {
-                known.0 == name && known.1.sequence.try_into() == Ok(slot.sequence) && is_unchanged(known)
+            let name = slot.object_name(&self.name, number);
+            let is_reusable = |cached: &&(String, SiteReportSpec)| {
+                cached.0 == name && cached.1.sequence.try_into() == Ok(slot.sequence) && is_unchanged(cached)
             };
-            if let Some((_, latest)) = self.shards.get(number).filter(is_named).zip(self.latest.as_ref()) {
+            if let Some((_, latest)) = self.shards.get(number).filter(is_reusable).zip(self.latest.as_ref()) {
                 shards.push(Arc::clone(&self.decoded[number]));
                 statements.push(Arc::clone(&latest.statements[number]));
             } else {
@@ -86,7 +88,8 @@ impl Reader {
                 changed.extend(objects.get(&name).map(|spec| (number, name.clone(), spec.clone())));
             }
         }
-        // A leader that rebuilds a lost report cannot know this reader's number, and its clock may be behind.
+        // A rebuilt report is accepted with any sequence number: its leader cannot know what this reader has seen, and
+        // its clock may be behind.
         let is_rebuilt = self.origins.insert(index.origin);
         if !is_rebuilt && self.latest.as_ref().is_some_and(|latest| sequence <= latest.sequence) {
             return Err(Unusable::Outdated(self.name.clone()));
@@ -105,13 +108,13 @@ impl Reader {
             losses: index.losses.clone().unwrap_or_default(),
             statements,
         };
-        let stored = || Some(Self::new(&self.name_of_kept()).read(objects).ok()??.report);
+        let stored = || Some(Self::new(&self.kept_report_name()).read(objects).ok()??.report);
         let previous = self.latest.clone().or_else(stored);
-        let lists = previous.map(|previous| kept::complete(&mut report, &previous)).unwrap_or_default();
+        let lists = previous.map(|previous| merge::adopt_newer_lists(&mut report, &previous)).unwrap_or_default();
         let mut objects = Vec::new();
-        // Only the report of a linked site keeps the dates.
+        // The kept lists are stored again when they change. Their versions matter only at a linked site.
         if !lists.keys().eq(self.kept.keys()) || report.site.is_some() && lists != self.kept {
-            (objects, self.kept) = (kept::encode(&report, &lists, &self.name_of_kept()), lists);
+            (objects, self.kept) = (merge::encode_kept_lists(&report, &lists, &self.kept_report_name()), lists);
         }
         for (number, name, spec) in changed {
             self.shards[number] = (name.clone(), spec.clone());
@@ -121,16 +124,16 @@ impl Reader {
         Ok(Some(Version { report: Arc::clone(self.latest.insert(Arc::new(report))), objects }))
     }
 
-    /// Completes the latest version with the lists that a skipped version knows better.
+    /// Merges the newer lists of a version that this reader has skipped into the latest version.
     pub fn complete(&mut self, skipped: &SiteReport) -> Option<Version> {
-        let name = self.name_of_kept();
+        let name = self.kept_report_name();
         let latest = self.latest.as_mut()?;
-        self.kept.extend(kept::complete(Arc::make_mut(latest), skipped));
-        Some(Version { report: Arc::clone(latest), objects: kept::encode(latest, &self.kept, &name) })
+        self.kept.extend(merge::adopt_newer_lists(Arc::make_mut(latest), skipped));
+        Some(Version { report: Arc::clone(latest), objects: merge::encode_kept_lists(latest, &self.kept, &name) })
     }
 
-    /// The kept entries are no longer in the host, so a stored copy has them as a report of their own.
-    fn name_of_kept(&self) -> String {
+    /// The name under which the state directory stores the kept entries, which the host cluster no longer has.
+    fn kept_report_name(&self) -> String {
         format!("{}.kept", self.name)
     }
 }

@@ -56,7 +56,7 @@ fn entries(report: &SiteReport) -> Shard {
     report.shards.iter().flat_map(|shard| Shard::clone(shard)).collect()
 }
 
-fn written(entries: &Shard) -> (Planner, Objects, Reader) {
+fn stored_report(entries: &Shard) -> (Planner, Objects, Reader) {
     let (mut objects, mut reader) = (Objects::new(), Reader::new(NAME));
     let mut planner = planner(&objects, 0, entries);
     write(&mut planner, &mut objects, 0);
@@ -122,16 +122,16 @@ fn every_field_is_read_back() {
         (ObjectKey::host(ResourceKind::Cluster, "system", "ohio"), cluster.into()),
     ]
     .into();
-    let (_, objects, reader) = written(&all);
+    let (_, objects, reader) = stored_report(&all);
     let report = reader.latest().unwrap();
     assert_eq!((entries(report), &*report.domain, report.clusters().count()), (all, "galactic", 1));
     assert_eq!(report.lists().collect::<Vec<_>>(), [(list(), ListState::Current)]);
-    assert!(objects.keys().all(|name| is_part(NAME, name)) && !is_part(NAME, "mcdns-other.0a"));
+    assert!(objects.keys().all(|name| is_report_object(NAME, name)) && !is_report_object(NAME, "mcdns-other.0a"));
 }
 
 #[test]
 fn addresses_and_readiness_are_written_at_once_and_counts_after_ten_seconds() {
-    let (mut planner, mut objects, _) = written(&services(3));
+    let (mut planner, mut objects, _) = stored_report(&services(3));
     assert_eq!((write(&mut planner, &mut objects, 1), planner.next_due()), (0, None));
     planner.set(key(0), Some(entry(0, 1, 5)));
     assert_eq!((write(&mut planner, &mut objects, 9), planner.next_due()), (0, Some(Duration::from_secs(10))));
@@ -144,7 +144,7 @@ fn addresses_and_readiness_are_written_at_once_and_counts_after_ten_seconds() {
 
 #[test]
 fn a_new_leader_with_the_same_observations_writes_only_the_index() {
-    let (_, mut objects, reader) = written(&services(2500));
+    let (_, mut objects, reader) = stored_report(&services(2500));
     assert_eq!(reader.latest().unwrap().shards.len(), 4);
     let mut next = planner(&objects, reader.latest().unwrap().sequence, &services(2500));
     assert_eq!([write(&mut next, &mut objects, 0), write(&mut next, &mut objects, 99)], [1, 0]);
@@ -161,7 +161,7 @@ fn the_last_good_version_stays_until_the_leader_repairs_the_report() {
         (|objects| objects.get_mut("mcdns.0a").unwrap().format = 2, "has format 2"),
     ];
     for (damage, message) in damages {
-        let (_, mut objects, mut reader) = written(&services(3));
+        let (_, mut objects, mut reader) = stored_report(&services(3));
         damage(&mut objects);
         let error = reader.read(&objects).unwrap_err().to_string();
         assert!(error.contains(message), "{error}");
@@ -173,7 +173,7 @@ fn the_last_good_version_stays_until_the_leader_repairs_the_report() {
 
 #[test]
 fn a_restored_report_is_ignored_until_the_leader_continues_above_it() {
-    let (mut leader, mut objects, mut reader) = written(&services(1));
+    let (mut leader, mut objects, mut reader) = stored_report(&services(1));
     let mut backup = objects.clone();
     leader.set(key(0), Some(entry(0, 2, 1)));
     write(&mut leader, &mut objects, 0);
@@ -185,7 +185,7 @@ fn a_restored_report_is_ignored_until_the_leader_continues_above_it() {
 
 #[test]
 fn a_list_that_a_new_leader_has_not_read_keeps_its_entries() {
-    let (_, _, mut reader) = written(&services(2));
+    let (_, _, mut reader) = stored_report(&services(2));
     let mut objects = Objects::new();
     let mut leader = planner(&objects, 9, &Shard::new());
     leader.set_lists("galactic".into(), [(list(), ListState::Unread)]);
@@ -205,7 +205,7 @@ proptest! {
         rounds in vec((vec((0..1010_usize, option::of(1..4_u8)), 1..30), option::of(0..4_usize)), 1..5),
     ) {
         let mut wanted = services(995);
-        let (mut leader, mut objects, mut reader) = written(&wanted);
+        let (mut leader, mut objects, mut reader) = stored_report(&wanted);
         let (mut committed, mut copy) = (wanted.clone(), objects.clone());
         for (changes, crash) in rounds {
             let changes: BTreeMap<_, _> = changes.into_iter().collect();

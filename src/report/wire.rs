@@ -1,4 +1,4 @@
-//! Format 1 of the contents of the objects. Readers ignore unknown fields.
+//! The wire format (version 1) of the index and the shards. Readers ignore unknown fields.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,11 +30,11 @@ const FORMAT: i64 = 1;
 pub(crate) const MAX_JSON: usize = 16 << 20;
 /// The size limit of `spec.data`, in bytes. etcd stores at most 1.5 MiB in an object.
 pub(crate) const MAX_DATA: usize = 768 << 10;
-/// The most shards in a report.
+/// The maximum number of shards in a report.
 pub(crate) const MAX_SHARDS: usize = 1024;
 
-/// These kinds have a field of their own. A release that finds an unknown kind in `objects` refuses the whole report, and
-/// would withdraw all clusters of its site.
+/// These kinds are stored in `routes` instead of `objects`. An older release that finds an unknown kind in `objects`
+/// rejects the whole report, and would withdraw all clusters of the reporting site.
 const ROUTER_KINDS: [ResourceKind; 3] =
     [ResourceKind::VirtualService, ResourceKind::OpenShiftRoute, ResourceKind::IngressRoute];
 /// The values of [`Export::field`]. The first is the default.
@@ -53,7 +53,7 @@ const STATES: [(ListState, &str); 3] =
 /// The contents of the index.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Index {
-    /// The sequence number at which a leader last built the report from nothing.
+    /// The sequence number at which a leader last built the report from scratch.
     #[serde(default)]
     pub(crate) origin: u64,
     pub(crate) domain: Arc<str>,
@@ -65,18 +65,19 @@ pub(crate) struct Index {
     pub(crate) written: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) losses: Option<Losses>,
+    /// The ranges of sequence numbers that leaders skipped when they started.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) skipped: Vec<Range<u64>>,
 }
 
 /// The contents of a shard.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Contents {
+pub(crate) struct ShardContents {
     pub(crate) entries: Shard,
     pub(crate) statements: Statements,
 }
 
-/// Where a shard is.
+/// Which of a shard's two objects is in use (`a` or `b`), and the version in which it was written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Slot {
     pub(crate) slot: char,
@@ -139,7 +140,7 @@ struct WireBackend {
     namespace: Arc<str>,
     name: Arc<str>,
     addresses: Option<Vec<LoadBalancerItem>>,
-    /// Ready and total.
+    /// The numbers of ready endpoints and of all endpoints.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     endpoints: Option<(usize, usize)>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -176,7 +177,7 @@ struct WireExport {
     source: String,
     cluster: ClusterName,
     addresses: Vec<LoadBalancerItem>,
-    /// Ready and total.
+    /// The numbers of ready endpoints and of all endpoints.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     endpoints: Option<(usize, usize)>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -202,7 +203,7 @@ struct WireExport {
 struct WireForwarding {
     gateways: BTreeSet<NamespacedName>,
     load_balancers: BTreeSet<LoadBalancerItem>,
-    /// Each with its ready and total endpoints.
+    /// Each Service, with its numbers of ready endpoints and of all endpoints.
     services: Vec<(NamespacedName, usize, usize)>,
 }
 
@@ -224,7 +225,7 @@ struct WirePolicy {
 
 impl Slot {
     /// Returns the name of the object.
-    pub(crate) fn object(self, report: &str, shard: usize) -> String {
+    pub(crate) fn object_name(self, report: &str, shard: usize) -> String {
         format!("{report}.{shard}{}", self.slot)
     }
 }
@@ -235,13 +236,13 @@ impl Index {
             let (_, state) = STATES.iter().find(|(other, _)| other == state)?;
             Some((kind.reported_name()?.to_owned(), (*state).to_owned()))
         };
-        let date = |(kind, date): (&ResourceKind, &u64)| Some((kind.reported_name()?.to_owned(), *date));
+        let version = |(kind, version): (&ResourceKind, &u64)| Some((kind.reported_name()?.to_owned(), *version));
         let scopes = scopes.iter().map(|(scope, report)| WireScope {
             member: member(scope),
             sequence: report.sequence,
             changed: report.changed,
             lists: report.lists.iter().filter_map(list).collect(),
-            repeated: report.repeated.iter().filter_map(date).collect(),
+            repeated: report.repeated.iter().filter_map(version).collect(),
         });
         Self {
             origin,
@@ -264,15 +265,16 @@ impl Index {
         Ok((sequence, index))
     }
 
-    /// A kind of a later release is left out, and a state of a later release counts as unread.
+    /// Decodes the list states of each cluster. A newer release may write other values: an unknown kind is skipped, and
+    /// an unknown state counts as unread.
     pub(crate) fn scopes(&self) -> BTreeMap<Scope, ScopeReport> {
         let list = |(kind, state): (&String, &String)| {
             let state = STATES.iter().find(|(_, name)| name == state).map_or(ListState::Unread, |(state, _)| *state);
             Some((ResourceKind::from_reported_name(kind)?, state))
         };
-        let date = |(kind, date): (&String, &u64)| Some((ResourceKind::from_reported_name(kind)?, *date));
+        let version = |(kind, version): (&String, &u64)| Some((ResourceKind::from_reported_name(kind)?, *version));
         let scope = |one: &WireScope| {
-            let repeated = one.repeated.iter().filter_map(date).collect();
+            let repeated = one.repeated.iter().filter_map(version).collect();
             let lists = one.lists.iter().filter_map(list).collect();
             (scope(one.member.clone()), ScopeReport { sequence: one.sequence, changed: one.changed, lists, repeated })
         };
@@ -301,7 +303,7 @@ fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T)
 }
 
 /// Returns the object of a shard; `None` if it is too large.
-pub(crate) fn encode_shard(shard: &Contents, sequence: u64) -> Option<SiteReportSpec> {
+pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64) -> Option<SiteReportSpec> {
     let mut wire = WireShard { statements: shard.statements.clone().into_iter().collect(), ..WireShard::default() };
     for (index, (_, statement)) in wire.statements.iter().enumerate() {
         if let Statement::Config(config::Statement::Verdicts(verdicts)) = &**statement
@@ -324,8 +326,8 @@ pub(crate) fn encode_shard(shard: &Contents, sequence: u64) -> Option<SiteReport
     )
 }
 
-/// Reads the shard that an index names.
-pub(crate) fn decode_shard(objects: &Objects, name: &str, sequence: u64) -> Result<Contents, Unusable> {
+/// Decodes a shard, and checks that it has the sequence number that the index expects.
+pub(crate) fn decode_shard(objects: &Objects, name: &str, sequence: u64) -> Result<ShardContents, Unusable> {
     let damaged = |why: &str| Unusable::Damaged(name.to_owned(), why.to_owned());
     let (found, mut wire): (_, WireShard) = decode(objects, name)?;
     if found != sequence {
@@ -338,7 +340,7 @@ pub(crate) fn decode_shard(objects: &Objects, name: &str, sequence: u64) -> Resu
         }
     }
     let statements = wire.statements.drain(..).collect();
-    let contents = wire.open().map(|entries| Contents { entries, statements });
+    let contents = wire.decode().map(|entries| ShardContents { entries, statements });
     contents.ok_or_else(|| damaged("it has a kind or a source that this release does not know"))
 }
 
@@ -351,7 +353,7 @@ pub fn encode_entry(key: &ObjectKey, entry: &Entry) -> String {
 
 /// The inverse of [`encode_entry`].
 pub fn decode_entry(key: &ObjectKey, text: &str) -> Option<Arc<Entry>> {
-    serde_json::from_str::<WireShard>(text).ok()?.open()?.remove(key)
+    serde_json::from_str::<WireShard>(text).ok()?.decode()?.remove(key)
 }
 
 impl WireShard {
@@ -368,13 +370,13 @@ impl WireShard {
     }
 
     /// Returns the entries; `None` if one has an unknown kind or source.
-    fn open(self) -> Option<Shard> {
+    fn decode(self) -> Option<Shard> {
         let members = self.members.into_iter();
         let entries = members
             .map(|(name, networks)| Some((ObjectKey::observed_member(&name), Entry::Member(networks))))
-            .chain(self.clusters.into_iter().map(WireCluster::open))
-            .chain(self.objects.into_iter().chain(self.routes).map(WireObject::open))
-            .chain(self.backends.into_iter().map(WireBackend::open));
+            .chain(self.clusters.into_iter().map(WireCluster::decode))
+            .chain(self.objects.into_iter().chain(self.routes).map(WireObject::decode))
+            .chain(self.backends.into_iter().map(WireBackend::decode));
         entries.map(|entry| entry.map(|(key, entry)| (key, Arc::new(entry)))).collect()
     }
 }
@@ -392,7 +394,7 @@ impl WireBackend {
         })
     }
 
-    fn open(self) -> Option<(ObjectKey, Entry)> {
+    fn decode(self) -> Option<(ObjectKey, Entry)> {
         let Self { member, kind, namespace, name, addresses, endpoints, rules } = self;
         let kind = [ResourceKind::Service, ResourceKind::Ingress].into_iter().find(|one| one.as_str() == kind)?;
         let endpoints = endpoints.map(|(ready, total)| EndpointCount { ready, total });
@@ -422,7 +424,7 @@ impl WireCluster {
         })
     }
 
-    fn open(self) -> Option<(ObjectKey, Entry)> {
+    fn decode(self) -> Option<(ObjectKey, Entry)> {
         let Self { ready, offline, region, availability_zones, labels, cordoned, secret, .. } = self;
         let inventory = match self.inventory {
             Some(name) => Some(Inventory::ALL.into_iter().find(|inventory| inventory.as_str() == name)?),
@@ -463,14 +465,14 @@ impl WireObject {
         })
     }
 
-    fn open(self) -> Option<(ObjectKey, Entry)> {
+    fn decode(self) -> Option<(ObjectKey, Entry)> {
         let Self { member, kind, namespace, name, created, exports, client_policies } = self;
         let policy = |WirePolicy { workload, cluster, source, policy, pools }| {
-            Some((workload.open()?, cluster, ClientPolicy { source, policy, pools }))
+            Some((workload.decode()?, cluster, ClientPolicy { source, policy, pools }))
         };
         let exporter = Exporter {
             created,
-            exports: exports.into_iter().map(WireExport::open).collect::<Option<_>>()?,
+            exports: exports.into_iter().map(WireExport::decode).collect::<Option<_>>()?,
             client_policies: client_policies.into_iter().map(policy).collect::<Option<_>>()?,
         };
         let kind = ResourceKind::from_reported_name(&kind).filter(|kind| kind.is_discovered())?;
@@ -504,7 +506,7 @@ impl WireExport {
         }
     }
 
-    fn open(self) -> Option<(RecordId, Export)> {
+    fn decode(self) -> Option<(RecordId, Export)> {
         let outside = |WireOutside { region, availability_zone }| Box::new(Outside { region, availability_zone });
         let export = Export {
             source: SourceKind::OPTIONAL.iter().copied().find(|source| source.as_str() == self.source)?,
@@ -524,7 +526,7 @@ impl WireExport {
                 Arc::new(Forwarding { gateways, load_balancers, services: services.collect() })
             }),
         };
-        Some((self.workload.open()?, export))
+        Some((self.workload.decode()?, export))
     }
 }
 
@@ -536,7 +538,7 @@ impl From<&RecordId> for WireRecord {
 }
 
 impl WireRecord {
-    fn open(self) -> Option<RecordId> {
+    fn decode(self) -> Option<RecordId> {
         let name = NamespacedName { namespace: self.namespace, name: self.name };
         Some(RecordId::of_workload(&WorkloadRef { kind: WorkloadKind::parse(&self.kind)?, name }, self.host.as_deref()))
     }

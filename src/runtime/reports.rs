@@ -161,7 +161,7 @@ impl Reports {
             self.is_copy = is_copy;
             (version, known)
         };
-        newest.site.as_ref().and_then(|_| mcdns_report::completed(&newest, &other)).unwrap_or(newest)
+        newest.site.as_ref().and_then(|_| mcdns_report::merged(&newest, &other)).unwrap_or(newest)
     }
 
     /// The leader's own report is never newer than what it knows. The exception is saved state at a linked site, because

@@ -7,7 +7,7 @@ use kube::{
     api::{ApiResource, DynamicObject, GroupVersionKind, ListParams},
 };
 use mcdns_api::report::{API_VERSION, KIND, PLURAL, SiteReportSpec};
-use mcdns_report::{Objects, TooLarge, is_part};
+use mcdns_report::{Objects, TooLarge, is_report_object};
 use serde_json::json;
 use thiserror::Error;
 use tokio::time::timeout;
@@ -49,7 +49,7 @@ impl Store {
         let mut objects = Objects::new();
         self.versions.clear();
         for DynamicObject { metadata, mut data, .. } in list.map_err(WriteError::List)?.items {
-            let Some(name) = metadata.name.filter(|name| is_part(&self.name, name)) else { continue };
+            let Some(name) = metadata.name.filter(|name| is_report_object(&self.name, name)) else { continue };
             self.versions.insert(name.clone(), metadata.resource_version);
             objects.insert(name, SiteReportSpec::parse(data["spec"].take()));
         }
@@ -61,7 +61,7 @@ impl Store {
         let list = timeout(self.limit, self.api.list_metadata(&ListParams::default())).await;
         let items = list.map_err(|_| WriteError::Timeout)?.map_err(WriteError::List)?.items.into_iter();
         let found = items.filter_map(|item| Some((item.metadata.name?, item.metadata.resource_version)));
-        let found: BTreeMap<_, _> = found.filter(|(name, _)| is_part(&self.name, name)).collect();
+        let found: BTreeMap<_, _> = found.filter(|(name, _)| is_report_object(&self.name, name)).collect();
         if found == self.versions { Ok(()) } else { Err(WriteError::Changed) }
     }
 

@@ -151,7 +151,7 @@ impl Delivery {
             };
             // After a restore, this copy may have the only current entries of an unreachable member.
             if adopt_until.is_some_and(|end| Instant::now() < end)
-                && let Some(report) = version.completed_from(&objects)
+                && let Some(report) = version.merged_with_copy(&objects)
             {
                 let changes = vec![Change::Report(Version { report, objects: Vec::new() })];
                 self.context.runtime.submit(Input::Source(SourceEvent::new(SourceId("site-writer"), changes, None)));

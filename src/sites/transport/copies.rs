@@ -129,7 +129,7 @@ impl Copies {
         for copy in self.by_server.values().filter_map(|(_, copy)| copy.as_ref().ok()) {
             if let Some(latest) = self.accepted.reader.latest()
                 && copy.sequence() < latest.sequence
-                && copy.completes(latest)
+                && copy.has_newer_lists(latest)
                 && admit(&self.link, latest).is_ok()
                 && let Ok((_, skipped)) = self.accept(copy, Accepted::new(Objects::new()))
                 && let Some(Version { report, objects }) = self.accepted.reader.complete(&skipped.report)

@@ -8,7 +8,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason},
     report::SiteReport,
 };
-use mcdns_report::{Objects, Reader, Unusable, Version, is_part};
+use mcdns_report::{Objects, Reader, Unusable, Version, is_report_object};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -107,7 +107,7 @@ impl Sink for ReportSink {
 
     fn apply(&mut self, text: &str) -> Result<String, Fault> {
         let (Metadata { name, resource_version }, spec) = parse(text)?;
-        if is_part(self.reader.name(), &name) {
+        if is_report_object(self.reader.name(), &name) {
             self.listed.iter_mut().for_each(|listed| listed.extend([name.clone()]));
             self.objects.insert(name, spec);
             self.is_changed = true;

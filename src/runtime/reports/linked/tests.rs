@@ -634,10 +634,10 @@ fn a_site_that_is_restored_without_its_member_brings_back_no_old_address() {
     world.expect(&[TOKYO], &[1, 2, 3]);
     world.expect(&[OHIO], &[1, 3, 12]);
 
-    let version = Version { report: encoded(&world).completed_from(&copy).unwrap(), objects: Vec::new() };
+    let version = Version { report: encoded(&world).merged_with_copy(&copy).unwrap(), objects: Vec::new() };
     world.sites[TOKYO].process(Input::Source(event(vec![Change::Report(version)], true)), world.now);
     world.expect(SERVERS, &[1, 3, 12]);
-    assert!(encoded(&world).completed_from(&copy).is_none());
+    assert!(encoded(&world).merged_with_copy(&copy).is_none());
     world.restart(OHIO, |_| true);
     world.expect(SERVERS, &[1, 3, 12]);
     world.join(TOKYO, "tokyo", "tokyo", 2);

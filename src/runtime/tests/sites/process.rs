@@ -266,7 +266,7 @@ impl Process {
             let seen = peer.and_then(|peer| peer.report.as_deref()).map(Seen::of).unwrap_or_default();
             let host = &mut world.hosts[server];
             if host.heartbeats[site].and_then(|last| last.reported).is_none_or(|(at, _)| at != version.sequence()) {
-                if let Some(report) = version.completed_from(&host.reports[site]) {
+                if let Some(report) = version.merged_with_copy(&host.reports[site]) {
                     let changes = vec![Change::Report(Version { report, objects: Vec::new() })];
                     self.process(Input::Source(SourceEvent::new(SourceId("site-writer"), changes, None)), world);
                     continue;
