@@ -46,7 +46,7 @@ pub(crate) struct SiteView {
     /// For keys: those that the other servers have replaced.
     pub(crate) histories: BTreeMap<SiteName, Arc<KeyHistory>>,
     /// For records: the own link.
-    pub(crate) link: OwnLink,
+    pub(crate) link: Option<OwnLink>,
     /// For records: what the other servers have stored. One without a report has seen nothing.
     pub(crate) ledgers: Vec<Arc<Ledger>>,
 }

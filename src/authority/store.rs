@@ -180,9 +180,9 @@ impl Stored {
         self.object.as_ref().and_then(|object| object.data["data"][VERSIONS_KEY].as_str()).unwrap_or_default()
     }
 
-    /// The Unix time of the last update that got no version; 0 if it is unknown.
-    pub(crate) fn updated(&self) -> u64 {
-        self.object.as_ref().and_then(|object| object.annotations().get(UPDATED)?.parse().ok()).unwrap_or_default()
+    /// The Unix time of the last update that got no version, if that is known.
+    pub(crate) fn updated(&self) -> Option<u64> {
+        self.object.as_ref().and_then(|object| object.annotations().get(UPDATED)?.parse().ok())
     }
 
     /// The lines of [`SET_ASIDE_KEY`].
@@ -438,12 +438,12 @@ impl Store {
         before: &Stored,
         text: &str,
         versions: &str,
-        updated: u64,
+        updated: Option<u64>,
     ) -> Result<(), StoreError> {
         let Some(host) = &self.host else { return self.write_main_file(text) };
         let new = || DynamicObject::new(&self.name, &self.document.resource()).data(json!({}));
         let mut object = before.object.clone().unwrap_or_else(new);
-        if updated > 0 {
+        if let Some(updated) = updated {
             object.annotations_mut().insert(UPDATED.to_owned(), updated.to_string());
         } else if let Some(annotations) = &mut object.metadata.annotations {
             annotations.remove(UPDATED);
@@ -579,7 +579,7 @@ impl Storage for Store {
     }
 
     async fn write(&self, before: &Stored, text: &str) -> Result<(), StoreError> {
-        self.write_with_versions(before, text, "", 0).await
+        self.write_with_versions(before, text, "", None).await
     }
 
     async fn read_marker(&self) -> Result<Option<String>, StoreError> {

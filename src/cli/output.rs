@@ -1,8 +1,8 @@
-//! What goes to standard output and standard error, and how it looks.
+//! Formats and writes the output of commands.
 //!
-//! Machine output goes to standard output, everything else to standard error. Colours and drawn tables are for
-//! terminals; in a pipe, a table has one row per line with tabs between the cells. What is painted or stands in a table
-//! may come from objects, so its control characters are escaped.
+//! Machine output goes to standard output, everything else to standard error. Colours and aligned tables are for
+//! terminals; in a pipe, a table has one row per line with tabs between the cells. Coloured text and table cells may
+//! come from Kubernetes objects, so their control characters are escaped.
 
 use std::{
     io::{self, IsTerminal, Write},
@@ -25,7 +25,7 @@ pub enum Colour {
     Never,
 }
 
-/// Standard output and standard error, with what each can show.
+/// Writes to standard output and standard error, in a format that suits each stream.
 #[derive(Debug, Clone, Copy)]
 pub struct Output {
     colour_out: bool,
@@ -33,12 +33,12 @@ pub struct Output {
     terminal: bool,
 }
 
-/// What standard error is.
+/// The format of standard error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stderr {
     Plain,
     Coloured,
-    /// A log for programs: messages become log lines.
+    /// Messages become structured log lines.
     Log,
 }
 
@@ -57,12 +57,12 @@ pub enum Paint {
     Faint,
 }
 
-/// Ends a colour.
-const PLAIN: &str = "\u{1b}[0m";
+/// The ANSI escape sequence that resets the colour.
+const RESET: &str = "\u{1b}[0m";
 
 impl Paint {
-    /// What begins the colour on a terminal.
-    fn start(self) -> &'static str {
+    /// The ANSI escape sequence that selects this colour.
+    fn escape_code(self) -> &'static str {
         match self {
             Self::Good => "\u{1b}[32m",
             Self::Odd => "\u{1b}[33m",
@@ -74,7 +74,7 @@ impl Paint {
 }
 
 /// A finding with its severity in colour.
-fn shown(finding: &Finding, coloured: bool) -> String {
+fn format_finding(finding: &Finding, coloured: bool) -> String {
     let paint = match finding.severity {
         Severity::Error => Paint::Bad,
         Severity::Warning => Paint::Odd,
@@ -85,7 +85,7 @@ fn shown(finding: &Finding, coloured: bool) -> String {
 }
 
 impl Output {
-    /// Checks what the streams can show.
+    /// Detects whether the streams are terminals, and whether to use colours.
     pub fn new(colour: Colour) -> Self {
         let plain = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         let wanted = |terminal: bool| match colour {
@@ -114,12 +114,12 @@ impl Output {
         self.stderr == Stderr::Coloured
     }
 
-    /// True if a program reads standard error.
+    /// Whether messages are written as log lines.
     pub fn is_log(&self) -> bool {
         self.stderr == Stderr::Log
     }
 
-    /// One line of text for standard output in a colour, where there are colours.
+    /// Escapes a line of text, and colours it if standard output has colours.
     pub fn paint(&self, paint: Paint, text: &str) -> String {
         painted(self.colour_out, paint, &OneLine(text).to_string())
     }
@@ -128,7 +128,7 @@ impl Output {
     ///
     /// # Errors
     ///
-    /// The stream cannot be written to. A reader that has gone away is not an error.
+    /// The stream cannot be written to. A broken pipe is not an error.
     pub fn print(&self, text: &str) -> io::Result<()> {
         let mut out = io::stdout().lock();
         match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
@@ -143,18 +143,18 @@ impl Output {
             tracing::info!(text = line, "told");
             return;
         }
-        // Nobody is left to tell if standard error is gone.
+        // A failure to write to standard error cannot be reported anywhere.
         let _ = writeln!(io::stderr().lock(), "{}", escape_invisible(line));
     }
 
     /// Writes an error with its causes to standard error, followed by any help on separate lines.
     pub fn error(&self, error: &anyhow::Error) {
         if self.stderr == Stderr::Log {
-            tracing::error!(error = help_last(error), "the command failed");
+            tracing::error!(error = format_error(error), "the command failed");
             return;
         }
         let head = painted(self.stderr == Stderr::Coloured, Paint::Bad, "error:");
-        self.say(&format!("{head} {}", help_last(error)));
+        self.say(&format!("{head} {}", format_error(error)));
     }
 
     /// Writes findings to standard error, followed by their counts.
@@ -166,7 +166,7 @@ impl Output {
             return;
         }
         for finding in findings {
-            self.say(&shown(finding, self.stderr == Stderr::Coloured));
+            self.say(&format_finding(finding, self.stderr == Stderr::Coloured));
         }
         if !findings.is_empty() {
             let count = |severity: Severity| findings.iter().filter(|one| one.severity == severity).count();
@@ -177,16 +177,16 @@ impl Output {
 
     /// A finding for standard output.
     pub fn finding(&self, finding: &Finding) -> String {
-        shown(finding, self.colour_out)
+        format_finding(finding, self.colour_out)
     }
 
     /// A table: drawn on a terminal, tab-separated in a pipe.
-    pub fn table(&self, heads: &[&str], rows: &[Vec<String>]) -> String {
+    pub fn table(&self, headers: &[&str], rows: &[Vec<String>]) -> String {
         let cell = |text: &String| if is_painted(text) { text.clone() } else { OneLine(text).to_string() };
         let rows = rows.iter().map(|row| row.iter().map(cell).collect::<Vec<String>>());
         if !self.terminal {
             let body: String = rows.map(|row| row.join("\t") + "\n").collect();
-            return heads.join("\t") + "\n" + &body;
+            return headers.join("\t") + "\n" + &body;
         }
         let mut table = comfy_table::Table::new();
         table.load_style(presets::NOTHING);
@@ -194,7 +194,7 @@ impl Output {
         if table.width().is_some_and(|width| width > 0) {
             table.set_content_arrangement(ContentArrangement::Dynamic);
         }
-        table.set_header(heads.iter().map(|head| self.paint(Paint::Strong, head)));
+        table.set_header(headers.iter().map(|head| self.paint(Paint::Strong, head)));
         table.add_rows(rows);
         let text = table.to_string();
         text.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
@@ -222,32 +222,33 @@ impl Output {
 }
 
 /// An error with its causes on one line, followed by the help texts of all parts.
-pub(crate) fn help_last(error: &anyhow::Error) -> String {
+pub(crate) fn format_error(error: &anyhow::Error) -> String {
     const HELP: &str = "\n  help: ";
     let parts: Vec<String> = error.chain().map(ToString::to_string).collect();
-    let (mut what, mut help) = (Vec::new(), String::new());
+    let (mut messages, mut help) = (Vec::new(), String::new());
     for part in &parts {
         let (message, more) =
             part.split_once(HELP).map_or((part.as_str(), None), |(message, more)| (message, Some(more)));
         // Some errors include their cause in their own message.
-        if !what.last().is_some_and(|last: &&str| last.ends_with(message)) {
-            what.push(message);
+        if !messages.last().is_some_and(|last: &&str| last.ends_with(message)) {
+            messages.push(message);
         }
         help.extend(more.map(|more| format!("{HELP}{more}")));
     }
-    what.join(": ") + &help
+    messages.join(": ") + &help
 }
 
 fn painted(colours: bool, paint: Paint, text: &str) -> String {
     if !colours {
         return text.to_owned();
     }
-    format!("{}{text}{PLAIN}", paint.start())
+    format!("{}{text}{RESET}", paint.escape_code())
 }
 
-/// True for a text that [`painted`] gave a colour. An object that imitates one gets that colour and nothing else.
+/// Whether a text looks like the output of [`painted`]. Text from an object can imitate that to get a colour, but
+/// cannot inject other escape sequences.
 fn is_painted(text: &str) -> bool {
-    let inner = |paint: Paint| text.strip_prefix(paint.start())?.strip_suffix(PLAIN);
+    let inner = |paint: Paint| text.strip_prefix(paint.escape_code())?.strip_suffix(RESET);
     let all = [Paint::Good, Paint::Odd, Paint::Bad, Paint::Strong, Paint::Faint];
     all.into_iter().filter_map(inner).any(|inner| OneLine(inner).to_string() == inner)
 }
@@ -275,14 +276,14 @@ mod tests {
     }
 
     #[test]
-    fn a_cause_that_was_said_is_not_said_again() {
+    fn a_repeated_cause_is_printed_once() {
         let error = anyhow::anyhow!("refused").context("cannot connect: refused").context("no list");
-        assert_eq!(help_last(&error), "no list: cannot connect: refused");
+        assert_eq!(format_error(&error), "no list: cannot connect: refused");
     }
 
     #[test]
-    fn the_help_of_an_error_stands_behind_its_causes() {
+    fn help_follows_the_causes_of_an_error() {
         let error = anyhow::anyhow!("connection refused").context("no program answers\n  help: start one");
-        assert_eq!(help_last(&error), "no program answers: connection refused\n  help: start one");
+        assert_eq!(format_error(&error), "no program answers: connection refused\n  help: start one");
     }
 }

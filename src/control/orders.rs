@@ -129,7 +129,7 @@ impl OrderStore {
                 self.annotate(CLUSTERS, cluster, json!({CORDON_ANNOTATION: value})).await
             }
             Task::DeleteDrain(name, uid) => self.delete_drain(name, uid).await,
-            Task::Clear(site, key) => self.annotate(SITES, site, json!({key: null})).await,
+            Task::ClearOrder(site, key) => self.annotate(SITES, site, json!({key: null})).await,
         }
     }
 }

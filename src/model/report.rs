@@ -54,6 +54,15 @@ pub struct ListId {
     pub kind: ResourceKind,
 }
 
+/// Objects that may have published names, and are neither read nor reported.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum UnknownList {
+    /// One list.
+    One(ListId),
+    /// All lists of the sites whose reports are missing.
+    OtherSites,
+}
+
 /// How well a server knows a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ListState {
@@ -168,9 +177,6 @@ pub struct Substitution {
 }
 
 impl ListId {
-    /// Stands for all lists of the sites whose reports are missing.
-    pub const OTHER_SITES: Self = Self { scope: Scope::World, kind: ResourceKind::Member };
-
     /// Returns the list that an object is in.
     pub fn of(key: &ObjectKey) -> Self {
         let kind = if key.kind == ResourceKind::Member { ResourceKind::Service } else { key.kind };
@@ -239,12 +245,38 @@ impl ResourceKind {
 
 impl fmt::Display for ListId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if *self == Self::OTHER_SITES {
-            return f.write_str("the reports of other sites");
-        }
         let name = self.kind.reported_name().filter(|_| !self.kind.is_for_records());
         write!(f, "{} objects", name.unwrap_or(self.kind.as_str()))?;
         if let Scope::Member(cluster) = &self.scope { write!(f, " in member {cluster}") } else { Ok(()) }
+    }
+}
+
+impl UnknownList {
+    /// Returns the member that has the objects, if they are in one known member.
+    pub fn member(&self) -> Option<&ClusterName> {
+        if let Self::One(ListId { scope: Scope::Member(name), .. }) = self { Some(name) } else { None }
+    }
+
+    /// Whether record objects may refer to the objects.
+    pub fn is_for_records(&self) -> bool {
+        match self {
+            Self::One(list) => list.kind.is_for_records(),
+            Self::OtherSites => true,
+        }
+    }
+
+    /// Whether it is an inventory of clusters.
+    pub fn is_inventory(&self) -> bool {
+        matches!(self, Self::One(list) if list.kind.inventory().is_some())
+    }
+}
+
+impl fmt::Display for UnknownList {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::One(list) => list.fmt(f),
+            Self::OtherSites => f.write_str("the reports of other sites"),
+        }
     }
 }
 

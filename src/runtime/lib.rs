@@ -17,6 +17,7 @@ mod commit;
 mod compat;
 mod event_loop;
 pub mod faults;
+mod gaps;
 mod handle;
 mod handover;
 mod journal;
@@ -26,6 +27,7 @@ mod publishers;
 mod reload;
 mod reports;
 mod server;
+mod site_rounds;
 mod source;
 mod startup;
 mod state;
@@ -58,9 +60,11 @@ pub mod internal {
         agent::run_agent,
         commit::{Commit, Subscriber},
         event_loop::Components,
+        gaps::{Action, Gap},
         journal::{OpenState, open_state, saved_report, saved_sites},
         publishers::site_view,
-        source::{Change, LINKED_SITES, Source, SourceEvent, SourceStatus},
+        site_rounds::load_sites,
+        source::{Change, Source, SourceEvent, SourceStatus},
         state::{Input, Setup},
     };
 }

@@ -31,7 +31,7 @@ pub(crate) use self::limitations::LimitationReporter;
 pub use self::{lease::site_view, limitations::policy_limitations};
 use crate::{
     RuntimeHandle, SourceId, State,
-    internal::{Commit, Input, SourceStatus, Subscriber},
+    internal::{Action, Commit, Input, SourceStatus, Subscriber},
     plural, sleep_until,
 };
 
@@ -108,9 +108,7 @@ impl Publishers {
 
     /// Starts the publishers if it is time to, and returns whether it did.
     fn start(&mut self, state: &State) -> bool {
-        // A file that was never read may have addresses or the policy of any name.
-        let is_early = !state.role().may_publish || state.awaits_probes() || state.sources.lack_names();
-        if self.destinations.is_empty() || is_early {
+        if self.destinations.is_empty() || !state.may(Action::Publish) {
             return false;
         }
         let deadline = *self.deadline.get_or_insert_with(|| Instant::now() + RESOLVE_TIMEOUT);
@@ -201,9 +199,11 @@ impl Subscriber for Publishers {
     fn commit(&mut self, commit: &Commit, state: &State) {
         let (engine, active) = (state.engine(), !state.is_paused());
         self.active.send_if_modified(|was| std::mem::replace(was, active) != active);
-        let unread = state.unread().collect::<Vec<_>>().join(", ");
-        let incomplete =
-            (!unread.is_empty()).then(|| format!("the name may come from {unread}, which could not be read yet"));
+        let may_delete = state.may(Action::Delete);
+        let incomplete = (!may_delete).then(|| {
+            let unread = state.unread().collect::<Vec<_>>().join(", ");
+            format!("the name may come from {unread}, which could not be read yet")
+        });
         let was_incomplete = self.incomplete.send_replace(incomplete).is_some();
         self.update_view(commit, state);
         let (domains_changed, started) = (self.track_releases(commit, engine), self.start(state));
@@ -211,7 +211,7 @@ impl Subscriber for Publishers {
         if !started {
             commit.updates.iter().for_each(|update| publishing.note_update(engine, update));
         }
-        if was_incomplete && unread.is_empty() {
+        if was_incomplete && may_delete {
             publishing.compare();
         }
         delegations::update(&mut self.delegations, state, publishing);

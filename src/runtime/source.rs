@@ -19,7 +19,7 @@ use mcdns_model::{
 };
 use tokio::sync::{mpsc, watch};
 
-use crate::{Note, Published};
+use crate::{Note, Published, gaps::Gap};
 
 /// A system that the runtime reads. If it cannot be read, it reports that in its status and deletes nothing.
 pub trait Source: Send {
@@ -101,9 +101,6 @@ pub enum Change {
     Site(mcdns_sites::SiteEvent),
 }
 
-/// The entry of [`SourceStatus::unknown`] for Sites that cannot be listed.
-pub const LINKED_SITES: &str = "the linked sites";
-
 /// The health of a source.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SourceStatus {
@@ -113,13 +110,8 @@ pub struct SourceStatus {
     pub lost: bool,
     /// One line for each part that is out of date.
     pub stale: Vec<String>,
-    /// The parts that may have names, but were never read, such as `member ohio`. Publishers delete no name meanwhile.
-    pub unread: Vec<String>,
-    /// The parts whose names are unknown, at any time. Like `unread`, and in `unknown_zones` queries for unknown names fail
-    /// and secondaries get no new content.
-    pub unknown: Vec<String>,
-    /// The zones that `unknown` is about; empty if the names may be in any zone.
-    pub unknown_zones: Vec<OwnerName>,
+    /// The parts that may have names, but were never read.
+    pub gaps: Vec<Gap>,
     /// All current findings.
     pub findings: Vec<Diagnostic>,
 }

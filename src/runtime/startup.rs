@@ -7,7 +7,7 @@
 
 use mcdns_model::Timestamp;
 
-use crate::InitialSync;
+use crate::{InitialSync, gaps::Gap};
 
 /// Milliseconds that readiness waits for the sources, if there is a state directory to answer from.
 const SOURCES_LIMIT: i64 = 5000;
@@ -89,30 +89,21 @@ impl Startup {
         [self.sources, self.probes].into_iter().flatten().min()
     }
 
-    /// True while verdicts may be from before the start.
-    pub(crate) fn awaits_probes(&self) -> bool {
-        self.awaits_probes
-    }
-
-    /// True while a name that the server does not know must not be denied.
-    pub(crate) fn withholds_denials(&self) -> bool {
-        self.awaits_names
-    }
-
-    /// Returns why the server is not ready yet. A server that has been ready stays so.
-    pub(crate) fn unready_reason(&self) -> Option<&'static str> {
-        let reason = if self.awaits_probes {
-            "the first health checks have not ended"
-        } else {
-            "the saved state has not been compared with the sources yet"
-        };
-        self.is_starting.then_some(reason)
+    /// The waits that are not over. [`Gap::Startup`] never returns, so a server that has been ready stays so.
+    pub(crate) fn gaps(&self) -> impl Iterator<Item = &Gap> {
+        let gaps = [
+            self.awaits_names.then_some(&Gap::Resync),
+            self.awaits_probes.then_some(&Gap::Probes),
+            self.is_starting.then_some(&Gap::Startup),
+        ];
+        gaps.into_iter().flatten()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::gaps::{Action, Permissions, Readiness};
 
     const UNREAD: InitialSync = InitialSync { zones: false, names: false };
     const READ: InitialSync = InitialSync { zones: true, names: true };
@@ -120,7 +111,12 @@ mod tests {
     /// Returns whether the server is ready, may publish and may deny names.
     fn at(startup: &mut Startup, seconds: i64, sync: InitialSync, is_pending: bool) -> [bool; 3] {
         startup.update(sync, true, || is_pending, Timestamp(seconds * 1000));
-        [startup.unready_reason().is_none(), !startup.awaits_probes(), !startup.withholds_denials()]
+        let permissions = Permissions::of(startup.gaps());
+        [
+            permissions.readiness == Readiness::Ready,
+            permissions.allows(Action::Publish),
+            permissions.allows(Action::Deny),
+        ]
     }
 
     #[test]

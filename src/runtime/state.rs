@@ -1,5 +1,7 @@
 //! The state machine: equal inputs at equal times give equal commits.
 
+mod gaps;
+mod setup;
 mod sites;
 
 use std::{
@@ -11,29 +13,26 @@ use mcdns_answer::{
     PatchError,
     clients::{ClientMap, ClientOptions, GeoTable},
 };
-use mcdns_catalog::{Catalog, read_note};
-use mcdns_dns::OwnerName;
-use mcdns_engine::{
-    DeletionGuard, DrainCheckpoint, DynamicRecords, Engine, HoldSummary, Options, SharedHolds, TrafficOptions, Update,
-};
+use mcdns_catalog::Catalog;
+use mcdns_engine::{DrainCheckpoint, Engine, HoldSummary, Options, SharedHolds, Update};
 use mcdns_model::{
-    ClusterName, InventoryReport, Observation, RecordId, ResourceKind, Timestamp,
+    ClusterName, RecordId, ResourceKind, Timestamp,
     check::{Diagnostic, FindingCode},
-    discovery::DiscoveryOptions,
     report::{ListId, ListState},
-    site::SiteOptions,
     traffic::{Confirmation, Drain},
-    view::View,
 };
-use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_sites::Sites;
-use mcdns_state::{History, HistoryLimits, StateError};
+use mcdns_state::{History, StateError};
 
+use self::gaps::AddressWait;
+pub use self::setup::Setup;
 use crate::{
-    InitialSync, Overlay, SourceId, Status, error_chain, faults,
+    Overlay, SourceId, error_chain, faults,
+    gaps::{Action, Gap, Permissions},
     internal::{Change, Commit, OpenState, SourceEvent, SourceStatus},
-    journal::{CORDONS_NOTE, Journal, LISTS_NOTE, MEMORY_NOTE, SITES_NOTE, TRAFFIC_NOTE, saved_site_reports},
+    journal::{Journal, LISTS_NOTE},
     reports::Reports,
+    site_rounds,
     startup::Startup,
     status::SourceStatuses,
 };
@@ -76,39 +75,6 @@ pub struct Role {
     pub may_publish: bool,
 }
 
-/// What a [`State`] starts from.
-#[derive(Default)]
-pub struct Setup {
-    /// Options of the engine; `None` if only whole zones are served.
-    pub options: Option<Options>,
-    /// Options of traffic management.
-    pub traffic: TrafficOptions,
-    /// Options of discovery.
-    pub discovery: DiscoveryOptions,
-    /// The zones that accept updates, with their stored records.
-    pub dynamic_records: BTreeMap<OwnerName, Arc<DynamicRecords>>,
-    /// Thresholds for holding deletions.
-    pub deletion_guard: DeletionGuard,
-    /// Limits of the history without a state directory.
-    pub history: HistoryLimits,
-    /// The state directory.
-    pub state: Option<OpenState>,
-    /// The first event of each source.
-    pub events: Vec<SourceEvent>,
-    /// Needed if two sources can report the same object.
-    pub overlay: Option<Overlay>,
-    /// Replicas agree on serials through a leader, and an [`Input::Role`] will follow.
-    pub replicated: bool,
-    /// An empty federation is a mistake, and gets a finding.
-    pub expects_objects: bool,
-    /// Readiness, publishing and denials wait until saved objects and verdicts are renewed. A prober must run.
-    pub renews_state: bool,
-    /// The own site.
-    pub site: SiteOptions,
-    /// `serve.views`. [`Runtime::launch`](crate::Runtime::launch) takes them from its settings.
-    pub views: Vec<View>,
-}
-
 /// The engine, and everything that changes in step with it.
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
@@ -126,8 +92,8 @@ pub struct State {
     startup: Startup,
     /// No federation was recovered from a state directory.
     is_new: bool,
-    /// Describes the lists that are neither read nor reported.
-    unknown: Option<String>,
+    /// The [`Gap::List`] for the first list that is neither read nor reported.
+    unknown_list: Option<Gap>,
     /// Holds of other replicas, until the first objects of the host are read.
     shared_holds: Option<SharedHolds>,
     /// Holds of sources that have a guard of their own.
@@ -135,8 +101,7 @@ pub struct State {
     /// The real options, until it is known which Domains exist. Meanwhile no zone is served from the settings alone: it
     /// would deny the names of the federation, and secondaries would transfer it.
     deferred_options: Option<Options>,
-    /// True until a synced source has led to an address, or none is expected.
-    awaits_addresses: bool,
+    addresses: AddressWait,
     expects_objects: bool,
     /// A successor has the state directory.
     paused: bool,
@@ -164,104 +129,6 @@ impl ClientInputs {
 }
 
 impl State {
-    /// Recovers the state directory, applies the first events and serves the result from `store`.
-    pub fn from_setup(setup: Setup, store: Arc<SnapshotStore>, now: Timestamp) -> (Self, Commit) {
-        let Setup {
-            options,
-            traffic,
-            discovery,
-            dynamic_records,
-            deletion_guard,
-            history,
-            state,
-            events,
-            overlay,
-            replicated,
-            expects_objects,
-            renews_state,
-            site,
-            views,
-        } = setup;
-        let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
-        let is_new = !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
-        let defers = syncs && is_new;
-        let recovered = state.iter().flat_map(|(_, recovered)| &recovered.objects);
-        let clusters: BTreeMap<_, _> =
-            recovered.filter(|(key, _)| key.kind == ResourceKind::Cluster).cloned().collect();
-        let (computes, options) = (options.is_some(), options.unwrap_or_default());
-        let signed = events.iter().flat_map(|event| &event.changes).filter_map(|change| match change {
-            Change::Signer(apex, _) => Some(apex.clone()),
-            _ => None,
-        });
-        let mut this = Self {
-            deferred_options: defers.then(|| options.clone()),
-            engine: Engine::new(withhold_zones(options, defers))
-                .with_traffic_options(traffic)
-                .with_discovery(discovery)
-                .with_signed_zones(signed)
-                .with_dynamic_records(dynamic_records)
-                .with_views(&views),
-            catalog: Catalog::new(store, replicated),
-            journal: Journal::new(history),
-            sources: SourceStatuses::default(),
-            overlay,
-            role: Role { leads: false, may_publish: !replicated },
-            reports: Reports::default(),
-            sites: Sites::new(site),
-            awaits_servers: true,
-            startup: if renews_state { Startup::new(now) } else { Startup::default() },
-            is_new,
-            unknown: None,
-            shared_holds: None,
-            source_holds: BTreeMap::new(),
-            awaits_addresses: syncs,
-            expects_objects,
-            paused: false,
-            review_at: Some(now),
-            records: 0,
-            clients: ClientInputs::default(),
-        };
-        if defers {
-            this.sites.config.await_host();
-        }
-        this.engine.set_deletion_guard(deletion_guard);
-        this.catalog.set_has_unknown_names(this.startup.withholds_denials());
-        let mut commit = Commit { initial: true, ..Commit::default() };
-        if let Some((state, mut recovered)) = state {
-            this.catalog.recover_from(state.clone(), &mut recovered);
-            if computes {
-                this.recover_engine(&mut recovered, now, &mut commit);
-            }
-            this.journal.attach(state, recovered);
-        }
-        // One batch, so that no name is computed before the addresses that another source has for it.
-        let mut first = Vec::new();
-        for mut event in events {
-            this.merge(&mut event);
-            for change in event.changes.extract_if(.., |change| matches!(change, Change::Objects(..))) {
-                if let Change::Objects(mut observations, _) = change {
-                    first.append(&mut observations);
-                }
-            }
-            this.apply_event(event, now, &mut commit);
-        }
-        if computes {
-            // Reading an unchanged cluster again at the start is no report, which would end its local cordon.
-            let mut report = InventoryReport::of(&first);
-            for Observation { key, object } in &first {
-                if clusters.get(key).zip(object.as_ref()).is_some_and(|(old, new)| old.resource == new.resource) {
-                    report.reported.remove(&key.name);
-                }
-            }
-            this.substitute();
-            this.sites.resolve(&mut this.engine, &mut first, now);
-            this.compute(now, &mut commit, |engine| engine.apply(&first, &report, Some(now)));
-        }
-        this.advance(now, &mut commit);
-        this.collect_traffic(now, &mut commit);
-        (this, commit)
-    }
-
     /// Applies an input and everything that is due at `now`, and serves the result.
     pub fn process(&mut self, input: Input, now: Timestamp) -> Commit {
         let mut commit = Commit::default();
@@ -318,51 +185,6 @@ impl State {
         deadlines.flatten().min().filter(|_| !self.paused)
     }
 
-    /// Readiness and counts.
-    pub fn status(&self, now: Timestamp) -> Status {
-        let knows_zones = self.sources.sync().is_some_and(|sync| sync.zones);
-        let statuses = self.sources.by_id.values();
-        let mut stale = Vec::new();
-        let condition = if !knows_zones && self.catalog.store().load().zones().len() == 0 {
-            Condition::NotReady
-        } else if self.is_incomplete() {
-            stale.push(
-                "initial sync of the host cluster is incomplete; queries for unknown names fail until it completes"
-                    .to_owned(),
-            );
-            Condition::Incomplete
-        } else if statuses.clone().any(|status| status.lost) {
-            Condition::Stale
-        } else {
-            Condition::Ready
-        };
-        stale.extend(
-            self.unknown
-                .iter()
-                .map(|lists| format!("{lists}: neither read nor reported; queries for unknown names fail")),
-        );
-        if self.startup.withholds_denials() && !self.is_incomplete() {
-            stale.push("the sources have not been read since the start; queries for unknown names fail".to_owned());
-        }
-        stale.extend(statuses.flat_map(|status| status.stale.iter().cloned()));
-        stale.extend(self.catalog.diverged(now).filter(|_| !self.lacks_names()).map(|apex| {
-            format!(
-                "{apex}: secondaries do not get the latest generation here, because this replica never had its \
-                 content; do all replicas use the same settings, hosts file and resolvers?"
-            )
-        }));
-        Status {
-            condition,
-            knows_zones,
-            waits_for_addresses: self.has_no_address(),
-            stale,
-            holds: self.holds(),
-            findings: self.sources.counts.clone(),
-            records: self.records,
-            state: self.journal.state.clone(),
-        }
-    }
-
     /// All objects, and what follows from them.
     pub fn engine(&self) -> &Engine {
         &self.engine
@@ -388,22 +210,6 @@ impl State {
         self.role
     }
 
-    /// True while there may be names that have not been read.
-    pub fn is_incomplete(&self) -> bool {
-        self.catalog.is_incomplete()
-    }
-
-    /// The parts of sources that may have names, but were never read.
-    pub fn unread(&self) -> impl Iterator<Item = &str> {
-        let parts = self.sources.by_id.values().flat_map(|status| status.unread.iter().chain(&status.unknown));
-        parts.chain(&self.unknown).map(String::as_str)
-    }
-
-    /// True while verdicts may be from before the start, so that nothing may be published.
-    pub fn awaits_probes(&self) -> bool {
-        self.startup.awaits_probes()
-    }
-
     /// The state of each list of discovery, as the leader reports it.
     pub fn lists(&self) -> &BTreeMap<ListId, ListState> {
         self.reports.states()
@@ -412,26 +218,6 @@ impl State {
     /// The highest sequence number of the site's report that this server has seen.
     pub fn report_sequence(&self) -> u64 {
         self.reports.sequence()
-    }
-
-    /// Why the server is not ready although it has zones, if so.
-    pub fn unready_reason(&self) -> Option<&'static str> {
-        if let Some(reason) = self.site_unready_reason() {
-            Some(reason)
-        } else if self.is_new && self.sources.lack_names() {
-            // The file may have the primary or the policy of any name, so this server must not replace another.
-            Some(if self.unread().any(|part| part == crate::internal::LINKED_SITES) {
-                "the Sites or the latest report of this linked site have never been read"
-            } else {
-                "a file of the federation directory has never been read"
-            })
-        } else if self.unknown.is_some() && self.has_no_address() {
-            Some("no name has a known address, and some objects have not been read")
-        } else if self.has_read_links() && self.sites.records.awaits_keys(&self.sites.roster) {
-            Some("the DNSSEC keys have not been compared with the other sites yet")
-        } else {
-            self.startup.unready_reason()
-        }
     }
 
     /// True while a successor is taking over.
@@ -484,37 +270,6 @@ impl State {
         }
     }
 
-    fn recover_engine(
-        &mut self,
-        recovered: &mut mcdns_state::internal::Recovered,
-        now: Timestamp,
-        commit: &mut Commit,
-    ) {
-        if let Some(memory) = read_note(&recovered.notes, MEMORY_NOTE) {
-            self.engine.remember(memory);
-        }
-        self.reports.recover(read_note(&recovered.notes, LISTS_NOTE).unwrap_or_default());
-        self.engine.remember_traffic(read_note(&recovered.notes, TRAFFIC_NOTE).unwrap_or_default());
-        let objects: Vec<_> =
-            recovered.objects.drain(..).map(|(key, object)| Observation { key, object: Some(object) }).collect();
-        self.engine.preset_cordons(read_note(&recovered.notes, CORDONS_NOTE).unwrap_or_default());
-        self.sites.recover(
-            read_note(&recovered.notes, SITES_NOTE).unwrap_or_default(),
-            &saved_site_reports(&recovered.notes),
-        );
-        if self.sites.roster.is_linked() {
-            commit.sites = true;
-            self.reports.set_link(self.sites.roster.own_link());
-            self.startup.await_sites(now);
-            // In the same step as the own objects, so that a restart changes no name.
-            self.sites.facts.resolve(&self.sites.roster, &mut self.engine, now);
-        }
-        if !objects.is_empty() {
-            // These are no news from the host, which would end the cordons.
-            self.compute(now, commit, |engine| engine.apply(&objects, &InventoryReport::default(), Some(now)));
-        }
-    }
-
     fn merge(&mut self, event: &mut SourceEvent) {
         for change in &mut event.changes {
             if let (Some(overlay), Change::Objects(observations, _)) = (&mut self.overlay, change) {
@@ -525,10 +280,8 @@ impl State {
 
     fn apply_event(&mut self, event: SourceEvent, now: Timestamp, commit: &mut Commit) {
         // No snapshot may deny the names that these changes remove, if they are only unknown.
-        if let Some(SourceStatus { unknown, unknown_zones, .. }) = &event.status
-            && !unknown.is_empty()
-        {
-            let zones = self.sources.unknown_zones().into_iter().chain(unknown_zones.iter().cloned()).collect();
+        if let Some(status) = &event.status {
+            let zones = Permissions::of(self.gaps().chain(&status.gaps)).incomplete_zones;
             self.catalog.set_incomplete_zones(&mut self.engine, zones);
         }
         for change in event.changes {
@@ -542,15 +295,11 @@ impl State {
             self.resolve_sites(now, commit);
         }
         if let Some(status) = event.status {
-            let lacked_names = self.lacks_names();
-            if self.sources.set(event.source, status, commit) {
-                self.schedule_review(now);
-            }
-            self.catalog.set_incomplete_zones(&mut self.engine, self.sources.unknown_zones());
-            if lacked_names != self.lacks_names() {
-                self.guard_unknown_names();
-                self.catalog.serve(&mut self.engine);
-            }
+            self.change_gaps(|this| {
+                if this.sources.set(event.source, status, commit) {
+                    this.schedule_review(now);
+                }
+            });
         }
     }
 
@@ -564,7 +313,7 @@ impl State {
                 }
                 self.reports.note_observed(&observations);
                 self.substitute();
-                self.sites.resolve(&mut self.engine, &mut observations, now);
+                site_rounds::prepare_step(&mut self.sites, &mut self.engine, &mut observations, now);
                 self.compute(now, commit, |engine| match &report {
                     Some(report) => engine.apply(&observations, report, Some(now)),
                     None => engine.load(&observations, Some(now)),
@@ -639,14 +388,7 @@ impl State {
             tracing::error!(%error, "internal error: a name keeps its previous answer; please report it");
         }
         self.sites.review(&self.engine, &update);
-        let of_others =
-            (self.sites.roster.awaits_link() || self.sites.lacks_statements()).then_some(&ListId::OTHER_SITES);
-        let unknown = self.engine.unknown_lists().next().or(of_others).map(ToString::to_string);
-        if unknown != self.unknown {
-            self.unknown = unknown;
-            self.guard_unknown_names();
-            self.schedule_review(now);
-        }
+        self.update_engine_gaps(now);
         // Which members exist decides which lists count.
         self.reports.is_dirty |= update.accepted.iter().any(|one| one.key.kind == ResourceKind::Cluster);
         report(self.catalog.commit_update(&mut self.engine, &mut update, lag, now), commit);
@@ -669,7 +411,7 @@ impl State {
             self.compute(now, commit, |engine| engine.adopt_shared_holds(shared, Some(now)));
         }
         if sync.names && self.is_incomplete() && !self.engine.awaits_restore() {
-            self.catalog.set_complete(&mut self.engine);
+            self.change_gaps(|this| this.catalog.set_complete(&mut this.engine));
         }
         if let Some(options) = self.deferred_options.take_if(|_| sync.zones).filter(|options| !options.zones.is_empty())
         {
@@ -680,8 +422,10 @@ impl State {
         }
         self.settle_sites(now, commit);
         self.advance_startup(now);
-        self.catalog.hold_local_transfers(self.lacks_names() || self.is_incomplete());
-        self.awaits_addresses &= !sync.names || self.has_no_address();
+        self.catalog.hold_local_transfers(!self.may(Action::Transfer));
+        if sync.names && !self.has_no_address() {
+            self.addresses = AddressWait::Over;
+        }
         if self.review_deadline(now).is_some_and(|at| at <= now) {
             (self.review_at, commit.review) = (None, true);
             self.records = self.engine.record_ids().count();
@@ -690,20 +434,6 @@ impl State {
         self.see_reported_serials(now, commit);
         if self.writes_serials() {
             commit.serials = self.catalog.take_due_serials(&self.engine, now);
-        }
-    }
-
-    fn advance_startup(&mut self, now: Timestamp) {
-        let sync = self.sources.sync().unwrap_or(InitialSync { zones: true, names: true });
-        let (has_zones, withheld_denials) =
-            (self.catalog.store().load().zones().len() > 0, self.startup.withholds_denials());
-        // A host-only server reads no other server, and exists to outlive its host.
-        self.startup.has_other_servers = !self.reports.is_host_only() && self.sites.roster.servers().next().is_some();
-        self.startup.lags = self.has_read_links() && self.unread().any(|part| part == crate::internal::LINKED_SITES);
-        self.startup.update(sync, has_zones, || self.engine.probe_results().any(|(_, result)| result.is_none()), now);
-        if withheld_denials && !self.startup.withholds_denials() {
-            self.guard_unknown_names();
-            self.catalog.serve(&mut self.engine);
         }
     }
 
@@ -740,26 +470,7 @@ impl State {
     }
 
     fn writes_serials(&self) -> bool {
-        self.role.leads && self.role.may_publish && !self.has_no_address() && !self.lacks_names()
-    }
-
-    /// True if any zone may have names that are neither read, saved nor reported.
-    fn lacks_names(&self) -> bool {
-        self.unknown.is_some() || self.sources.lack_names()
-    }
-
-    /// Decides whether the next snapshot may deny names. Transfers resume only after a complete one is served.
-    fn guard_unknown_names(&mut self) {
-        let lacks_names = self.lacks_names();
-        self.catalog.set_has_unknown_names(lacks_names || self.startup.withholds_denials());
-        if lacks_names {
-            self.catalog.hold_local_transfers(true);
-        }
-    }
-
-    /// True if nothing could be answered since the start. Such a replica must not replace one that answers.
-    fn has_no_address(&self) -> bool {
-        self.awaits_addresses && !self.catalog.has_external_zones() && self.engine.waits_for_addresses()
+        self.role.leads && self.may(Action::AssignSerials)
     }
 }
 

@@ -1,11 +1,10 @@
-//! The statuses of all sources, and the readiness that follows from them.
+//! The statuses of all sources, and the summary of the whole server.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, OnceLock},
 };
 
-use mcdns_dns::OwnerName;
 use mcdns_engine::HoldSummary;
 use mcdns_model::check::{Diagnostic, Severity};
 use mcdns_serve::Condition;
@@ -68,17 +67,6 @@ impl SourceStatuses {
     pub(crate) fn sync(&self) -> Option<InitialSync> {
         let all = self.by_id.values().filter_map(|status| status.sync);
         all.reduce(|one, other| InitialSync { zones: one.zones && other.zones, names: one.names && other.names })
-    }
-
-    /// The zones that have unknown names.
-    pub(crate) fn unknown_zones(&self) -> BTreeSet<OwnerName> {
-        let statuses = self.by_id.values().filter(|status| !status.unknown.is_empty());
-        statuses.flat_map(|status| status.unknown_zones.iter().cloned()).collect()
-    }
-
-    /// Whether a source has unknown names that may be in any zone.
-    pub(crate) fn lack_names(&self) -> bool {
-        self.by_id.values().any(|status| !status.unknown.is_empty() && status.unknown_zones.is_empty())
     }
 
     pub(crate) fn findings(&self, source: SourceId) -> &[Diagnostic] {

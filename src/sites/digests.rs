@@ -1,4 +1,7 @@
-//! Summarises each server's configuration, so that the holder of a publishing lease can tell whether it lacks a change.
+//! Computes a digest of each server's configuration.
+//!
+//! A site that takes over a publishing lease may lack the last report of another site. The lease records these digests,
+//! so the new holder can tell whether it has missed a change of configuration.
 
 use std::collections::BTreeMap;
 
@@ -7,22 +10,24 @@ use mcdns_model::{
     site::{SiteName, Statement, StatementKey, config, operations, records},
 };
 
-/// The digests of the configuration objects, cordons and dynamic records that each server states.
+/// The digests of the configuration objects, cordons and dynamic records in each server's report.
 #[derive(Debug, Default)]
 pub struct Digests(BTreeMap<SiteName, Digest>);
 
 #[derive(Debug, Default)]
 struct Digest {
-    /// The hash of each statement and, for a policy that has not lost, its version.
+    /// The hash and the policy version of each statement, from [`hash_and_version`].
     parts: BTreeMap<StatementKey, (u32, i64)>,
+    /// The wrapping sum of the hashes of objects and cordons. A sum can be updated one statement at a time.
     objects: u32,
+    /// The same sum for dynamic records.
     records: u32,
     newest_policy: i64,
 }
 
 impl Digests {
-    /// The digest of a site's objects and cordons, the highest version that any of its policies has had, and the digest of
-    /// its dynamic records.
+    /// Returns a site's values for the publishing lease: the digest of its objects and cordons, the highest version
+    /// that any of its policies has had, and the digest of its dynamic records.
     pub fn of(&self, site: &str) -> (u32, i64, u32) {
         self.0.get(site).map(|digest| (digest.objects, digest.newest_policy, digest.records)).unwrap_or_default()
     }
@@ -39,7 +44,8 @@ impl Digests {
     }
 
     pub(crate) fn set(&mut self, site: &SiteName, key: &StatementKey, statement: Option<&Statement>) {
-        let (digest, part) = (self.0.entry(site.clone()).or_default(), statement.and_then(|one| part(key, one)));
+        let (digest, part) =
+            (self.0.entry(site.clone()).or_default(), statement.and_then(|statement| hash_and_version(key, statement)));
         let (before, (hash, version)) = (digest.parts.remove(key).unwrap_or_default().0, part.unwrap_or_default());
         let sum = if matches!(key, StatementKey::Record(_)) { &mut digest.records } else { &mut digest.objects };
         *sum = sum.wrapping_sub(before).wrapping_add(hash);
@@ -48,13 +54,14 @@ impl Digests {
     }
 }
 
-/// `None` for acknowledgements and progress, which change without an operator.
-fn part(key: &StatementKey, statement: &Statement) -> Option<(u32, i64)> {
+/// Returns the hash of a statement and, for a policy that is not superseded, its version (otherwise 0). Returns `None`
+/// for acknowledgements and progress, which change without any action by an operator.
+fn hash_and_version(key: &StatementKey, statement: &Statement) -> Option<(u32, i64)> {
     let (text, version) = match statement {
         Statement::Config(config::Statement::Object(object)) => {
             let config::SiteCopy { content, stamp, .. } = object.copy.as_ref()?;
-            let counts = content.key.kind == ResourceKind::TrafficPolicy && stamp.lost_to.is_none();
-            (serde_json::to_vec(&(key, &stamp.hash)), if counts { stamp.version } else { 0 })
+            let is_active_policy = content.key.kind == ResourceKind::TrafficPolicy && stamp.lost_to.is_none();
+            (serde_json::to_vec(&(key, &stamp.hash)), if is_active_policy { stamp.version } else { 0 })
         }
         Statement::Operation(operations::Statement::Order(order, _)) => (serde_json::to_vec(&(key, &order.reason)), 0),
         Statement::Operation(operations::Statement::Annotation(state)) if state.cordoned => {
@@ -66,7 +73,7 @@ fn part(key: &StatementKey, statement: &Statement) -> Option<(u32, i64)> {
     Some((stable_hash(&text.ok()?), version))
 }
 
-/// FNV-1a, because all releases must compute the same.
+/// 32-bit FNV-1a. Sites compare the results, so the algorithm must be the same in all releases.
 pub(crate) fn stable_hash(text: &[u8]) -> u32 {
     text.iter().fold(0x811c_9dc5, |hash, &octet| (hash ^ u32::from(octet)).wrapping_mul(0x0100_0193))
 }

@@ -1,4 +1,4 @@
-//! The findings about links and about the reports of other sites.
+//! Turns problems with links, reports and heartbeats into findings, each with a remedy for the operator.
 
 use std::collections::BTreeSet;
 
@@ -7,9 +7,19 @@ use mcdns_model::{
     site::Contact,
 };
 
-use crate::{Roster, limits};
+use crate::{Roster, agent_limits};
 
-pub(crate) fn of(roster: &Roster) -> Vec<Diagnostic> {
+/// Returns the finding for a site whose merge has reached the limit of rounds.
+pub(crate) fn unsettled(site: &str) -> Diagnostic {
+    let message = "merging the reports of linked sites did not settle, so answers may lag behind those reports";
+    Diagnostic::new(Reason::SitesUnsettled, message)
+        .about(format!("Site {site}"))
+        .with_severity(Severity::Warning)
+        .help("mcdns continues with the next change; if this finding stays, restart the Pod and report a bug")
+}
+
+/// Returns the findings about each site's link, report, heartbeat and settings.
+pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
     let mut add = |site: &str, reason: Reason, severity, text: &str, help: &str| {
         let finding = Diagnostic::new(reason, format!("site {site} {text}")).about(format!("Site {site}"));
@@ -32,15 +42,15 @@ pub(crate) fn of(roster: &Roster) -> Vec<Diagnostic> {
         let help = format!("run `mcdns unlink {site} --no-copy` with the context of this site");
         add(site, Reason::SitesOutdated, Severity::Warning, "was unlinked, so its Site here is ignored", &help);
     }
-    let check = "check its Pods and their logs; if it is gone for good, run `mcdns unlink`";
+    let check_pods = "check its Pods and their logs; if it is gone for good, run `mcdns unlink`";
     for (site, _) in roster.unreported() {
         let text = "has no report here, so queries for unknown names fail";
-        add(site, Reason::SiteReportMissing, Severity::Error, text, check);
+        add(site, Reason::SiteReportMissing, Severity::Error, text, check_pods);
     }
     for (site, peer) in roster.peers().iter().filter(|_| roster.is_server()) {
-        if let Some(why) = &peer.refusal {
+        if let Some(reason) = &peer.refusal {
             let help = "run the same release at all sites, and run `mcdns link` again to make their Sites equal";
-            add(site, Reason::SiteReportRefused, Severity::Error, &format!("sent a refused report: {why}"), help);
+            add(site, Reason::SiteReportRefused, Severity::Error, &format!("sent a refused report: {reason}"), help);
         }
         let problem = match peer.contact {
             Contact::Silent(_) => Some("is silent"),
@@ -49,7 +59,7 @@ pub(crate) fn of(roster: &Roster) -> Vec<Diagnostic> {
         };
         if let Some(problem) = problem {
             let text = format!("{problem}; its clusters count as unreachable, and its last report stays in force");
-            add(site, Reason::SiteSilent, Severity::Warning, &text, check);
+            add(site, Reason::SiteSilent, Severity::Warning, &text, check_pods);
         }
         let topics = roster.differences(peer).collect::<Vec<_>>().join(", ");
         if !topics.is_empty() {
@@ -57,6 +67,6 @@ pub(crate) fn of(roster: &Roster) -> Vec<Diagnostic> {
             add(site, Reason::SiteSettingsDiffer, Severity::Warning, &text, "install all servers with the same values");
         }
     }
-    findings.extend(roster.peers().iter().filter_map(|(site, peer)| limits::finding(site, peer)));
+    findings.extend(roster.peers().iter().filter_map(|(site, peer)| agent_limits::finding(site, peer)));
     findings
 }

@@ -1,27 +1,43 @@
-//! Merges the reports of linked sites into one server's engine, and makes that server's statements. It does no I/O.
+//! Merges the reports of linked sites, so that every server site answers with the same names.
+//!
+//! A *site* is one installation of mcdns, and its *host* is the cluster that it runs in. Each site writes a report to
+//! the API servers of the others. This crate decides what one replica takes from those reports, and what it adds to its
+//! own. It does no I/O, and does not change the engine. Start reading at [`Sites`].
 //!
 //! ```text
 //!                                     ┌─ facts: clusters and exports ──────┐
-//!   transport ─► SiteEvent ─► Roster ─┼─ config: Domains, policies, ... ───┼─► engine
-//!                                     ├─ operations: cordons and drains ───┼─► statements in the own report
+//!   transport ─► SiteEvent ─► Roster ─┼─ config: Domains, policies, ... ───┼─► EngineChanges
+//!                                     ├─ operations: cordons and drains ───┼─► statements in this site's report
 //!                                     └─ records: dynamic records ─────────┘
 //! ```
 //!
-//! This crate is internal to mcdns and no interface.
+//! | Term | Meaning |
+//! |---|---|
+//! | server, agent | The roles of a site. A server answers queries; an agent only reports its clusters |
+//! | link | The contents of a Site object. Its *epoch* increases when the site is linked anew |
+//! | version | One state of a report, identified by its sequence number |
+//! | entry | An observation in a report: a cluster, or the names and addresses of a workload |
+//! | list | All objects of one kind in one cluster. It is current, stale or unread |
+//! | statement | Any other keyed value in a report, such as a configuration object, a cordon or a dynamic record |
+//! | hold | A mass deletion that does not take effect until it is released or the objects begin to return |
+//!
+//! This crate is internal to mcdns, and its API is not stable.
 
+mod agent_limits;
+mod changes;
 pub mod config;
 mod digests;
 mod explain;
 pub mod facts;
 mod findings;
-mod hub;
-mod limits;
+mod merge;
 pub mod operations;
 pub mod records;
 mod roster;
 mod statements;
 pub mod transport;
 
+pub use changes::{DrainSchedules, EngineChanges, PeerDeletions, RemoteChanges};
 pub use digests::Digests;
-pub use hub::{SiteEvent, Sites};
+pub use merge::{SiteEvent, Sites};
 pub use roster::{Peer, Roster, SavedRoster};

@@ -1,4 +1,8 @@
-//! Which sites are linked, and the last report of each.
+//! The list of linked sites, with the newest accepted report of each.
+//!
+//! The Site objects in the host define the links, but a restored host may have missed a link or an unlink. This module
+//! compares them with the reports of the other servers. It decides which sites are peers, which reports are missing,
+//! and which site is the coordinator.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -8,7 +12,7 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize};
 
-/// The own site and its peers.
+/// This site and the sites that it is linked with.
 #[derive(Debug, Default)]
 pub struct Roster {
     pub(crate) options: SiteOptions,
@@ -18,32 +22,32 @@ pub struct Roster {
     pub(crate) peers: BTreeMap<SiteName, Peer>,
     /// See [`SiteHeader::unlinked`].
     pub(crate) unlinked: BTreeMap<SiteName, u64>,
-    /// Those of them that still have a Site in this host.
+    /// The unlinked sites that still have a Site object in this host, with their epochs.
     pub(crate) ignored: BTreeMap<SiteName, u64>,
 }
 
-/// Another site.
+/// Another linked site.
 #[derive(Debug, Clone, Default)]
 pub struct Peer {
-    /// What its Site says.
+    /// The contents of its Site object.
     pub link: Link,
     /// Its newest accepted report.
     pub report: Option<Arc<SiteReport>>,
-    /// Whether it is heard.
+    /// Whether its heartbeats arrive.
     pub contact: Contact,
-    /// Why a newer report is refused.
+    /// The reason why a newer report was refused, if one was.
     pub refusal: Option<String>,
 }
 
-/// The note in the state directory of a linked site. The reports have notes of their own.
+/// The roster as it is saved in the state directory. Reports are saved separately.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SavedRoster {
-    /// The own site.
+    /// The name of this site.
     pub name: SiteName,
     /// All links.
     pub links: Links,
-    /// The contact with each peer.
+    /// The heartbeat state of each peer.
     pub contacts: BTreeMap<SiteName, Contact>,
 }
 
@@ -53,36 +57,38 @@ impl Peer {
         self.report.as_ref()?.site.as_ref()
     }
 
-    /// Takes a report of its epoch, unless a newer one is known.
+    /// Stores a report, unless it belongs to another epoch or is older than the stored one.
     pub(crate) fn accept(&mut self, report: Arc<SiteReport>) {
-        if is_of(&self.link, &report) && self.report.as_ref().is_none_or(|known| known.sequence <= report.sequence) {
+        if has_epoch_of(&self.link, &report)
+            && self.report.as_ref().is_none_or(|known| known.sequence <= report.sequence)
+        {
             (self.report, self.refusal) = (Some(report), None);
         }
     }
 }
 
 impl Roster {
-    /// The settings of the own site.
+    /// The settings of this site.
     pub fn options(&self) -> &SiteOptions {
         &self.options
     }
 
-    /// The name of the own site.
+    /// The name of this site.
     pub fn name(&self) -> &SiteName {
         &self.options.name
     }
 
-    /// Whether the links have been read or recovered.
+    /// Whether the links have been read from the host or the state directory.
     pub fn is_known(&self) -> bool {
         self.is_known
     }
 
-    /// What the own Site says.
+    /// The contents of this site's Site object.
     pub fn own_link(&self) -> Option<&Link> {
         self.own_link.as_ref()
     }
 
-    /// Whether the own Site exists.
+    /// Whether this site has a Site object.
     pub fn is_linked(&self) -> bool {
         self.own_link.is_some()
     }
@@ -92,18 +98,18 @@ impl Roster {
         self.own_link().is_some_and(|link| link.role == SiteRole::Server)
     }
 
-    /// Whether the site must stay inactive for want of a link.
+    /// Whether this site has `site.join` and is not linked yet. It must stay inactive until then.
     pub fn awaits_link(&self) -> bool {
         self.options.join && !self.is_linked()
     }
 
-    /// The last report of the own site since it was linked.
+    /// This site's newest report, if it was written under the current link.
     pub fn own_report(&self) -> Option<&Arc<SiteReport>> {
         let link = self.own_link()?;
-        self.own_report.as_ref().filter(|report| is_of(link, report))
+        self.own_report.as_ref().filter(|report| has_epoch_of(link, report))
     }
 
-    /// The other sites; none without a link.
+    /// The other sites. The map is empty if this site is not linked.
     pub fn peers(&self) -> &BTreeMap<SiteName, Peer> {
         &self.peers
     }
@@ -113,19 +119,20 @@ impl Roster {
         self.peers.iter().filter(|(_, peer)| peer.link.role == SiteRole::Server)
     }
 
-    /// The coordinator. This host may lack its Site.
+    /// The name of the coordinator. After a restore, this host may have no Site object for it.
     pub fn coordinator(&self) -> Option<&SiteName> {
         self.highest_term().map(|(_, name)| name)
     }
 
-    /// Whether this site is the coordinator, or needs none.
+    /// Whether this site is the coordinator. A standalone site coordinates itself.
     pub fn is_coordinator(&self) -> bool {
         if self.is_linked() { self.coordinator() == Some(self.name()) } else { !self.options.join }
     }
 
     /// The sites that may have published names, and whose reports this server lacks.
     ///
-    /// A site counts from its first accepted report. Those that were linked before this one count at once.
+    /// A newly linked site is included only after its first accepted report, so that linking it causes no SERVFAIL. A
+    /// site that was linked before this one is included from the start.
     pub fn unreported(&self) -> impl Iterator<Item = (&SiteName, &Peer)> {
         self.peers.iter().filter(|(name, peer)| {
             let is_earlier =
@@ -138,21 +145,21 @@ impl Roster {
 
     /// The sites that another server has linked and that have no Site in this host, as after a restore.
     pub fn missing_links(&self) -> impl Iterator<Item = (&SiteName, SiteRole)> {
-        let stated = self.servers().filter_map(|(_, peer)| peer.header()).flat_map(|header| &header.newest_links);
-        stated.filter_map(|(site, role, epoch)| {
+        let reported = self.servers().filter_map(|(_, peer)| peer.header()).flat_map(|header| &header.newest_links);
+        reported.filter_map(|(site, role, epoch)| {
             let known = self.peers.get(site).map(|peer| &peer.link.epoch).max(self.unlinked.get(site));
             (site != self.name() && known < Some(epoch)).then_some((site, *role))
         })
     }
 
-    /// The highest epoch among the ended links that this host has had a Site for.
+    /// The highest epoch of any unlinked site that had a Site object in this host.
     pub fn unlinked_epoch(&self) -> u64 {
         let own = self.own_link.iter().flat_map(|link| link.unlinked.values());
         own.chain(self.ignored.values()).copied().max().unwrap_or_default()
     }
 
-    /// The topics in which the settings of a server differ from the own ones. Reports are compared, because commands and
-    /// host-only servers have other settings than their site.
+    /// The groups of settings in which another server differs from this site. It compares the two reports, because a
+    /// command or a host-only server does not run with the settings of its site.
     pub fn differences<'a>(&'a self, peer: &'a Peer) -> impl Iterator<Item = &'a str> {
         let own = self.own_header().filter(|_| peer.link.role == SiteRole::Server);
         own.zip(peer.header()).into_iter().flat_map(|(own, other)| {
@@ -160,7 +167,7 @@ impl Roster {
         })
     }
 
-    /// What a restart needs; `None` without a link.
+    /// Returns the form for the state directory, or `None` if the site is not linked.
     pub fn to_save(&self) -> Option<SavedRoster> {
         let own = (self.name().clone(), self.own_link.clone()?);
         let links = self.peers.iter().map(|(name, peer)| (name.clone(), peer.link.clone())).chain([own]).collect();
@@ -168,7 +175,7 @@ impl Roster {
         Some(SavedRoster { name: self.name().clone(), links, contacts })
     }
 
-    /// The highest term in any server's Site or report, with its coordinator.
+    /// The highest coordinator term in any server's Site object or report, and the site that holds it.
     pub fn highest_term(&self) -> Option<(u64, &SiteName)> {
         let own = self.own_link().filter(|_| self.is_server()).map(|link| (link.coordinator_term, self.name()));
         let linked = self.servers().map(|(name, peer)| (peer.link.coordinator_term, name)).chain(own);
@@ -177,6 +184,7 @@ impl Roster {
         linked.chain(reported).filter(|(term, _)| *term > 0).max()
     }
 
+    /// Replaces the links. A peer keeps its report only if its epoch and role are unchanged.
     pub(crate) fn set_links(&mut self, mut links: Links) {
         (self.is_known, self.own_link) = (true, links.remove(self.name()));
         self.ignored.clear();
@@ -200,24 +208,24 @@ impl Roster {
         [SiteRole::Server, SiteRole::Agent].into_iter().filter_map(newest).collect()
     }
 
-    /// Removes and returns the peers that were unlinked while this host was lost, or after its backup was taken.
+    /// Removes and returns the peers that were unlinked while this host was down, or after its backup was taken.
     pub(crate) fn remove_unlinked(&mut self) -> Vec<SiteName> {
-        // An interrupted command leaves its note beside the Site.
+        // An interrupted `mcdns unlink` has recorded the unlink but not deleted the Site. That link still applies.
         let own = self.own_link.iter().flat_map(|link| &link.unlinked);
         let own = own.filter(|(site, epoch)| self.peers.get(*site).is_none_or(|peer| peer.link.epoch != **epoch));
         let headers = self.servers().filter_map(|(_, peer)| peer.header()).chain(self.own_header());
-        let stated = headers.flat_map(|header| &header.unlinked).chain(own);
-        let news = stated.filter(|(site, epoch)| self.unlinked.get(*site) < Some(*epoch));
-        let mut news: Vec<_> = news.map(|(site, epoch)| (site.clone(), *epoch)).collect();
-        news.sort();
-        self.unlinked.extend(news);
+        let reported = headers.flat_map(|header| &header.unlinked).chain(own);
+        let new_unlinks = reported.filter(|(site, epoch)| self.unlinked.get(*site) < Some(*epoch));
+        let mut new_unlinks: Vec<_> = new_unlinks.map(|(site, epoch)| (site.clone(), *epoch)).collect();
+        new_unlinks.sort();
+        self.unlinked.extend(new_unlinks);
         let ended = self.peers.extract_if(.., |site, peer| self.unlinked.get(site) >= Some(&peer.link.epoch));
         let ended: Vec<_> = ended.map(|(site, peer)| (site, peer.link.epoch)).collect();
         self.ignored.extend(ended.clone());
         ended.into_iter().map(|(site, _)| site).collect()
     }
 
-    /// Whether the site has `site.join`, which commands and host-only servers know only from its report.
+    /// Whether the site has `site.join`. Commands and host-only servers learn this from the site's report.
     pub(crate) fn has_joined(&self) -> bool {
         self.options.join || self.own_header().is_some_and(|header| header.name_servers.has_joined)
     }
@@ -227,6 +235,6 @@ impl Roster {
     }
 }
 
-fn is_of(link: &Link, report: &SiteReport) -> bool {
+fn has_epoch_of(link: &Link, report: &SiteReport) -> bool {
     report.site.as_ref().is_some_and(|header| header.epoch == link.epoch)
 }

@@ -1,4 +1,7 @@
-//! Finds the statements that differ between the versions of one server's report.
+//! Finds the statements that have changed between two versions of a server's report.
+//!
+//! A server that has not listed all its objects marks its report as incomplete. A statement that is missing from such a
+//! report is unknown, so it stays in effect until a complete report lacks it too.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,36 +15,37 @@ use mcdns_model::{
 
 /// The statements of one server that are in effect.
 #[derive(Debug, Default)]
-pub(crate) struct Received {
+pub(crate) struct ReceivedStatements {
     shards: Vec<Arc<Statements>>,
-    /// Statements that only incomplete versions have lacked.
-    unread: BTreeSet<StatementKey>,
-    /// Some version was complete.
+    /// Statements that are missing from incomplete versions only, and therefore still apply.
+    missing: BTreeSet<StatementKey>,
+    /// At least one version was complete.
     pub(crate) was_complete: bool,
 }
 
-impl Received {
-    /// Takes a version, and returns the changes. Shards that it shares with the previous one are not visited.
+impl ReceivedStatements {
+    /// Stores a new version, and returns the changed statements; `None` means removed. It skips unchanged shards.
     pub(crate) fn replace(&mut self, report: &SiteReport) -> Vec<(StatementKey, Option<Arc<Statement>>)> {
         let shards = std::mem::replace(&mut self.shards, report.statements.clone());
-        let mut before: BTreeMap<_, _> = unshared(&shards, &report.statements).collect();
+        let mut before: BTreeMap<_, _> = in_changed_shards(&shards, &report.statements).collect();
         let mut changes = Vec::new();
-        for (key, statement) in unshared(&report.statements, &shards) {
+        for (key, statement) in in_changed_shards(&report.statements, &shards) {
             if before.remove(key) != Some(statement) {
-                self.unread.remove(key);
+                self.missing.remove(key);
                 changes.push((key.clone(), Some(Arc::clone(statement))));
             }
         }
-        self.unread.extend(before.into_keys().cloned());
+        self.missing.extend(before.into_keys().cloned());
         if report.site.as_ref().is_none_or(|header| header.is_complete) {
             self.was_complete = true;
-            changes.extend(std::mem::take(&mut self.unread).into_iter().map(|key| (key, None)));
+            changes.extend(std::mem::take(&mut self.missing).into_iter().map(|key| (key, None)));
         }
         changes
     }
 }
 
-fn unshared<'a>(
+/// Returns the statements of each shard that is not the same allocation in `others`.
+fn in_changed_shards<'a>(
     shards: &'a [Arc<Statements>],
     others: &[Arc<Statements>],
 ) -> impl Iterator<Item = (&'a StatementKey, &'a Arc<Statement>)> {
@@ -70,16 +74,17 @@ mod tests {
         fn statements_survive_splits_and_only_a_complete_report_withdraws_them(
             versions in vec((vec((0..3000_u16, option::weighted(0.8, 0..2_i64)), 0..900), any::<bool>()), 6),
         ) {
-            let (mut objects, mut reader, mut received) = (Objects::new(), Reader::new("r"), Received::default());
+            let (mut objects, mut reader) = (Objects::new(), Reader::new("r"));
+            let mut received = ReceivedStatements::default();
             let mut planner = Planner::resume("r", &objects, 0);
-            let [mut stated, mut expected, mut found] = <[Statements; 3]>::default();
+            let [mut written, mut expected, mut found] = <[Statements; 3]>::default();
             for (edits, is_complete) in versions {
                 for (number, time) in edits {
                     let key = StatementKey::Fact(facts::Key::Released(number.to_string()));
                     let value = time.map(|at| Arc::new(Statement::Fact(facts::Statement::FirstSeen(Timestamp(at)))));
                     planner.set_statement(key.clone(), value.clone());
-                    stated.remove(&key);
-                    stated.extend(value.map(|value| (key, value)));
+                    written.remove(&key);
+                    written.extend(value.map(|value| (key, value)));
                 }
                 planner.set_header(Some(SiteHeader { is_complete, ..SiteHeader::default() }));
                 objects.extend(planner.plan(Timestamp(0), Duration::ZERO).unwrap());
@@ -89,7 +94,7 @@ mod tests {
                     found.extend(value.map(|value| (key, value)));
                 }
                 expected.retain(|_, _| !is_complete);
-                expected.extend(stated.clone());
+                expected.extend(written.clone());
                 prop_assert_eq!(&found, &expected);
             }
         }

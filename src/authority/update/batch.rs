@@ -95,7 +95,7 @@ impl DynamicZone {
             let named = applied.flat_map(|(job, _)| linked::named_values(&job.update)).collect();
             self.save_ledger(&stored, &before, &records, named, ledger, view.link).await?;
         } else if records != *before.records {
-            let updated = if self.store.may_link() { crate::now() } else { 0 };
+            let updated = self.store.may_link().then(crate::now);
             self.save(&stored, &before, &Document { records: Arc::new(records), updated, ..Document::default() })
                 .await?;
         }

@@ -40,17 +40,17 @@ impl DynamicZone {
         records: &DynamicRecords,
         named: Vec<EntryId>,
         mut ledger: Ledger,
-        link: OwnLink,
+        link: Option<OwnLink>,
     ) -> Result<(), StoreError> {
         let random = getrandom::u64().map_err(|error| StoreError::Unavailable(error.to_string()))?;
         let omitted = ledger.omitted(&before.records);
         let extended = (!omitted.is_empty()).then(|| stored.with_set_aside(&text::write(&omitted)));
-        let author = *lock(&self.author);
-        ledger.update(records, named, mcdns_runtime::now(), &mut lock(&self.author), random);
+        let last_write = *lock(&self.last_write);
+        ledger.update(records, named, mcdns_runtime::now(), &mut lock(&self.last_write), random);
         let result = self.save(extended.as_ref().unwrap_or(stored), before, &ledger.document(link)).await;
         // After any other failure, the change may have been stored.
         if result == Err(StoreError::Conflict) {
-            *lock(&self.author) = author;
+            *lock(&self.last_write) = last_write;
         }
         result
     }

@@ -27,12 +27,12 @@ use mcdns_engine::{DynamicRecords, HoldSummary};
 use mcdns_model::check::{Diagnostic, Reason};
 use mcdns_runtime::{
     InitialSync, changed,
-    internal::{Change, Input, Setup, SourceEvent, SourceStatus},
+    internal::{Change, Gap, Input, Setup, SourceEvent, SourceStatus},
 };
 use mcdns_serve::UpdateRequest;
 use mcdns_sites::{
     SiteEvent,
-    records::{Author, Document, Event},
+    records::{Document, Event, LastWrite},
 };
 use tokio::sync::mpsc;
 
@@ -56,7 +56,7 @@ pub struct DynamicZone {
     marked: Mutex<Option<(String, Instant)>>,
     /// Held from a read of the records to their write, because a file has no compare-and-swap.
     turn: tokio::sync::Mutex<()>,
-    author: Mutex<Author>,
+    last_write: Mutex<LastWrite>,
     /// The first line of [`Stored::set_aside`].
     first_set_aside: Mutex<Option<String>>,
     counts: Mutex<BTreeMap<u16, u64>>,
@@ -84,13 +84,13 @@ impl DynamicZone {
             let records = Arc::new(text::parse(&text, &store.apex)?);
             // Without their versions, the records count as older than those of other sites until the host is read.
             let versions = store.read_copied_versions(&text).and_then(|versions| versions.parse().ok());
-            Ok((Document { records, versions: Arc::new(versions.unwrap_or_default()), updated: 0 }, text.len()))
+            Ok((Document { records, versions: Arc::new(versions.unwrap_or_default()), updated: None }, text.len()))
         };
         let copy = store.read_copy().and_then(|text| text.map(parse).transpose());
         let (damaged_copy, served) = (copy.clone().err(), Mutex::new(copy.ok().flatten()));
-        let (marked, turn, author, first_set_aside, counts) = Default::default();
+        let (marked, turn, last_write, first_set_aside, counts) = Default::default();
         let this =
-            Self { store, grants, served, damaged_copy, is_guarded, marked, turn, author, first_set_aside, counts };
+            Self { store, grants, served, damaged_copy, is_guarded, marked, turn, last_write, first_set_aside, counts };
         // Files are read without waiting, so that the first answers have the records.
         if !this.store.has_host() {
             match this.read().now_or_never() {
@@ -259,8 +259,7 @@ impl DynamicZone {
         let awaits_host = self.store.has_host() && self.store.hold().is_none();
         SourceStatus {
             sync: awaits_host.then_some(InitialSync { zones: true, names: false }),
-            unknown: vec![format!("dynamic records of {}", self.store.apex)],
-            unknown_zones: vec![self.store.apex.clone()],
+            gaps: vec![Gap::Zone(self.store.apex.clone(), format!("dynamic records of {}", self.store.apex))],
             ..status
         }
     }

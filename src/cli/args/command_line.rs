@@ -123,18 +123,18 @@ impl From<Lookup> for LookupArguments {
 impl CommandLine {
     /// The settings given by flags and arguments.
     pub(crate) fn flags(&self) -> Flags {
-        let none = Server::default();
-        let nowhere = Listening::default();
+        let no_server = Server::default();
+        let no_listeners = Listening::default();
         let (directory, server, listening) = match &self.command {
             Command::Run(run) => (run.directory.as_ref(), &run.server, &run.server.listening),
-            Command::Demo(demo) => (None, &none, &demo.listening),
+            Command::Demo(demo) => (None, &no_server, &demo.listening),
             Command::Serve(serve) => (None, &serve.server, &serve.server.listening),
             Command::Settings(settings) => (None, &settings.server, &settings.server.listening),
-            Command::Records(records) => (records.command.directory.as_ref(), &none, &nowhere),
-            Command::Explain(explain) => (explain.command.directory.as_ref(), &none, &nowhere),
-            Command::Simulate(simulate) => (simulate.directory.as_ref(), &none, &nowhere),
-            Command::Plan(plan) => (plan.directory.as_ref(), &none, &nowhere),
-            _ => (None, &none, &nowhere),
+            Command::Records(records) => (records.command.directory.as_ref(), &no_server, &no_listeners),
+            Command::Explain(explain) => (explain.command.directory.as_ref(), &no_server, &no_listeners),
+            Command::Simulate(simulate) => (simulate.directory.as_ref(), &no_server, &no_listeners),
+            Command::Plan(plan) => (plan.directory.as_ref(), &no_server, &no_listeners),
+            _ => (None, &no_server, &no_listeners),
         };
         let no_host = Host::default();
         let no_skydns = SkyDns::default();
@@ -158,7 +158,7 @@ impl CommandLine {
         }
     }
 
-    /// Where the host is, for commands that read a federation.
+    /// The flags that select the host cluster, for commands that read a federation.
     fn host(&self) -> Option<&Host> {
         match &self.command {
             Command::Run(run) => Some(&run.host),
@@ -172,7 +172,7 @@ impl CommandLine {
         }
     }
 
-    /// The settings file, where one is named.
+    /// The path of the settings file, if one is given.
     pub(crate) fn settings_file(&self) -> Option<&Path> {
         self.common.settings.as_deref()
     }

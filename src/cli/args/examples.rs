@@ -1,4 +1,4 @@
-//! Examples of the help; a test parses every one of them.
+//! The examples in the help texts. A test parses each of them.
 
 pub(super) const TOP_EXAMPLES: &str = "\
 Examples:

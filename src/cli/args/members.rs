@@ -1,4 +1,4 @@
-//! The commands about members, and how a host cluster is found.
+//! Arguments of the commands that manage members, and the flags that select a host cluster.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -9,8 +9,8 @@ use clap::{
 use mcdns_control::join::object_name;
 use mcdns_sources::objects::source_names;
 
-/// Longest time that a command may be told to wait.
-const LONGEST: Duration = Duration::from_hours(24);
+/// The largest timeout that a command accepts.
+const MAX_TIMEOUT: Duration = Duration::from_hours(24);
 
 /// How to reach the host cluster, with the flags of kubectl.
 #[derive(Debug, Clone, Default, Args)]
@@ -211,7 +211,7 @@ pub(super) fn time(text: &str) -> Result<Duration, String> {
         _ => return Err(help.to_owned()),
     };
     let seconds = digits.parse::<u64>().ok().and_then(|number| number.checked_mul(factor));
-    let time = seconds.map(Duration::from_secs).filter(|time| *time <= LONGEST);
+    let time = seconds.map(Duration::from_secs).filter(|time| *time <= MAX_TIMEOUT);
     time.ok_or_else(|| help.to_owned())
 }
 
@@ -277,7 +277,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_read_as_people_write_them() {
+    fn timeouts_are_parsed() {
         for (text, seconds) in [("30s", Some(30)), ("2m", Some(120)), ("24h", Some(86_400)), ("7", Some(7))] {
             assert_eq!(time(text).ok().map(|time| time.as_secs()), seconds, "{text}");
         }

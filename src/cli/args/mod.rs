@@ -1,7 +1,7 @@
 //! The command line with its help.
 //!
-//! Parsing gives plain data; [`crate::settings`] merges the flags with the other places that a value can come from.
-//! Wrong usage ends with exit code 2, as in clap. A test parses every example in the help.
+//! Parsing yields plain data, which [`crate::settings`] merges with the environment and the settings file. Invalid
+//! usage exits with code 2, as in clap. A test parses every example in the help.
 
 mod plan;
 
@@ -281,7 +281,7 @@ impl Completions {
     }
 }
 
-/// The name that the program was called by, without its folders: `mcdns`, or `kubectl-mcdns` as a plugin.
+/// The name under which the program was invoked: `mcdns`, or `kubectl-mcdns` as a plugin.
 pub fn program_name() -> String {
     let path = std::env::args_os().next().map(PathBuf::from);
     let name = path.as_deref().and_then(Path::file_name).and_then(std::ffi::OsStr::to_str);
@@ -291,18 +291,19 @@ pub fn program_name() -> String {
 fn log_format_parser() -> impl clap::builder::TypedValueParser<Value = LineFormat> {
     use clap::builder::TypedValueParser as _;
     let words = LOG_FORMATS.map(|(word, _)| word);
-    clap::builder::PossibleValuesParser::new(words).try_map(|word| parse::word(&word, &LOG_FORMATS).map_err(join))
+    clap::builder::PossibleValuesParser::new(words)
+        .try_map(|word| parse::word(&word, &LOG_FORMATS).map_err(error_with_help))
 }
 
 fn address(text: &str) -> Result<IpAddr, String> {
-    parse::address(text).map_err(join)
+    parse::address(text).map_err(error_with_help)
 }
 
 fn socket_address(text: &str) -> Result<SocketAddr, String> {
-    parse::socket_address(text).map_err(join)
+    parse::socket_address(text).map_err(error_with_help)
 }
 
-/// An address, with port 53 where none is written.
+/// Parses an address with an optional port, which defaults to 53.
 fn server_address(text: &str) -> Result<SocketAddr, String> {
     match parse::address(text) {
         Ok(address) => Ok(SocketAddr::new(address, 53)),
@@ -321,8 +322,8 @@ fn record_type(text: &str) -> Result<RecordType, String> {
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "it is what `map_err` hands over")]
-fn join(misfit: parse::Misfit) -> String {
-    format!("{}; {}", misfit.message, misfit.help)
+fn error_with_help(error: parse::Misfit) -> String {
+    format!("{}; {}", error.message, error.help)
 }
 
 #[cfg(test)]
@@ -335,14 +336,14 @@ mod tests {
         CommandLine::try_parse_from(line.split_whitespace())
     }
 
-    fn refused(line: &str) -> String {
+    fn usage_error(line: &str) -> String {
         let error = parsed(line).expect_err("refused");
         assert_eq!(error.exit_code(), 2, "{line}");
         error.to_string()
     }
 
     #[test]
-    fn the_definition_is_sound() {
+    fn the_clap_definition_is_valid() {
         CommandLine::command().debug_assert();
     }
 
@@ -414,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn common_flags_stand_before_and_behind_the_command() {
+    fn common_flags_work_before_and_after_the_command() {
         for line in
             ["mcdns --color never records dir", "mcdns records dir --color never", "mcdns records --color=never dir"]
         {
@@ -446,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_has_port_53_unless_it_says() {
+    fn the_server_port_defaults_to_53() {
         let arguments =
             parsed("mcdns lookup a.example --server 192.0.2.1 --server ::1 --server [::1]:5300").expect("parsed");
         let Command::Lookup(lookup) = arguments.command else { panic!("a lookup") };
@@ -455,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_say_what_would_be_right() {
+    fn usage_errors_suggest_a_fix() {
         for (line, expected) in [
             ("mcdns run dir --listen 127.0.0.1", "write 127.0.0.1:PORT"),
             ("mcdns run dir --listen localhost:53", "host names are not resolved"),
@@ -469,7 +470,7 @@ mod tests {
             ("mcdns run dir --log-format xml", "[possible values: text, json]"),
             ("mcdns run dir --lisen 127.0.0.1:53", "--listen"),
         ] {
-            let message = refused(line);
+            let message = usage_error(line);
             assert!(message.contains(expected), "{line}: {message}");
         }
     }

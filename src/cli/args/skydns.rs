@@ -1,4 +1,4 @@
-//! Flags for keys of SkyDNS.
+//! Flags of the SkyDNS source.
 
 use clap::Args;
 
@@ -17,5 +17,5 @@ pub struct SkyDns {
 }
 
 fn zones(text: &str) -> Result<SkyDnsZones, String> {
-    skydns_zones_of(text).map_err(super::join)
+    skydns_zones_of(text).map_err(super::error_with_help)
 }

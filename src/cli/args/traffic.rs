@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{ArgGroup, Args, ValueHint};
 
-use super::{Host, Output, join};
+use super::{Host, Output, error_with_help};
 use crate::settings::parse;
 
 /// Move the traffic of a cluster elsewhere in steps, so that it can be stopped without failed requests.
@@ -101,11 +101,11 @@ pub struct Simulate {
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
-    parse::duration(text).map_err(join)
+    parse::duration(text).map_err(error_with_help)
 }
 
 fn seconds(text: &str) -> Result<u32, String> {
-    parse::seconds(text).map_err(join)
+    parse::seconds(text).map_err(error_with_help)
 }
 
 /// An unset shell variable must not turn a limited drain into one of everything.

@@ -19,15 +19,15 @@ use serde::de::DeserializeOwned;
 use tokio::{net::TcpStream, runtime::Runtime, time::timeout};
 use tokio_rustls::TlsConnector;
 
-use super::{kube_clients, live, small_runtime};
+use super::{kube_clients, live, single_thread_runtime};
 use crate::{args::Host, output::Output, settings::Settings};
 
-/// Time limit of a direct connection.
-const CONNECT_LIMIT: Duration = Duration::from_secs(5);
-/// Time limit of a response from what the server already knows.
-pub(super) const QUICK: Duration = Duration::from_secs(15);
-/// Time limit of a simulation, or of a response for which the server asks a provider.
-pub(super) const SLOW: Duration = Duration::from_mins(5);
+/// Timeout for opening a direct connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for requests that the server answers from memory.
+pub(super) const SHORT_TIMEOUT: Duration = Duration::from_secs(15);
+/// Timeout for simulations, and for requests that make the server call a provider.
+pub(super) const LONG_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// The parameters of a request; those without a value are left out.
 pub(super) type Query<'a> = &'a [(&'a str, Option<String>)];
@@ -45,16 +45,16 @@ enum Route {
 }
 
 impl AdminPort {
-    /// The server that `--admin` names, or else the one of the settings.
+    /// Uses the address given with `--admin`, or else the admin address in the settings.
     pub(super) fn at(admin: Option<&str>, settings: &Settings) -> Result<Self> {
         let url = parse_url(&admin.map_or_else(|| settings.admin.value.to_string(), str::to_owned))?;
         let tls = (url.scheme_str() == Some("https")).then(|| connector(settings)).transpose()?;
-        Self::new(Route::Direct { url, tls }, small_runtime()?, settings)
+        Self::new(Route::Direct { url, tls }, single_thread_runtime()?, settings)
     }
 
-    /// A replica in the host cluster.
+    /// Uses a replica in the host cluster, through a port forward.
     pub(super) fn in_cluster(host: &Host, settings: &Settings) -> Result<Self> {
-        let runtime = small_runtime()?;
+        let runtime = single_thread_runtime()?;
         let client =
             runtime.block_on(kube_clients::host(host, settings, "; or name a server with --admin ADDR:PORT"))?;
         let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
@@ -63,16 +63,16 @@ impl AdminPort {
         Self::new(Route::Forwarded(replica.into()), runtime, settings)
     }
 
-    /// A replica in the cluster if the arguments name one, otherwise as [`AdminPort::at`].
+    /// Uses a replica if the arguments name a host cluster, and otherwise behaves like [`AdminPort::at`].
     pub(super) fn open(admin: Option<&str>, host: &Host, settings: &Settings) -> Result<Self> {
-        if admin.is_none() && live::is_meant(host) {
+        if admin.is_none() && live::is_requested(host) {
             Self::in_cluster(host, settings)
         } else {
             Self::at(admin, settings)
         }
     }
 
-    /// Like [`AdminPort::open`], but also a replica in the cluster that the environment points to.
+    /// Like [`AdminPort::open`], but also uses a replica if only the environment or the settings point to a cluster.
     pub(super) fn preferred(admin: Option<&str>, host: &Host, settings: &Settings) -> Result<Self> {
         if admin.is_none() && Self::prefers_cluster(host, settings) {
             Self::in_cluster(host, settings)
@@ -81,15 +81,16 @@ impl AdminPort {
         }
     }
 
-    /// Whether to ask a replica in the host. Settings with a kubeconfig may be those of a local server, which goes first.
+    /// Whether to query a replica in the host cluster. Settings with a kubeconfig may belong to a local server, so that
+    /// server is tried first.
     pub(super) fn prefers_cluster(host: &Host, settings: &Settings) -> bool {
         live::is_preferred(host, settings)
             || live::is_configured(settings) && Self::at(None, settings).and_then(|local| local.check()).is_err()
     }
 
-    /// Asks a replica in the cluster, for a command that can do with the objects of the host. Returns `None` if none
-    /// can be reached or it has no such API, and says so.
-    pub(super) fn ask_replica<T>(
+    /// Queries a replica, for a command that can also compute its result from the host's objects. If no replica is
+    /// reachable or supports the request, it prints a note and returns `None`.
+    pub(super) fn query_replica<T>(
         host: &Host,
         settings: &Settings,
         output: Output,
@@ -97,11 +98,11 @@ impl AdminPort {
     ) -> Result<Option<T>> {
         let why = match Self::in_cluster(host, settings) {
             Ok(port) => match ask(&port) {
-                Err(error) if error.is::<Unusable>() => error,
+                Err(error) if error.is::<ApiUnavailable>() => error,
                 result => return result.map(Some),
             },
             // The command itself reports a kubeconfig that cannot be used.
-            Err(error) if !error.is::<replicas::ReplicaError>() && !error.is::<Unusable>() => return Ok(None),
+            Err(error) if !error.is::<replicas::ReplicaError>() && !error.is::<ApiUnavailable>() => return Ok(None),
             Err(error) => error,
         };
         let why = why.to_string();
@@ -125,11 +126,11 @@ impl AdminPort {
 
     /// Fails unless the server answers.
     pub(super) fn check(&self) -> Result<()> {
-        self.runtime.block_on(self.route.exchange(Request::get("/healthz"), QUICK)).map(drop)
+        self.runtime.block_on(self.route.exchange(Request::get("/healthz"), SHORT_TIMEOUT)).map(drop)
     }
 
     /// Sends a request to a route below `/api/v1/`.
-    pub(super) fn ask<T: DeserializeOwned>(
+    pub(super) fn request<T: DeserializeOwned>(
         &self,
         method: Method,
         route: &str,
@@ -144,7 +145,7 @@ impl AdminPort {
         }
         let (status, body) = self.runtime.block_on(self.route.exchange(request, limit))?;
         let mismatch = || {
-            Unusable(format!(
+            ApiUnavailable(format!(
                 "unexpected response ({status}) from {}\n  help: check that it is the admin port of mcdns, in this version",
                 self.route
             ))
@@ -154,9 +155,9 @@ impl AdminPort {
         }
         let error: ApiError = serde_json::from_slice(&body).map_err(|_| mismatch())?;
         match status {
-            // The server has checked the arguments, and its message needs no introduction.
+            // The server has rejected the arguments, and its message needs no prefix.
             StatusCode::UNPROCESSABLE_ENTITY => bail!("{error}"),
-            StatusCode::UNAUTHORIZED => Err(Unusable(format!(
+            StatusCode::UNAUTHORIZED => Err(ApiUnavailable(format!(
                 "the admin port answers 401: {error}\n  help: commands send the token in admin.clientTokenFile \
                  (MCDNS_ADMIN_CLIENT_TOKEN_FILE)"
             ))
@@ -166,17 +167,17 @@ impl AdminPort {
     }
 }
 
-/// The server cannot be asked, whatever the request is.
+/// The admin API cannot be used at all: it is unreachable, incompatible, or rejects the token.
 #[derive(Debug)]
-struct Unusable(String);
+struct ApiUnavailable(String);
 
-impl std::fmt::Display for Unusable {
+impl std::fmt::Display for ApiUnavailable {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl std::error::Error for Unusable {}
+impl std::error::Error for ApiUnavailable {}
 
 impl Route {
     async fn connect(&self) -> Result<Pin<Box<dyn Stream>>> {
@@ -185,7 +186,7 @@ impl Route {
             Self::Direct { url, tls } => (url, tls),
         };
         let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
-        let stream = timeout(CONNECT_LIMIT, TcpStream::connect((host, url.port_u16().unwrap_or(443)))).await??;
+        let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect((host, url.port_u16().unwrap_or(443)))).await??;
         Ok(match tls {
             Some(tls) => Box::pin(tls.connect(ServerName::try_from(host.to_owned())?, stream).await?),
             None => Box::pin(stream),
@@ -207,12 +208,13 @@ impl Route {
             let response = sender.send_request(request.header(header::HOST, host).body(String::new())?).await?;
             anyhow::Ok((response.status(), response.collect().await?.to_bytes().into()))
         };
-        timeout(limit, exchange).await.unwrap_or_else(|late| Err(late.into())).map_err(|error| {
+        timeout(limit, exchange).await.unwrap_or_else(|elapsed| Err(elapsed.into())).map_err(|error| {
             if error.is::<replicas::ReplicaError>() {
                 return error;
             }
             let place = if matches!(self, Self::Direct { .. }) { host.to_owned() } else { format!("of {self}") };
-            Unusable(format!("cannot connect to the admin port {place}: {}\n  help: {help}", error.root_cause())).into()
+            ApiUnavailable(format!("cannot connect to the admin port {place}: {}\n  help: {help}", error.root_cause()))
+                .into()
         })
     }
 }
@@ -230,7 +232,7 @@ impl std::fmt::Display for Route {
 pub(super) async fn reachable_replica(client: &kube::Client, namespace: &str, lease: &str) -> Result<Replica> {
     let mut first_error = None;
     for replica in replicas::find(client, namespace, lease).await? {
-        match Route::Forwarded(replica.clone().into()).exchange(Request::get("/healthz"), QUICK).await {
+        match Route::Forwarded(replica.clone().into()).exchange(Request::get("/healthz"), SHORT_TIMEOUT).await {
             Ok(_) => return Ok(replica),
             Err(error) => first_error = first_error.or(Some(error)),
         }

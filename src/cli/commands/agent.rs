@@ -4,7 +4,7 @@ use anyhow::Result;
 use mcdns_runtime::{ChangeLog, log_findings};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::{Outcome, core_options, daemon::Builder, host, run::deletion_guard};
+use super::{Outcome, daemon::Builder, engine_options, host, run::deletion_guard};
 use crate::{output::Output, settings::Settings};
 
 /// Runs until a signal ends it.
@@ -13,7 +13,7 @@ pub(super) fn run(settings: &Settings, output: Output) -> Result<Outcome> {
     tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?.block_on(async {
         let mut builder = Builder::without_sockets(settings)?;
         let setup = &mut builder.components.setup;
-        setup.options = Some(core_options(settings).0);
+        setup.options = Some(engine_options(settings).0);
         setup.discovery = settings.discovery_options();
         setup.deletion_guard = deletion_guard(settings);
         let recovered = setup.state.iter().flat_map(|(_, recovered)| recovered.objects.iter().cloned()).collect();

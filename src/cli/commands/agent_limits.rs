@@ -15,7 +15,8 @@ use mcdns_model::{
 use super::live;
 use crate::settings::Settings;
 
-/// Describes the names in the flags that an agent's host lacks. They may still be right, for another inventory or member.
+/// Warns about clusters and namespaces in the flags that the agent's host lacks. That is not an error, because they may
+/// exist in another inventory or in a member.
 pub(super) async fn unknown_names(host: &Host, agent: &Installation, options: &LinkOptions) -> Result<Vec<String>> {
     let namespaces = if options.namespaces.is_some() { host.namespaces().await? } else { Vec::new() };
     let mut warnings = Vec::new();
@@ -30,7 +31,7 @@ pub(super) async fn unknown_names(host: &Host, agent: &Installation, options: &L
     Ok(warnings)
 }
 
-/// Describes what a server has of its agents and would lose with the plan.
+/// Describes the clusters and addresses that a server would lose because the plan narrows the limits of its agents.
 pub(super) async fn withdrawals(
     host: &Host,
     server: &Installation,

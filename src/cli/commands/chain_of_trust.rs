@@ -16,23 +16,23 @@ use mcdns_admin::answer::mnemonic;
 use mcdns_dns::OwnerName;
 use mcdns_model::check::{Finding, FindingCode, Severity};
 
-use super::ask;
+use super::dns_client;
 
 /// The DNSKEY and SOA RRsets at a server, with their signatures.
-pub(super) struct Apex(Vec<Record>);
+pub(super) struct ApexRecords(Vec<Record>);
 
-pub(super) async fn ask_parent(server: SocketAddr, apex: Name) -> Result<Vec<DS>> {
+pub(super) async fn query_parent(server: SocketAddr, apex: Name) -> Result<Vec<DS>> {
     Ok(data(&records(server, &apex, RecordType::DS).await?).cloned().collect())
 }
 
-pub(super) async fn ask_server(server: SocketAddr, apex: Name) -> Result<Apex> {
-    Ok(Apex(
+pub(super) async fn query_server(server: SocketAddr, apex: Name) -> Result<ApexRecords> {
+    Ok(ApexRecords(
         [records(server, &apex, RecordType::DNSKEY).await?, records(server, &apex, RecordType::SOA).await?].concat(),
     ))
 }
 
 async fn records(server: SocketAddr, apex: &Name, record_type: RecordType) -> Result<Vec<Record>> {
-    let answer = ask::ask_signed(server, apex, record_type).await?;
+    let answer = dns_client::query_signed(server, apex, record_type).await?;
     let code = answer.metadata.response_code;
     ensure!(code == ResponseCode::NoError, "it answers a query for {record_type} with {}", mnemonic(code));
     Ok(answer.answers.into_iter().filter(|record| record.name == *apex).collect())
@@ -47,13 +47,13 @@ pub(super) fn verify(
     apex: &OwnerName,
     name: &Name,
     parents: &[(String, Result<Vec<DS>>)],
-    servers: &[(String, Result<Apex>)],
+    servers: &[(String, Result<ApexRecords>)],
 ) -> Vec<Finding> {
     let now = u32::try_from(mcdns_runtime::now().0 / 1000).unwrap_or(u32::MAX);
     let anchors: Vec<_> =
-        parents.iter().filter_map(|(_, says)| says.as_ref().ok()).filter(|all| !all.is_empty()).collect();
+        parents.iter().filter_map(|(_, response)| response.as_ref().ok()).filter(|all| !all.is_empty()).collect();
     let mut findings = Vec::new();
-    if anchors.is_empty() && parents.iter().any(|(_, says)| says.is_ok()) {
+    if anchors.is_empty() && parents.iter().any(|(_, response)| response.is_ok()) {
         let message = format!("{apex} is signed, but its parent has no DS, so resolvers do not validate it");
         let finding = Finding::new(FindingCode::DelegationChain, message);
         findings.push(Finding {
@@ -61,10 +61,10 @@ pub(super) fn verify(
             ..finding.help("give the parent what `mcdns dnssec ds` prints")
         });
     }
-    for (server, says) in servers {
-        let problem = match says {
-            Ok(says) if anchors.is_empty() => says.problem(name, None, now),
-            Ok(says) => anchors.iter().find_map(|anchor| says.problem(name, Some(anchor), now)),
+    for (server, response) in servers {
+        let problem = match response {
+            Ok(response) if anchors.is_empty() => response.problem(name, None, now),
+            Ok(response) => anchors.iter().find_map(|anchor| response.problem(name, Some(anchor), now)),
             Err(error) => Some(format!("{error:#}")),
         };
         let help =
@@ -77,12 +77,12 @@ pub(super) fn verify(
     findings
 }
 
-impl Apex {
+impl ApexRecords {
     pub(super) fn has_keys(&self) -> bool {
         data::<DNSKEY>(&self.0).next().is_some()
     }
 
-    /// Where the chain breaks. Without an `anchor` any key may begin it.
+    /// Describes where the chain of trust breaks, if it does. Without an `anchor`, any key may sign the DNSKEY RRset.
     fn problem(&self, name: &Name, anchor: Option<&[DS]>, now: u32) -> Option<String> {
         let keys: Vec<&DNSKEY> = data(&self.0).collect();
         let matches = |ds: &DS, key: &DNSKEY| {
@@ -96,13 +96,13 @@ impl Apex {
             let tags: Vec<_> = anchor.into_iter().flatten().map(|ds| ds.key_tag().to_string()).collect();
             Some(format!("it has no key that matches the DS of the parent (key tag {})", tags.join(", ")))
         } else {
-            self.unsigned(name, RecordType::DNSKEY, &anchored, now)
-                .or_else(|| self.unsigned(name, RecordType::SOA, &keys, now))
+            self.signature_problem(name, RecordType::DNSKEY, &anchored, now)
+                .or_else(|| self.signature_problem(name, RecordType::SOA, &keys, now))
         }
     }
 
-    /// Why none of `keys` vouches for an RRset now.
-    fn unsigned(&self, name: &Name, record_type: RecordType, keys: &[&DNSKEY], now: u32) -> Option<String> {
+    /// Describes the problem if an RRset has no currently valid signature from any of `keys`.
+    fn signature_problem(&self, name: &Name, record_type: RecordType, keys: &[&DNSKEY], now: u32) -> Option<String> {
         let rrset = || self.0.iter().filter(|record| record.record_type() == record_type);
         let verifies = |signature: &&RRSIG| {
             signature.input().type_covered == record_type

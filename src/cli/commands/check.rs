@@ -1,4 +1,4 @@
-//! `mcdns check`: what is wrong with federation directories, master files and settings, and with a delegation.
+//! `mcdns check`: validates federation directories, master files, settings and delegations.
 
 use std::{collections::HashSet, path::Path};
 
@@ -8,7 +8,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::check::{Diagnostic, FindingCode, OneLine, delegation::ZoneSays};
 use mcdns_sources::master_file;
 
-use super::{Outcome, core_options, delegation, load, preflight, say_ignored, small_runtime};
+use super::{Outcome, delegation, engine_options, load, preflight, report_ignored, single_thread_runtime};
 use crate::{
     args,
     output::{Output, Paint},
@@ -27,22 +27,22 @@ pub(super) fn check(
         bail!("--view needs --delegation and a path\n  help: leave it out; the findings cover all views");
     }
     let mut findings = Vec::new();
-    let mut ours = None;
+    let mut local_zone = None;
     let mut all_published = true;
     for path in &arguments.paths {
         let checked = check_path(path, apex, view, settings, output)?;
         findings.extend(checked.findings);
-        ours = ours.or(checked.zone);
+        local_zone = local_zone.or(checked.zone);
         all_published &= checked.covers_everything;
     }
     if let Some(apex) = apex {
-        if ours.is_none() && !arguments.paths.is_empty() {
+        if local_zone.is_none() && !arguments.paths.is_empty() {
             bail!(
                 "none of the paths contains the zone {apex}\n  help: name its master file or directory, or give no \
                  path to ask its servers"
             );
         }
-        let delegated = small_runtime()?.block_on(delegation::check(arguments, apex, ours, output))?;
+        let delegated = single_thread_runtime()?.block_on(delegation::check(arguments, apex, local_zone, output))?;
         findings.extend(delegated.into_iter().map(Diagnostic::from));
     }
     // Several directories share the settings, and with them their findings.
@@ -57,16 +57,16 @@ pub(super) fn check(
 }
 
 /// The result for one path.
-struct Checked {
+struct PathResult {
     findings: Vec<Diagnostic>,
-    /// What the path says of the zone whose delegation is checked.
+    /// The name servers and glue of the zone whose delegation is checked, if the path has that zone.
     zone: Option<ZoneSays>,
-    /// True if a name that is wanted but not published would have a finding.
+    /// Whether the absence of findings proves that every desired name is published.
     covers_everything: bool,
 }
 
-impl Checked {
-    fn partly(findings: Vec<impl Into<Diagnostic>>, zone: Option<ZoneSays>) -> Self {
+impl PathResult {
+    fn partial(findings: Vec<impl Into<Diagnostic>>, zone: Option<ZoneSays>) -> Self {
         Self { findings: findings.into_iter().map(Into::into).collect(), zone, covers_everything: false }
     }
 }
@@ -77,19 +77,19 @@ fn check_path(
     view: Option<&str>,
     settings: &Settings,
     output: Output,
-) -> Result<Checked> {
+) -> Result<PathResult> {
     let cannot_open = || format!("{} cannot be opened", path.display());
     if std::fs::metadata(path).with_context(cannot_open)?.is_dir() {
         let mut settings = settings.clone();
         settings.directory.value = Some(path.to_owned());
         let checked = check_directory(path, apex, view, &settings, output)?;
-        return Ok(Checked { findings: [preflight::findings(&settings), checked.findings].concat(), ..checked });
+        return Ok(PathResult { findings: [preflight::findings(&settings), checked.findings].concat(), ..checked });
     }
     master_file::ensure_readable(path).with_context(cannot_open)?;
     if is_settings(path) {
         return check_settings(path, apex, view, settings, output);
     }
-    let zone = apex.and_then(|apex| delegation::in_file(apex, path));
+    let zone = apex.and_then(|apex| delegation::zone_from_file(apex, path));
     let reading = master_file::read_with(path, None, &settings.signing);
     if let Some(guess) = &reading.guessed_apex {
         let file = path.display().to_string();
@@ -98,7 +98,7 @@ fn check_path(
             OneLine(&file)
         ));
     }
-    Ok(Checked::partly(reading.diagnostics(), zone))
+    Ok(PathResult::partial(reading.diagnostics(), zone))
 }
 
 fn check_directory(
@@ -107,16 +107,16 @@ fn check_directory(
     view: Option<&str>,
     settings: &Settings,
     output: Output,
-) -> Result<Checked> {
+) -> Result<PathResult> {
     let loaded = load::load(path, settings, output)?;
-    say_ignored(output, &loaded.ignored);
-    // A provider can skip a name for what it holds already, which only a plan shows.
+    report_ignored(output, &loaded.ignored);
+    // A publisher may skip a name because of existing records at the provider, which only a plan shows.
     let has_publishers = !settings.publish.value.to.is_empty();
     if has_publishers {
         output.say("publishers are not contacted; `mcdns plan` shows what they would skip");
     }
     let engine = select_view(&loaded.engine, view, None)?;
-    let zone = apex.and_then(|apex| delegation::in_snapshot(apex, engine.snapshot()));
+    let zone = apex.and_then(|apex| delegation::zone_from_snapshot(apex, engine.snapshot()));
     if let Some(view) = engine.view().filter(|_| zone.is_some()) {
         output.say(&format!("the delegation is compared with view {}; --view selects another", view.name));
     }
@@ -132,7 +132,7 @@ fn check_directory(
         || !(settings.discovery.nacos.is_empty()
             && settings.skydns.endpoints.value.is_empty()
             && settings.updates.is_empty());
-    Ok(Checked {
+    Ok(PathResult {
         findings,
         zone,
         covers_everything: loaded.ignored.is_empty() && !has_publishers && !has_unread_sources,
@@ -143,9 +143,9 @@ fn check_settings(
     path: &Path,
     apex: Option<&OwnerName>,
     view: Option<&str>,
-    own: &Settings,
+    command_settings: &Settings,
     output: Output,
-) -> Result<Checked> {
+) -> Result<PathResult> {
     let mut settings = match Settings::resolve_with(
         Some(path),
         std::iter::empty(),
@@ -158,32 +158,32 @@ fn check_settings(
              the one with the folder `host`",
             path.display()
         ),
-        Err(refused) => return Ok(Checked::partly(refused.findings, None)),
+        Err(refused) => return Ok(PathResult::partial(refused.findings, None)),
     };
-    // The variable of this command stands in for the `--state-dir` of a server.
+    // The server may get `--state-dir`, so this command's own state directory (`MCDNS_STATE_DIR`) is the default.
     if settings.state_dir.value.is_none() {
-        settings.state_dir.clone_from(&own.state_dir);
+        settings.state_dir.clone_from(&command_settings.state_dir);
     }
     let mut findings = preflight::findings(&settings);
     let Some(directory) = &settings.directory.value else {
-        findings.extend(core_options(&settings).1);
+        findings.extend(engine_options(&settings).1);
         let file = |apex: &OwnerName| Some((apex.clone(), settings.zone(apex).file?));
-        let zone = apex.and_then(file).and_then(|(apex, file)| delegation::in_file(&apex, &file));
-        return Ok(Checked::partly(findings, zone));
+        let zone = apex.and_then(file).and_then(|(apex, file)| delegation::zone_from_file(&apex, &file));
+        return Ok(PathResult::partial(findings, zone));
     };
     // The zone holds the names of its Domains in addition to those of the master file.
     match check_directory(directory, apex, view, &settings, output) {
-        Ok(checked) => Ok(Checked { findings: [findings, checked.findings].concat(), ..checked }),
+        Ok(checked) => Ok(PathResult { findings: [findings, checked.findings].concat(), ..checked }),
         Err(error) => {
-            findings.extend(core_options(&settings).1);
+            findings.extend(engine_options(&settings).1);
             let finding = Diagnostic::new(FindingCode::RefusedSetting, format!("{error:#}"));
             findings.push(finding.at(&path.display().to_string().into(), 0, 0));
-            Ok(Checked::partly(findings, None))
+            Ok(PathResult::partial(findings, None))
         }
     }
 }
 
-/// Findings are what this command is for, so they go to standard output.
+/// Prints the findings. They are this command's result, so they go to standard output.
 fn print(output: Output, findings: &[Diagnostic], delegation: Option<&OwnerName>, all_published: bool) -> Result<()> {
     let mut text = String::new();
     for finding in findings {
@@ -191,12 +191,12 @@ fn print(output: Output, findings: &[Diagnostic], delegation: Option<&OwnerName>
         text.push('\n');
     }
     if findings.is_empty() {
-        let fine = match delegation {
+        let message = match delegation {
             Some(apex) => format!("no findings: the delegation of {apex} matches the zone"),
             None if all_published => "no findings: everything wanted is published".to_owned(),
             None => "no findings".to_owned(),
         };
-        output.say(&output.paint(Paint::Good, &fine));
+        output.say(&output.paint(Paint::Good, &message));
     }
     output.print(&text)?;
     Ok(())
@@ -204,6 +204,6 @@ fn print(output: Output, findings: &[Diagnostic], delegation: Option<&OwnerName>
 
 /// Settings are YAML; any other file extension means a master file.
 fn is_settings(path: &Path) -> bool {
-    let ending = path.extension().and_then(|ending| ending.to_str()).map(str::to_ascii_lowercase);
-    matches!(ending.as_deref(), Some("yaml" | "yml" | "json"))
+    let extension = path.extension().and_then(|extension| extension.to_str()).map(str::to_ascii_lowercase);
+    matches!(extension.as_deref(), Some("yaml" | "yml" | "json"))
 }

@@ -17,7 +17,7 @@ use crate::{
     settings::Settings,
 };
 
-/// One cluster, as programs read it. Unknown values are left out.
+/// One cluster in the JSON and YAML output. Unknown values are omitted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Row {
@@ -28,8 +28,8 @@ struct Row {
     inventory: Option<&'static str>,
     /// `Ready`, `NotReady` or `Unknown`.
     health: &'static str,
-    /// Reason of the condition Ready, else of Offline; of a Ready cluster, the condition that reports what cannot be
-    /// read there, if there is one.
+    /// The reason of the Ready condition, or else of the Offline condition. If a ready cluster has unreadable
+    /// resources, it is the condition that reports them.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
     /// Message of the same condition.
@@ -44,9 +44,9 @@ struct Row {
     #[serde(skip_serializing_if = "Option::is_none")]
     region: Option<String>,
     availability_zones: Vec<String>,
-    /// Records that have targets there.
+    /// The number of record objects with targets in this cluster.
     records: usize,
-    /// Distinct addresses and host names of those records there.
+    /// The number of distinct addresses and host names among those targets.
     targets: usize,
     /// RFC 3339.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -63,7 +63,7 @@ struct Row {
 
 /// Prints the clusters of a directory or of a live host.
 pub(super) fn clusters(arguments: &Clusters, settings: &Settings, output: Output) -> Result<Outcome> {
-    let (engine, live) = match live::directory_instead(arguments.directory.as_deref(), &arguments.host, settings) {
+    let (engine, live) = match live::directory_to_read(arguments.directory.as_deref(), &arguments.host, settings) {
         Some(path) => (load::load(path, settings, output)?.engine, BTreeMap::new()),
         None => live::clusters(&arguments.host, settings, output)?,
     };
@@ -81,19 +81,19 @@ pub(super) fn clusters(arguments: &Clusters, settings: &Settings, output: Output
 }
 
 fn rows(engine: &Engine, live: &BTreeMap<String, KubeFedCluster>) -> Vec<Row> {
-    let mut held: BTreeMap<ClusterName, (usize, BTreeSet<LoadBalancerItem>)> = BTreeMap::new();
+    let mut usage: BTreeMap<ClusterName, (usize, BTreeSet<LoadBalancerItem>)> = BTreeMap::new();
     for key in engine.record_ids() {
         for entry in engine.status_of(key).into_iter().flat_map(|status| status.clusters) {
             if !entry.items.is_empty() {
-                let (records, targets) = held.entry(entry.cluster).or_default();
+                let (records, targets) = usage.entry(entry.cluster).or_default();
                 *records += 1;
                 targets.extend(entry.items);
             }
         }
     }
-    let (nothing, drains) = ((0, BTreeSet::new()), DrainSummary::all(engine, None));
+    let (unused, drains) = ((0, BTreeSet::new()), DrainSummary::all(engine, None));
     let row = |(name, state): (&ClusterName, &ClusterState)| {
-        let (records, targets) = held.get(name).unwrap_or(&nothing);
+        let (records, targets) = usage.get(name).unwrap_or(&unused);
         let drains = drains.iter().filter(|drain| drain.cluster == *name).cloned().collect();
         Row { drains, ..row(name, state, live.get(&**name), *records, targets.len()) }
     };
@@ -104,14 +104,14 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records:
     let fact = state.fact();
     let conditions = live.and_then(|cluster| cluster.status.as_ref()).map(|status| &status.conditions[..]);
     let condition = |kind: &str| conditions.into_iter().flatten().find(|condition| condition.kind == kind);
-    let told = condition("Ready").or_else(|| condition("Offline"));
-    let some = |text: &String| (!text.is_empty()).then(|| text.clone());
+    let health_condition = condition("Ready").or_else(|| condition("Offline"));
+    let non_empty = |text: &String| (!text.is_empty()).then(|| text.clone());
     let reason = fact.ready.as_ref().or(fact.offline.as_ref()).and_then(|condition| condition.reason.as_deref());
-    let (mut reason, mut message) = (reason, told.and_then(|condition| some(&condition.message)));
+    let (mut reason, mut message) = (reason, health_condition.and_then(|condition| non_empty(&condition.message)));
     if let Some((condition, why)) = fact.unreadable_conditions().next().filter(|_| state.health == Health::Ready) {
         (reason, message) = (Some(condition), Some(why.message.to_string()));
     }
-    // Argo CD keeps no health, and the results of probes are not written anywhere.
+    // Argo CD stores no cluster health, and the replicas do not store the results of their probes.
     let is_probed = fact.inventory == Some(Inventory::ArgoCd) && state.object.origin.is_none();
     if is_probed {
         (reason, message) = (Some("ProbedByReplicas"), Some("see /findings on the admin port of a replica".to_owned()));
@@ -138,25 +138,25 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records:
         records,
         targets,
         created: state.object.created.and_then(rfc3339),
-        api_endpoint: live.and_then(|cluster| some(&cluster.spec.api_endpoint)),
+        api_endpoint: live.and_then(|cluster| non_empty(&cluster.spec.api_endpoint)),
         origin: state.object.origin.as_ref().map(|origin| format!("{}:{}", origin.file, origin.line)),
         created_at: state.object.created,
     }
 }
 
 fn table(rows: &[Row], wide: bool, now: Timestamp, output: Output) -> String {
-    let mut heads = vec!["NAME", "HEALTH", "CORDON", "REGION", "ZONES", "RECORDS", "TARGETS", "AGE", "REASON"];
-    let of_files = rows.iter().any(|row| row.origin.is_some());
-    match (wide, of_files) {
+    let mut headers = vec!["NAME", "HEALTH", "CORDON", "REGION", "ZONES", "RECORDS", "TARGETS", "AGE", "REASON"];
+    let from_files = rows.iter().any(|row| row.origin.is_some());
+    match (wide, from_files) {
         (false, _) => {}
-        (true, false) => heads.extend(["SERVER", "MESSAGE"]),
-        (true, true) => heads.push("FILE"),
+        (true, false) => headers.extend(["SERVER", "MESSAGE"]),
+        (true, true) => headers.push("FILE"),
     }
-    // The last columns, and only if needed, so that scripts find the others where they were.
+    // Optional columns come last, so that the others keep their positions for scripts.
     let has_drains = rows.iter().any(|row| !row.drains.is_empty());
-    heads.extend(has_drains.then_some("DRAINS"));
+    headers.extend(has_drains.then_some("DRAINS"));
     let has_inventories = rows.iter().any(|row| row.inventory.is_some());
-    heads.extend(has_inventories.then_some("INVENTORY"));
+    headers.extend(has_inventories.then_some("INVENTORY"));
     let dash = |text: Option<String>| text.filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned());
     let cells = |row: &Row| {
         let health = match row.health {
@@ -179,7 +179,7 @@ fn table(rows: &[Row], wide: bool, now: Timestamp, output: Output) -> String {
             dash(row.created_at.map(|created| age(now.0 - created.0))),
             dash(row.reason.clone()),
         ];
-        if wide && of_files {
+        if wide && from_files {
             cells.push(dash(row.origin.clone()));
         } else if wide {
             cells.extend([dash(row.api_endpoint.clone()), dash(row.message.as_deref().map(one_line))]);
@@ -189,7 +189,7 @@ fn table(rows: &[Row], wide: bool, now: Timestamp, output: Output) -> String {
         cells.extend(has_inventories.then(|| row.inventory.unwrap_or("kubefed").to_owned()));
         cells
     };
-    output.table(&heads, &rows.iter().map(cells).collect::<Vec<_>>())
+    output.table(&headers, &rows.iter().map(cells).collect::<Vec<_>>())
 }
 
 /// Puts a text on one line without tabs, for a cell of a table.

@@ -13,10 +13,9 @@ use mcdns_runtime::now;
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, QUICK, escape},
-    kube_clients, live,
+    admin_port::{AdminPort, SHORT_TIMEOUT, escape},
+    kube_clients, live, single_thread_runtime,
     sites::linkage,
-    small_runtime,
 };
 use crate::{
     args::{Cordon, Host, Uncordon},
@@ -24,8 +23,9 @@ use crate::{
     settings::Settings,
 };
 
-/// The alternative while the host is down.
-const HOST_DOWN: &str = "if the host cluster is not writable, use the admin port of each replica: --admin ADDR:PORT";
+/// The advice for when the host cluster is down.
+const HOST_DOWN_HELP: &str =
+    "if the host cluster is not writable, use the admin port of each replica: --admin ADDR:PORT";
 
 /// Cordons a cluster.
 pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) -> Result<Outcome> {
@@ -73,35 +73,37 @@ fn at_host(
     output: Output,
 ) -> Result<Option<String>> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
-    let host_down = |error: anyhow::Error| error.context(format!("the host was not updated\n  help: {HOST_DOWN}"));
-    small_runtime()?.block_on(async {
+    let host_down = |error: anyhow::Error| error.context(format!("the host was not updated\n  help: {HOST_DOWN_HELP}"));
+    single_thread_runtime()?.block_on(async {
         let client = kube_clients::host(host, settings, "").await.map_err(host_down)?;
-        let own = match cordon::set(&client, &namespace, cluster, reason).await {
-            own @ (Ok(_) | Err(ControlError::NoCluster { .. })) => own,
+        let annotated = match cordon::set(&client, &namespace, cluster, reason).await {
+            annotated @ (Ok(_) | Err(ControlError::NoCluster { .. })) => annotated,
             Err(error) if error.is_silence() => return Err(host_down(error.into())),
             // If the host answered with an error, bypassing it is not the remedy.
             Err(error) => return Err(error.into()),
         };
         let store = OrderStore::new(&client, &namespace);
-        let extent = if own.is_ok() { "only the annotation in this host was changed" } else { "nothing was changed" };
+        let extent =
+            if annotated.is_ok() { "only the annotation in this host was changed" } else { "nothing was changed" };
         let Linkage::Server(site) = linkage(&client, &namespace, settings, output).await.context(extent)? else {
-            return Ok(own?);
+            return Ok(annotated?);
         };
         let (engine, sites) = live::sites_at(&client, &namespace, settings).await.context(extent)?;
         let ordered = sites.operations.cordon_reason(cluster).map(str::to_owned);
         let state = engine.cluster_states().find(|(name, _)| ***name == *cluster).map(|(_, state)| state);
-        if own.is_err() && state.is_none() && ordered.is_none() {
+        if annotated.is_err() && state.is_none() && ordered.is_none() {
             let help = suggestion(cluster, engine.cluster_states().map(|(name, _)| &**name), "clusters");
             bail!("no linked site has a cluster {}\n  help: {help}", OneLine(cluster));
         }
         store.submit(&site, &[sites.operations.cordon_order(cluster, reason, now())]).await.context(extent)?;
-        Ok(ordered.or(own.unwrap_or_else(|_| state.filter(|state| state.cordoned).map(|_| String::new()))))
+        Ok(ordered.or(annotated.unwrap_or_else(|_| state.filter(|state| state.cordoned).map(|_| String::new()))))
     })
 }
 
 fn at_replica(admin: &str, cluster: &str, method: Method, settings: &Settings, output: Output) -> Result<Outcome> {
     let (route, scope) = (format!("clusters/{}/cordon", escape(cluster)), [("scope", Some("replica".to_owned()))]);
-    let response: CordonResponse = AdminPort::at(Some(admin), settings)?.ask(method, &route, &scope, QUICK)?;
+    let response: CordonResponse =
+        AdminPort::at(Some(admin), settings)?.request(method, &route, &scope, SHORT_TIMEOUT)?;
     output.say(&response.text(cluster));
     Ok(Outcome::Fine)
 }

@@ -21,9 +21,9 @@ use crate::{
     telemetry,
 };
 
-/// How long a predecessor may keep its admin port after it has handed over everything else.
+/// How long the previous process may keep the admin port open after a handover.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
-const BIND_PAUSE: Duration = Duration::from_millis(50);
+const BIND_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Collects the parts of a server.
 pub(super) struct Builder {
@@ -40,7 +40,7 @@ pub(super) struct Builder {
 }
 
 impl Builder {
-    /// Takes over from a predecessor, if there is one, and opens the state directory.
+    /// Takes over the sockets of the previous process, if there is one, and opens the state directory.
     pub(super) fn new(settings: &Settings) -> Result<Self> {
         let sockets = Some(Sockets::new(settings)?);
         Ok(Self { sockets, ..Self::without_sockets(settings)? })
@@ -68,7 +68,7 @@ impl Builder {
         run_agent(self.components, self.inbox, stop).await;
     }
 
-    /// Starts to answer, and returns the address of the admin port too.
+    /// Starts the server. Also returns the address of the admin port, if it is open.
     pub(super) async fn start(mut self, settings: &Settings) -> Result<(Runtime, Option<SocketAddr>)> {
         let (authority, tasks) =
             Authority::add_to(settings, self.host.as_ref(), &self.servers, &self.runtime, &mut self.components)?;
@@ -106,7 +106,7 @@ async fn bind_admin(settings: &Settings, took_over: bool) -> Result<Option<TcpLi
     loop {
         match TcpListener::bind(address) {
             Ok(listener) => return Ok(Some(listener)),
-            Err(_) if took_over && Instant::now() < deadline => tokio::time::sleep(BIND_PAUSE).await,
+            Err(_) if took_over && Instant::now() < deadline => tokio::time::sleep(BIND_RETRY_DELAY).await,
             Err(error) if settings.admin.origin == Origin::Default => {
                 tracing::warn!(%address, %error, "admin port disabled: address in use; choose another with --admin");
                 return Ok(None);

@@ -20,16 +20,16 @@ use tokio::{
 use super::{
     Outcome,
     admin_port::{AdminPort, reachable_replica},
-    kube_clients, small_runtime,
+    kube_clients, single_thread_runtime,
 };
 use crate::{args::Dashboard, output::Output, settings::Settings};
 
-/// The same port for everybody, so that links can be shared.
+/// A fixed port, so that users can share links.
 const DEFAULT_PORT: u16 = 8484;
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The replica that connections go to, and how to find another.
-struct Target {
+struct Forwarder {
     client: kube::Client,
     namespace: String,
     lease: String,
@@ -43,31 +43,31 @@ pub(super) fn dashboard(arguments: &Dashboard, settings: &Settings, output: Outp
     {
         let port = AdminPort::at(arguments.admin.as_deref(), settings)?;
         port.check()?;
-        return announce(&port.describe(), arguments, output).map(|()| Outcome::Fine);
+        return open_console(&port.describe(), arguments, output).map(|()| Outcome::Fine);
     }
     ensure!(
         arguments.listen.is_none_or(|address| address.ip().is_loopback()),
         "--listen must be a loopback address, because whoever reaches it may cordon and drain\n  help: write 127.0.0.1:PORT"
     );
-    small_runtime()?.block_on(async {
-        let target = Arc::new(Target {
+    single_thread_runtime()?.block_on(async {
+        let forwarder = Arc::new(Forwarder {
             client: kube_clients::host(&arguments.host, settings, "; or name a server with --admin ADDR:PORT").await?,
             namespace: kube_clients::namespace(arguments.host.kubefed_namespace.as_deref(), settings),
             lease: settings.kubernetes.lease_name.value.clone(),
             replica: Mutex::default(),
             output,
         });
-        target.replica().await?;
+        forwarder.replica().await?;
         let listener = bind(arguments.listen).await?;
         let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
-        announce(&format!("http://{}/", listener.local_addr()?), arguments, output)?;
+        open_console(&format!("http://{}/", listener.local_addr()?), arguments, output)?;
         loop {
             tokio::select! {
                 _ = interrupt.recv() => return Ok(Outcome::Fine),
                 _ = terminate.recv() => return Ok(Outcome::Fine),
                 accepted = listener.accept() => match accepted {
-                    Ok((browser, _)) => drop(tokio::spawn(target.clone().forward(browser))),
-                    Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
+                    Ok((browser, _)) => drop(tokio::spawn(forwarder.clone().forward(browser))),
+                    Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
                 },
             }
         }
@@ -80,7 +80,7 @@ async fn bind(address: Option<SocketAddr>) -> Result<TcpListener> {
     TcpListener::bind(candidates).await.context("cannot listen\n  help: choose another address with --listen")
 }
 
-fn announce(url: &str, arguments: &Dashboard, output: Output) -> Result<()> {
+fn open_console(url: &str, arguments: &Dashboard, output: Output) -> Result<()> {
     output.print(&format!("{url}\n"))?;
     if !arguments.no_browser {
         let mut opener = Command::new(if cfg!(target_os = "macos") { "open" } else { "xdg-open" });
@@ -91,7 +91,7 @@ fn announce(url: &str, arguments: &Dashboard, output: Output) -> Result<()> {
     Ok(())
 }
 
-impl Target {
+impl Forwarder {
     async fn replica(&self) -> Result<Replica> {
         let mut current = self.replica.lock().await;
         if let Some(replica) = &*current {
@@ -102,7 +102,7 @@ impl Target {
         Ok(current.insert(replica).clone())
     }
 
-    /// After a failure, the console reconnects by itself, and a replica is chosen anew.
+    /// Forwards one connection. After a failure the console reconnects, and a replica is chosen again.
     async fn forward(self: Arc<Self>, mut browser: TcpStream) {
         match async { anyhow::Ok(self.replica().await?.connect().await?) }.await {
             Ok(mut pod) => drop(copy_bidirectional(&mut browser, &mut pod).await),

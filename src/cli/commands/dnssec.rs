@@ -8,7 +8,7 @@ use mcdns_model::check::OneLine;
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, QUICK, SLOW, escape},
+    admin_port::{AdminPort, LONG_TIMEOUT, SHORT_TIMEOUT, escape},
 };
 use crate::{
     args::{self, DnssecAction},
@@ -28,9 +28,9 @@ pub(super) fn dnssec(arguments: &args::Dnssec, settings: &Settings, output: Outp
     };
     let zones = if let Some(change) = change {
         let route = format!("dnssec/{}/{change}", escape(&apex.context("name the zone whose key is to be replaced")?));
-        vec![port.ask(Method::POST, &route, &[], SLOW)?]
+        vec![port.request(Method::POST, &route, &[], LONG_TIMEOUT)?]
     } else {
-        let mut zones: Vec<DnssecStatus> = port.ask(Method::GET, "dnssec", &[], QUICK)?;
+        let mut zones: Vec<DnssecStatus> = port.request(Method::GET, "dnssec", &[], SHORT_TIMEOUT)?;
         zones.retain(|status| apex.as_ref().is_none_or(|apex| *apex == status.zone));
         ensure!(
             !zones.is_empty(),

@@ -23,12 +23,11 @@ use tokio::runtime::Runtime;
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, QUICK, SLOW, escape},
+    admin_port::{AdminPort, LONG_TIMEOUT, SHORT_TIMEOUT, escape},
     kube_clients, live,
-    load::Loaded,
-    simulate,
+    load::Federation,
+    simulate, single_thread_runtime,
     sites::linkage,
-    small_runtime,
 };
 use crate::{
     args::{self, Drain, DrainTarget},
@@ -58,10 +57,12 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
     let store = Store::open(target, settings)?;
     if request.dry_run {
         let more = [("action", Some("drain".to_owned())), ("cluster", Some(target.cluster.clone()))];
-        let ask = |port: &AdminPort| port.ask(Method::GET, "simulate", &[&query(&request)[..], &more].concat(), SLOW);
+        let ask = |port: &AdminPort| {
+            port.request(Method::GET, "simulate", &[&query(&request)[..], &more].concat(), LONG_TIMEOUT)
+        };
         let simulation = match &store {
             Store::Server(port) => Some(ask(port)?),
-            Store::Host { .. } => AdminPort::ask_replica(&target.host, settings, output, ask)?,
+            Store::Host { .. } => AdminPort::query_replica(&target.host, settings, output, ask)?,
         };
         if let Some(simulation) = simulation {
             return preview(&simulation, target, output);
@@ -70,7 +71,7 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
     let mut response: DrainResponse = match &store {
         Store::Server(port) => at_server(port, Method::POST, target, &request)?,
         Store::Host { runtime, client, namespace } => {
-            let Loaded { mut engine, sites, diagnostics, .. } = live::load(&target.host, settings, output)?;
+            let Federation { mut engine, sites, diagnostics, .. } = live::load(&target.host, settings, output)?;
             if runtime.block_on(linkage(client, namespace, settings, output))? == Linkage::Agent {
                 bail!("this site is an agent, so a drain here would have no effect\n  help: {USE_SERVER}");
             }
@@ -158,7 +159,8 @@ fn preview(simulation: &Simulation, target: &DrainTarget, output: Output) -> Res
     Ok(if simulation.has_all_workloads() { Outcome::Fine } else { Outcome::Findings })
 }
 
-/// Follows a drain until it is complete, removed or late. An outage of the server or the host does not end the wait.
+/// Polls a drain until it completes, is removed or times out. An outage of the server or the host does not end the
+/// wait.
 fn wait(store: &Store, drain: &mut DrainSummary, timeout: Option<Duration>, output: Output) -> Outcome {
     let (bar, started) = (output.progress_bar(), Instant::now());
     let (mut line, mut shown) = (progress(drain), String::new());
@@ -215,7 +217,7 @@ impl Store {
         if target.admin.is_some() || !(live::is_preferred(&target.host, settings) || live::is_configured(settings)) {
             return AdminPort::at(target.admin.as_deref(), settings).map(Self::Server);
         }
-        let runtime = small_runtime()?;
+        let runtime = single_thread_runtime()?;
         let client = runtime.block_on(kube_clients::host(
             &target.host,
             settings,
@@ -228,7 +230,7 @@ impl Store {
     fn get(&self, name: &str) -> Result<Option<DrainSummary>> {
         match self {
             Self::Server(port) => {
-                let all: Vec<DrainSummary> = port.ask(Method::GET, "drains", &[], QUICK)?;
+                let all: Vec<DrainSummary> = port.request(Method::GET, "drains", &[], SHORT_TIMEOUT)?;
                 Ok(all.into_iter().find(|drain| *drain.name == *name))
             }
             Self::Host { runtime, client, namespace } => {
@@ -260,5 +262,5 @@ fn at_server<T: DeserializeOwned>(
     request: &DrainRequest,
 ) -> Result<T> {
     let query = [&query(request)[..], &[("scope", Some("replica".to_owned()))]].concat();
-    port.ask(method, &format!("clusters/{}/drain", escape(&target.cluster)), &query, QUICK)
+    port.request(method, &format!("clusters/{}/drain", escape(&target.cluster)), &query, SHORT_TIMEOUT)
 }

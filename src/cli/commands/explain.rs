@@ -15,7 +15,7 @@ use mcdns_sources::internal::read_geoip;
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, QUICK},
+    admin_port::{AdminPort, SHORT_TIMEOUT},
     live, load,
     publishers::publisher_views,
 };
@@ -25,7 +25,7 @@ use crate::{
     settings::Settings,
 };
 
-/// Prints why.
+/// Prints the explanation of a name, or its history.
 pub(super) fn explain(
     arguments: &args::Explain,
     view: Option<&str>,
@@ -40,7 +40,7 @@ pub(super) fn explain(
         return history(arguments, settings, output);
     }
     let question = Question { name: &arguments.name, record_type: arguments.record_type, client: arguments.client };
-    let computed = |loaded: &load::Loaded, knows_zones, explain: &dyn Fn(&Engine) -> Explanation| {
+    let computed = |loaded: &load::Federation, knows_zones, explain: &dyn Fn(&Engine) -> Explanation| {
         let clients = Arc::new(client_map(&loaded.engine, settings, arguments.client, output));
         in_views(&loaded.engine, view, arguments.client, |engine| {
             let (mut explanation, views) = (explain(engine), publisher_views(settings));
@@ -59,14 +59,14 @@ pub(super) fn explain(
         ("client", arguments.client.map(|one| one.to_string())),
         ("view", view.map(str::to_owned)),
     ];
-    let ask = |port: &AdminPort| port.ask(Method::GET, "explain", &query, QUICK);
+    let ask = |port: &AdminPort| port.request(Method::GET, "explain", &query, SHORT_TIMEOUT);
     let explained = match &arguments.directory {
         Some(path) => {
             let loaded = load::load(path, settings, output)?;
             computed(&loaded, false, &|engine| engine.explain(&arguments.name))?
         }
-        None if arguments.admin_url.server(arguments.admin).is_none() && live::is_meant(&arguments.host) => {
-            if let Some(explained) = AdminPort::ask_replica(&arguments.host, settings, output, ask)? {
+        None if arguments.admin_url.server(arguments.admin).is_none() && live::is_requested(&arguments.host) => {
+            if let Some(explained) = AdminPort::query_replica(&arguments.host, settings, output, ask)? {
                 explained
             } else {
                 let (loaded, conditions) = live::load_with_conditions(&arguments.host, settings, output)?;
@@ -200,7 +200,7 @@ fn health(address: &AddressExplanation, output: Output) -> Option<String> {
 fn history(arguments: &args::Explain, settings: &Settings, output: Output) -> Result<Outcome> {
     let port = AdminPort::open(arguments.admin_url.server(arguments.admin).as_deref(), &arguments.host, settings)?;
     let mut changes: Vec<Changed> =
-        port.ask(Method::GET, "history", &[("name", Some(arguments.name.to_string()))], QUICK)?;
+        port.request(Method::GET, "history", &[("name", Some(arguments.name.to_string()))], SHORT_TIMEOUT)?;
     if let Some(wanted) = arguments.record_type {
         let only = |rrsets: &mut Vec<RrsetText>| rrsets.retain(|(record_type, ..)| *record_type == wanted);
         for change in &mut changes {
@@ -218,14 +218,21 @@ fn history(arguments: &args::Explain, settings: &Settings, output: Output) -> Re
     }
     let rows: Vec<Vec<String>> = changes
         .iter()
-        .map(|change| vec![date(change.at), held(&change.before), held(&change.after), change.reason.clone()])
+        .map(|change| {
+            vec![
+                format_time(change.at),
+                format_rrsets(&change.before),
+                format_rrsets(&change.after),
+                change.reason.clone(),
+            ]
+        })
         .collect();
     output.print(&output.table(&["WHEN", "BEFORE", "AFTER", "BECAUSE"], &rows))?;
     Ok(Outcome::Fine)
 }
 
 /// `A 192.0.2.1 192.0.2.2, AAAA 2001:db8::1`, or `-` for a name that did not exist.
-fn held(rrsets: &[RrsetText]) -> String {
+fn format_rrsets(rrsets: &[RrsetText]) -> String {
     let texts: Vec<_> =
         rrsets.iter().map(|(record_type, _, data)| format!("{record_type} {}", data.join(" "))).collect();
     let text = texts.join(", ");
@@ -233,7 +240,7 @@ fn held(rrsets: &[RrsetText]) -> String {
 }
 
 /// RFC 3339 in UTC, to the second.
-fn date(at: Timestamp) -> String {
+fn format_time(at: Timestamp) -> String {
     jiff::Timestamp::from_millisecond(at.0)
         .map_or_else(|_| at.0.to_string(), |at| at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string())
 }

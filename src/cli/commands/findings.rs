@@ -7,12 +7,12 @@ use mcdns_model::check::{Diagnostic, Finding};
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, QUICK},
+    admin_port::{AdminPort, SHORT_TIMEOUT},
 };
 use crate::{args, output::Output, settings::Settings};
 
 /// The largest page that the API allows.
-const PAGE: usize = 1000;
+const PAGE_SIZE: usize = 1000;
 
 /// Prints the findings of one replica, in the formats of `mcdns check`.
 pub(super) fn findings(arguments: &args::Findings, settings: &Settings, output: Output) -> Result<Outcome> {
@@ -22,9 +22,9 @@ pub(super) fn findings(arguments: &args::Findings, settings: &Settings, output: 
         let query = [
             ("severity", arguments.severity.clone()),
             ("offset", Some(offset.to_string())),
-            ("limit", Some(PAGE.to_string())),
+            ("limit", Some(PAGE_SIZE.to_string())),
         ];
-        let page: Page<ReportedFinding> = port.ask(Method::GET, "findings", &query, QUICK)?;
+        let page: Page<ReportedFinding> = port.request(Method::GET, "findings", &query, SHORT_TIMEOUT)?;
         reported.extend(page.items);
         next = page.next_offset.filter(|next| *next > offset);
     }

@@ -98,12 +98,12 @@ fn read_sites(
         None,
         Box::new(move |own, sites, clients| {
             let current = SiteObjects { own: own.clone(), sites, clients };
-            // A client follows the changes of its Site by itself.
+            // Each client applies changes of its Site itself, so only the names and namespaces are compared.
             servers.send_if_modified(|known| {
-                let places = |all: &BTreeMap<SiteName, Server>| {
+                let namespaces = |all: &BTreeMap<SiteName, Server>| {
                     all.iter().map(|(name, one)| (name.clone(), one.namespace.clone())).collect::<Vec<_>>()
                 };
-                places(&std::mem::replace(known, current.servers())) != places(known)
+                namespaces(&std::mem::replace(known, current.servers())) != namespaces(known)
             });
             objects.send_replace(Arc::new(current));
         }),

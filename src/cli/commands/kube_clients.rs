@@ -1,4 +1,4 @@
-//! Clients of clusters for the commands, with the operator's own kubeconfig.
+//! Kubernetes clients for the commands, built from the operator's own kubeconfig.
 //!
 //! The kubeconfig is trusted here, credential plug-ins included, because it is the operator's own, as with kubectl.
 //! Credentials in Secrets of the host are read elsewhere and get no such trust.
@@ -15,7 +15,7 @@ use mcdns_sources::kubernetes::{
 use crate::{args::Host, settings::Settings};
 
 /// How long an API server may pause within an answer.
-const PATIENCE: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Whether the environment points to a cluster: there is a kubeconfig, or this process runs in a Pod.
 pub(super) fn has_default_host() -> bool {
@@ -25,14 +25,15 @@ pub(super) fn has_default_host() -> bool {
         || env::home_dir().is_some_and(|home| home.join(".kube/config").exists())
 }
 
-/// Reads the named kubeconfig, else the one that kubectl would use. `instead` is added to the help if there is none.
-pub(super) fn kubeconfig(named: Option<&Path>, instead: &str) -> Result<Kubeconfig> {
+/// Reads the given kubeconfig, or else the one that kubectl would use. If there is none, `extra_help` is appended to
+/// the error's help text.
+pub(super) fn kubeconfig(named: Option<&Path>, extra_help: &str) -> Result<Kubeconfig> {
     match named {
         Some(path) => read(named).with_context(|| format!("the kubeconfig {} cannot be read", path.display())),
         None => read(None).with_context(|| {
             format!(
                 "no kubeconfig can be read\n  help: name one with --kubeconfig FILE, or set KUBECONFIG as for \
-                 kubectl{instead}"
+                 kubectl{extra_help}"
             )
         }),
     }
@@ -54,18 +55,18 @@ pub(super) fn context<'k>(kubeconfig: &'k Kubeconfig, named: Option<&'k str>, fl
 pub(super) fn client(kubeconfig: &Kubeconfig, context: &str) -> Result<Client> {
     let config = config(kubeconfig, Some(context));
     let mut config = config.with_context(|| format!("context `{context}` of the kubeconfig cannot be used"))?;
-    config.read_timeout = Some(PATIENCE);
+    config.read_timeout = Some(READ_TIMEOUT);
     client_of(config).with_context(|| format!("cannot create a client for context `{context}`"))
 }
 
-/// A client for the host: by flags, by the settings, by the kubeconfig as kubectl finds it, or as the Pod this runs in.
-/// `instead` as in [`kubeconfig`].
+/// Creates a client for the host cluster from the first of these: the flags, the settings, kubectl's default
+/// kubeconfig, the Pod's ServiceAccount. See [`kubeconfig`] for `extra_help`.
 #[expect(clippy::unused_async, reason = "a client can only be created inside a runtime")]
-pub(super) async fn host(host: &Host, settings: &Settings, instead: &str) -> Result<Client> {
+pub(super) async fn host(host: &Host, settings: &Settings, extra_help: &str) -> Result<Client> {
     let in_pod = || std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
     let file = host.kubeconfig.as_deref().or(settings.kubernetes.kubeconfig.value.as_deref());
     let named = host.context.as_deref().or(settings.kubernetes.context.value.as_deref());
-    match kubeconfig(file, instead) {
+    match kubeconfig(file, extra_help) {
         Ok(found) => client(&found, context(&found, named, "--context")?),
         Err(error) if file.is_some() || named.is_some() || !in_pod() => Err(error),
         Err(_) => {

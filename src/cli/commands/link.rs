@@ -13,15 +13,15 @@ use mcdns_model::check::OneLine;
 use mcdns_sites::Roster;
 use tokio::time::{Instant, sleep};
 
-use super::{Outcome, agent_limits, kube_clients, live, small_runtime};
+use super::{Outcome, agent_limits, kube_clients, live, single_thread_runtime};
 use crate::{
     args::link::{Coordinator, Link, SiteHosts},
     output::{Output, Paint},
     settings::Settings,
 };
 
-/// The pause between two checks of something that a site is about to do.
-pub(super) const PAUSE: Duration = Duration::from_millis(500);
+/// The interval between two checks while a command waits for a site.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The operator's access to the hosts of all sites.
 pub(super) struct Contexts {
@@ -37,7 +37,7 @@ impl Contexts {
         })
     }
 
-    /// Returns the host of a context, by default the current one. `flag` is how the user names it.
+    /// Returns the host of a context, by default the current one. Error messages tell the user to set it with `flag`.
     pub(super) fn host(&self, context: Option<&str>, flag: &str) -> Result<Host> {
         let context = kube_clients::context(&self.kubeconfig, context, flag)?;
         let client = kube_clients::client(&self.kubeconfig, context)?;
@@ -53,7 +53,7 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
     );
     let contexts = Contexts::read(&arguments.hosts, settings)?;
     let warn = |text: &str| output.say(&format!("{}: {text}", output.paint(Paint::Odd, "warning")));
-    small_runtime()?.block_on(async {
+    single_thread_runtime()?.block_on(async {
         let (mut hosts, mut endpoints) = (Vec::new(), Vec::new());
         for context in &arguments.servers {
             let (endpoint, warnings) = MemberEndpoint::for_kind(&contexts.kubeconfig, context, "Site")?;
@@ -136,7 +136,7 @@ async fn await_reports(hosts: &[Host], sites: &[Installation], timeout: Duration
         if missing.is_empty() {
             break;
         }
-        sleep(PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
     Ok(missing)
 }
@@ -178,10 +178,10 @@ fn describe(plan: &Plan, sites: &[Installation], namespace: &str, as_yaml: bool)
     Ok(text)
 }
 
-/// Moves the role of the coordinator.
+/// Makes a linked server the coordinator.
 pub(super) fn coordinator(arguments: &Coordinator, settings: &Settings, output: Output) -> Result<Outcome> {
     let (contexts, name) = (Contexts::read(&arguments.hosts, settings)?, &arguments.site);
-    small_runtime()?.block_on(async {
+    single_thread_runtime()?.block_on(async {
         let host = contexts.host(arguments.context.as_deref(), "--context")?;
         let objects = host.sites().await?;
         if !objects.values().any(|site| site.is_server() && site.spec.secret_ref.is_none()) {
@@ -198,7 +198,8 @@ pub(super) fn coordinator(arguments: &Coordinator, settings: &Settings, output: 
     })
 }
 
-/// Returns a term above all known ones. The clock orders moves on both sides of a partition.
+/// Returns a term above all known ones. It is at least the current time, so that the later change wins if the
+/// coordinator is changed on both sides of a partition.
 pub(super) fn next_term(objects: &SiteObjects, roster: &Roster) -> u64 {
     let reported = roster.highest_term().map(|(term, _)| term);
     let terms = objects.values().map(|site| site.spec.coordinator_term).chain(reported);

@@ -1,9 +1,8 @@
-//! A live host cluster, computed once: what `records`, `explain` and `clusters` show without a directory.
+//! Reads a live host cluster once, for `records`, `explain` and `clusters` when they get no directory.
 //!
-//! The operator's kubeconfig reaches the host, but perhaps no member. So the objects of members are taken from the
-//! statuses of the records, which the holder of the Lease writes; a cluster without a target in a status appears to
-//! have no such object. Discovered names come from the site's report. Only in a host without one do their DNSEndpoints
-//! stand in for them.
+//! The operator's kubeconfig reaches the host, but may not reach the members. Their objects are therefore reconstructed
+//! from the record statuses that the leader writes. A cluster without a target in a status appears to have no such
+//! object. Discovered names come from the site report, or from their DNSEndpoints if the host has no report.
 
 use std::{
     collections::BTreeMap,
@@ -27,7 +26,7 @@ use mcdns_model::{
     report::SiteReport,
     traffic::Drain,
 };
-use mcdns_runtime::now;
+use mcdns_runtime::{internal::load_sites, now};
 use mcdns_sites::{SiteEvent, Sites};
 use mcdns_sources::{
     internal::{self, add_inventories, member_objects},
@@ -37,9 +36,9 @@ use mcdns_sources::{
 use serde_json::Value;
 
 use super::{
-    core_options, kube_clients,
-    load::{self, Loaded},
-    small_runtime,
+    engine_options, kube_clients,
+    load::{self, Federation},
+    single_thread_runtime,
 };
 use crate::{
     args::{self, Host},
@@ -48,23 +47,23 @@ use crate::{
 };
 
 /// Objects per page.
-const PAGE: usize = 500;
-/// How long a cordon may be delayed to find out what it does.
+const PAGE_SIZE: usize = 500;
+/// How long a cordon may be delayed to compute its effect.
 const CORDON_TIMEOUT: Duration = Duration::from_secs(5);
 const UNREAD_MEMBERS: &str = "this command does not read members and has no SiteReport, so it knows discovered \
                               names only from their DNSEndpoints";
 const ASK_REPLICA: &str = "ask a replica with `mcdns explain NAME --admin ADDR:PORT`";
 
-/// True if the arguments ask for a live host, where they could mean something else.
-pub(super) fn is_meant(host: &Host) -> bool {
+/// Whether the user has asked for a host cluster, with a flag or by running mcdns as a kubectl plugin.
+pub(super) fn is_requested(host: &Host) -> bool {
     host.kubeconfig.is_some() || host.context.is_some() || args::program_name() == "kubectl-mcdns"
 }
 
-/// True for a command that can use a server too: the host is meant, or the environment points to one and the settings
-/// name no directory.
+/// Whether a command should use the host cluster instead of a local server or a directory. Unless the flags or the
+/// settings decide, it does if the environment points to a cluster and the settings name no directory.
 pub(super) fn is_preferred(host: &Host, settings: &Settings) -> bool {
     let by_default = kube_clients::has_default_host() && settings.directory.value.is_none();
-    is_meant(host) || settings.kubernetes.enabled.value.unwrap_or(by_default)
+    is_requested(host) || settings.kubernetes.enabled.value.unwrap_or(by_default)
 }
 
 /// True if the settings have the kubeconfig of a host that `run` would watch.
@@ -74,27 +73,27 @@ pub(super) fn is_configured(settings: &Settings) -> bool {
 }
 
 /// The directory to read instead of a host: the `named` one, or else that of the settings unless a host is preferred.
-pub(super) fn directory_instead<'a>(named: Option<&'a Path>, host: &Host, settings: &'a Settings) -> Option<&'a Path> {
+pub(super) fn directory_to_read<'a>(named: Option<&'a Path>, host: &Host, settings: &'a Settings) -> Option<&'a Path> {
     named.or_else(|| settings.directory.value.as_deref().filter(|_| !is_preferred(host, settings)))
 }
 
-/// What a host contains.
-struct Read {
+/// The objects that were read from a host cluster.
+struct HostObjects {
     observations: Vec<Observation>,
     diagnostics: Vec<Diagnostic>,
     /// The KubeFedClusters as written.
     clusters: BTreeMap<String, KubeFedCluster>,
-    /// Conditions in the statuses of records, each as `RecordCondition` is displayed, by [`RecordId`].
+    /// The status conditions of each record object, formatted like `RecordCondition`.
     conditions: WrittenConditions,
     /// Deleted objects that the replicas still serve.
     holds: SharedHolds,
-    /// What the leader has read in the members.
+    /// The site report, with the leader's observations of the members.
     report: Option<Arc<SiteReport>>,
     /// The links, and the reports of the other sites.
     site_events: Vec<SiteEvent>,
 }
 
-impl Read {
+impl HostObjects {
     /// Returns an engine with the objects and the report, and the findings about its options.
     fn engine(&self, host: &Host, settings: &Settings) -> (Engine, Sites, Vec<Diagnostic>) {
         let (options, findings) = options(host, settings);
@@ -110,17 +109,18 @@ impl Read {
         engine.load(&self.observations, Some(now()));
         if let Some(report) = &self.report {
             engine.substitute_all(Arc::clone(report));
-            // The statuses of records stand in for the objects of these members too.
+            // Mark these members as read too, because the record statuses replace their objects.
             let members =
                 report.clusters().map(|(name, _)| observed(ObjectKey::observed_member(name), Resource::Member));
             engine.load(&members.collect::<Vec<_>>(), Some(now()));
         }
-        let (events, local) = (self.site_events.clone(), self.observations.clone());
-        let sites = Sites::load(settings.site_options(), events, self.report.as_ref(), local, &mut engine, now());
+        let mut sites = Sites::from_events(settings.site_options(), self.report.clone(), self.site_events.clone());
+        load_sites(&mut sites, &mut engine, self.observations.clone(), now());
         (engine, sites)
     }
 
-    /// Fails if the other sites could not be read, because commands act on what those have.
+    /// Like [`Self::engine_with`], but fails if the other sites could not be read, because the caller acts on their
+    /// data.
     fn sites(&self, options: Options, settings: &Settings) -> Result<(Engine, Sites)> {
         if let Some(finding) = self.diagnostics.iter().find(|finding| finding.reason == Reason::SiteUnreachable) {
             bail!("{}", finding.message);
@@ -134,7 +134,7 @@ pub(super) fn load_with_conditions(
     host: &Host,
     settings: &Settings,
     output: Output,
-) -> Result<(Loaded, WrittenConditions)> {
+) -> Result<(Federation, WrittenConditions)> {
     let mut read = read(host, settings, None, output)?;
     let conditions = std::mem::take(&mut read.conditions);
     Ok((compute(read, host, settings)?, conditions))
@@ -142,8 +142,8 @@ pub(super) fn load_with_conditions(
 
 /// Explains a name from a live host.
 ///
-/// Why a cluster has no target, only those know who see it: the holder of the Lease has written it into the conditions
-/// of the record, and these are shown in place of the computed ones.
+/// This command does not read members, so it cannot tell why a cluster has no target. It shows the conditions that the
+/// leader has written to the record's status instead of computing them.
 pub(super) fn explain(
     engine: &Engine,
     sites: &Sites,
@@ -178,22 +178,22 @@ pub(super) fn assume_cluster(engine: &mut Engine, name: &str, settings: &Setting
     }
 }
 
-/// Reads a host and computes what follows.
-pub(super) fn load(host: &Host, settings: &Settings, output: Output) -> Result<Loaded> {
+/// Reads a host cluster and computes its records.
+pub(super) fn load(host: &Host, settings: &Settings, output: Output) -> Result<Federation> {
     compute(read(host, settings, None, output)?, host, settings)
 }
 
 /// Reads a host with its linked sites, without resolving host names.
 pub(super) async fn sites_at(client: &Client, namespace: &str, settings: &Settings) -> Result<(Engine, Sites)> {
-    let options = Options { system_namespace: namespace.into(), ..core_options(settings).0 };
+    let options = Options { system_namespace: namespace.into(), ..engine_options(settings).0 };
     read_with(client.clone(), namespace.to_owned(), settings, None).await?.sites(options, settings)
 }
 
-fn compute(read: Read, host: &Host, settings: &Settings) -> Result<Loaded> {
+fn compute(read: HostObjects, host: &Host, settings: &Settings) -> Result<Federation> {
     let (mut engine, sites, more) = read.engine(host, settings);
-    let Read { mut diagnostics, holds, .. } = read;
+    let HostObjects { mut diagnostics, holds, .. } = read;
     diagnostics.extend(more);
-    adopt(&mut engine, holds);
+    add_held_objects(&mut engine, holds);
     let resolved = load::resolve_once(&engine)?;
     engine.load(&resolved, Some(now()));
     if lacks_report(&engine, settings) {
@@ -202,11 +202,11 @@ fn compute(read: Read, host: &Host, settings: &Settings) -> Result<Loaded> {
     }
     // A host cluster may not have a federation yet.
     diagnostics.extend(engine.diagnose().into_iter().filter(|finding| finding.code != FindingCode::EmptyFederation));
-    Ok(Loaded { sites, ..Loaded::new(engine, diagnostics, BTreeMap::new()) })
+    Ok(Federation { sites, ..Federation::new(engine, diagnostics, BTreeMap::new()) })
 }
 
 /// Adds the held objects, with the targets that the statuses of held records would have.
-fn adopt(engine: &mut Engine, holds: SharedHolds) {
+fn add_held_objects(engine: &mut Engine, holds: SharedHolds) {
     let mut observations = Vec::new();
     for Observation { key, object } in engine.adopt_shared_holds(holds.for_server(true), Some(now())).accepted {
         let Some(Resource::ServiceStatus(entries)) = object.as_ref().map(|object| &object.resource) else { continue };
@@ -227,11 +227,11 @@ pub(super) fn emptied_by_cordon(
 ) -> Result<(Vec<OwnerName>, Vec<String>)> {
     let progress = output.progress("reading the host cluster");
     let read = async { tokio::time::timeout(CORDON_TIMEOUT, read_host(host, settings, None)).await };
-    let read = small_runtime()?.block_on(read);
+    let read = single_thread_runtime()?.block_on(read);
     progress.finish_and_clear();
     let read = read.context("listing the records took too long")??;
     let (mut engine, ..) = read.engine(host, settings);
-    adopt(&mut engine, read.holds);
+    add_held_objects(&mut engine, read.holds);
     let resolved = addresses_for_cordon(&engine, output)?;
     engine.load(&resolved, Some(now()));
     if lacks_report(&engine, settings) {
@@ -249,7 +249,7 @@ fn addresses_for_cordon(engine: &Engine, output: Output) -> Result<Vec<Observati
         return Ok(hosts.iter().map(|name| observed(ObjectKey::host_addresses(name), any.clone())).collect());
     }
     let resolve = async { tokio::time::timeout(CORDON_TIMEOUT, Resolver::system().ok()?.resolve(&hosts)).await.ok() };
-    let resolved = small_runtime()?.block_on(resolve).unwrap_or_default();
+    let resolved = single_thread_runtime()?.block_on(resolve).unwrap_or_default();
     let facts = resolved.iter().filter_map(|one| Some(&one.object.as_ref()?.resource));
     if facts.filter(|one| matches!(one, Resource::HostAddresses(fact) if !fact.addresses.is_empty())).count()
         < hosts.len()
@@ -259,7 +259,7 @@ fn addresses_for_cordon(engine: &Engine, output: Output) -> Result<Vec<Observati
     Ok(resolved)
 }
 
-/// Reads a host and computes what follows, without resolving host names. Also returns the KubeFedClusters as written.
+/// Reads a host cluster and computes its records, without resolving host names. Also returns the KubeFedClusters.
 pub(super) fn clusters(
     host: &Host,
     settings: &Settings,
@@ -267,7 +267,7 @@ pub(super) fn clusters(
 ) -> Result<(Engine, BTreeMap<String, KubeFedCluster>)> {
     let read = read(host, settings, None, output)?;
     let (engine, ..) = read.engine(host, settings);
-    let Read { diagnostics, clusters, .. } = read;
+    let HostObjects { diagnostics, clusters, .. } = read;
     if lacks_report(&engine, settings) {
         output.say(&format!("warning: discovered names are not counted: {UNREAD_MEMBERS}"));
     }
@@ -276,7 +276,7 @@ pub(super) fn clusters(
     Ok((engine, clusters))
 }
 
-/// Addresses of the name server of the Domain that `name` is in; none where no Domain names one.
+/// Resolves the name server of the Domain that contains `name`. The result is empty if the Domain has none.
 pub(super) fn name_servers(
     host: &Host,
     name: &OwnerName,
@@ -300,31 +300,36 @@ fn name_server<'o>(observations: &'o [Observation], name: &OwnerName) -> Option<
     closest.and_then(|(_, domain)| domain.name_server.as_deref())
 }
 
-/// The options of the settings, with the namespace of the flags if one is given.
+/// The engine options from the settings, with the namespace of `--kubefed-namespace` if it is given.
 fn options(host: &Host, settings: &Settings) -> (Options, Vec<Diagnostic>) {
-    let (options, findings) = core_options(settings);
+    let (options, findings) = engine_options(settings);
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     (Options { system_namespace: namespace.as_str().into(), ..options }, findings)
 }
 
-fn read(host: &Host, settings: &Settings, only: Option<ResourceKind>, output: Output) -> Result<Read> {
+fn read(host: &Host, settings: &Settings, only: Option<ResourceKind>, output: Output) -> Result<HostObjects> {
     let progress = output.progress("reading the host cluster");
-    let read = small_runtime()?.block_on(read_host(host, settings, only));
+    let read = single_thread_runtime()?.block_on(read_host(host, settings, only));
     progress.finish_and_clear();
     if only.is_none() {
-        load::say_unread_updates(settings, output);
+        load::report_unread_updates(settings, output);
     }
     read
 }
 
 /// Lists the host objects of all kinds, or of `only` one.
-async fn read_host(host: &Host, settings: &Settings, only: Option<ResourceKind>) -> Result<Read> {
+async fn read_host(host: &Host, settings: &Settings, only: Option<ResourceKind>) -> Result<HostObjects> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     let client = kube_clients::host(host, settings, "; or name a federation directory (DIR), which needs none").await?;
     read_with(client, namespace, settings, only).await
 }
 
-async fn read_with(client: Client, namespace: String, settings: &Settings, only: Option<ResourceKind>) -> Result<Read> {
+async fn read_with(
+    client: Client,
+    namespace: String,
+    settings: &Settings,
+    only: Option<ResourceKind>,
+) -> Result<HostObjects> {
     let mut read = list_resources(&client, &namespace, only).await?;
     if only.is_none() {
         let mut options = settings.discovery_options();
@@ -352,18 +357,18 @@ async fn read_with(client: Client, namespace: String, settings: &Settings, only:
     Ok(read)
 }
 
-async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceKind>) -> Result<Read> {
+async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceKind>) -> Result<HostObjects> {
     let mut resources: Vec<_> =
         objects::RESOURCES.iter().filter(|row| only.is_none_or(|kind| row.resource_kind == kind)).collect();
     // Clusters come first, so that an access error names them.
     resources.sort_by_key(|row| row.resource_kind != ResourceKind::Cluster);
     let mut objects = Vec::new();
     let (mut observations, mut diagnostics) = (Vec::new(), Vec::new());
-    let (mut known, mut stamps) = (0, BTreeMap::new());
+    let (mut installed_kinds, mut stamps) = (0, BTreeMap::new());
     for resource in resources {
         let Some(path) = resource.listing_path(namespace) else { continue };
         let found = list(client, &path, resource, &mut diagnostics).await?;
-        known += usize::from(found.is_some());
+        installed_kinds += usize::from(found.is_some());
         for object in found.into_iter().flatten() {
             if resource.is_traffic() {
                 // Unlike a file, the host has a current status and may have the fields of a newer release.
@@ -372,7 +377,7 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceK
                 observations.extend(more);
                 diagnostics.extend(findings);
             } else {
-                // The reader of files ignores stamps.
+                // The file parser ignores the version stamps of linked sites, so they are read separately.
                 if object["metadata"]["annotations"][mcdns_model::site::config::STAMP_ANNOTATION].is_string() {
                     let listed = internal::read_listed(&object.to_string(), resource).unwrap_or_default().0;
                     stamps.extend(listed.into_iter().filter_map(|one| Some((one.key, one.object?.sharing.clone()?))));
@@ -381,7 +386,7 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceK
             }
         }
     }
-    if known == 0 {
+    if installed_kinds == 0 {
         bail!(
             "the cluster has none of the federation CRDs\n  help: is this the host cluster? Choose another \
              context with --context; the CRDs are in deploy/crds"
@@ -398,13 +403,13 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceK
     Ok(read)
 }
 
-fn read_objects(objects: &[Value]) -> Result<Read> {
+fn read_objects(objects: &[Value]) -> Result<HostObjects> {
     let file: Arc<str> = "host".into();
     let selector = objects::managed_selector();
     let context = objects::Context { file: &file, scope: &Scope::Host, selector: &selector };
     let text = serde_json::to_vec(&serde_json::json!({"apiVersion": "v1", "kind": "List", "items": objects}))?;
     let (parsed, mut diagnostics) = internal::read_objects(&text, objects::Format::Json, &context)?;
-    // The text exists only here, so its line numbers are of no use.
+    // The JSON was generated just now, so its line numbers mean nothing to the user.
     let without_origin = |object: Arc<Object>| Arc::new(Object { origin: None, ..(*object).clone() });
     let mut observations: Vec<Observation> =
         parsed.into_iter().map(|(key, object)| Observation { key, object: Some(without_origin(object)) }).collect();
@@ -429,7 +434,7 @@ fn read_objects(objects: &[Value]) -> Result<Read> {
     for diagnostic in &mut diagnostics {
         diagnostic.finding.place = None;
     }
-    Ok(Read {
+    Ok(HostObjects {
         observations,
         diagnostics,
         clusters,
@@ -440,8 +445,8 @@ fn read_objects(objects: &[Value]) -> Result<Read> {
     })
 }
 
-/// All objects of a kind, page by page; none if the host does not know it. Policies and drains that may not be listed are
-/// left out with a note.
+/// Lists all objects of a kind, page by page. Returns `None` if the host lacks the CRD. If the user may not list
+/// policies or drains, they are omitted with a note.
 async fn list(
     client: &Client,
     path: &str,
@@ -452,7 +457,7 @@ async fn list(
     let mut objects = Vec::new();
     let mut from = String::new();
     loop {
-        let request = Request::get(format!("{path}?limit={PAGE}{from}")).body(Vec::new())?;
+        let request = Request::get(format!("{path}?limit={PAGE_SIZE}{from}")).body(Vec::new())?;
         let mut page: Value = match client.request(request).await {
             Err(kube::Error::Api(status)) if status.code == 404 => return Ok(None),
             Err(kube::Error::Api(status)) if status.code == 403 && resource.is_traffic() => {
@@ -490,7 +495,7 @@ async fn list(
     }
 }
 
-/// The conditions in the status of a record, as `RecordCondition` is displayed; `None` if nobody has written any.
+/// The status conditions of a record object, formatted like `RecordCondition`; `None` if it has none.
 fn written_conditions(record: &Value) -> Option<Vec<String>> {
     let written = record["status"]["conditions"].as_array().filter(|written| !written.is_empty())?;
     let text = |one: &Value, field: &str| one[field].as_str().unwrap_or_default().to_owned();

@@ -1,4 +1,4 @@
-//! A federation directory, computed once.
+//! Reads a federation directory once and computes its records.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -17,24 +17,24 @@ use mcdns_sources::{
     resolver::Resolver,
 };
 
-use super::{core_options, small_runtime};
+use super::{engine_options, single_thread_runtime};
 use crate::{output::Output, settings::Settings};
 
-/// The result.
-pub(super) struct Loaded {
+/// A federation that was read from a directory or a host cluster.
+pub(super) struct Federation {
     /// The objects and what was computed from them.
     pub(super) engine: Engine,
     /// The linked sites; a directory has none.
     pub(super) sites: Sites,
-    /// What is wrong, sorted.
+    /// The findings, sorted.
     pub(super) findings: Vec<Finding>,
     /// The findings with their subjects.
     pub(super) diagnostics: Vec<Diagnostic>,
-    /// Objects of kinds that nothing here reads.
+    /// The number of objects of each kind that mcdns does not use.
     pub(super) ignored: BTreeMap<String, u64>,
 }
 
-impl Loaded {
+impl Federation {
     /// Sorts the diagnostics and removes duplicates.
     pub(super) fn new(engine: Engine, mut diagnostics: Vec<Diagnostic>, ignored: BTreeMap<String, u64>) -> Self {
         diagnostics.sort();
@@ -44,13 +44,13 @@ impl Loaded {
     }
 }
 
-/// Reads and computes a directory. Time does not count: every grace period is over.
-pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<Loaded> {
+/// Reads a directory and computes its records as if every grace period had expired.
+pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<Federation> {
     let progress = output.progress("reading the federation directory");
     let mut directory = Directory::new(path, directory_options(settings)).with_discovery(&settings.discovery_options());
     let batch = directory.load().context("the federation directory cannot be opened")?;
     let mut diagnostics = batch.findings;
-    let (options, mut findings) = core_options(settings);
+    let (options, mut findings) = engine_options(settings);
     let mut engine = Engine::new(options)
         .with_views(settings.views())
         .with_traffic_options(settings.traffic_options())
@@ -73,27 +73,27 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<L
         engine.load(&resolved, None);
     }
     progress.finish_and_clear();
-    say_unread_updates(settings, output);
+    report_unread_updates(settings, output);
     diagnostics.extend(findings.into_iter().chain(engine.diagnose()));
-    Ok(Loaded::new(engine, diagnostics, batch.ignored))
+    Ok(Federation::new(engine, diagnostics, batch.ignored))
 }
 
-/// Says that dynamic records are missing from what a command computes itself.
-pub(super) fn say_unread_updates(settings: &Settings, output: Output) {
+/// Tells the user that a locally computed result lacks the records from dynamic updates.
+pub(super) fn report_unread_updates(settings: &Settings, output: Output) {
     for apex in settings.updates.keys() {
         output.say(&format!("the dynamic records of {apex} are not included; only a running server has them"));
     }
 }
 
-/// What the host names among the targets resolve to, asked once with the system's resolvers.
+/// Resolves the host names of all targets once, with the system's resolvers.
 pub(super) fn resolve_once(engine: &Engine) -> Result<Vec<Observation>> {
     let wanted: std::collections::BTreeSet<String> = engine.host_names().map(ToString::to_string).collect();
     if wanted.is_empty() {
         return Ok(Vec::new());
     }
     let Ok(resolver) = Resolver::system() else {
-        // Without resolvers nothing resolves, and each record says so.
+        // Each affected record reports its unresolved host names.
         return Ok(Vec::new());
     };
-    Ok(small_runtime()?.block_on(resolver.resolve(&wanted)))
+    Ok(single_thread_runtime()?.block_on(resolver.resolve(&wanted)))
 }

@@ -13,22 +13,22 @@ use mcdns_admin::answer::{Received, UNREADABLE, mnemonic};
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_serve::Service;
 
-use super::{Outcome, ask, live, small_runtime};
+use super::{Outcome, dns_client, live, single_thread_runtime};
 use crate::{
     args::command_line::{CommandLine, LookupArguments},
     output::{Output, Paint},
     settings::Settings,
 };
 
-/// A record that one server sends this often and another never is a disagreement. If both chose alike, that would
-/// happen with a probability of one in 500,000.
-const SIGNIFICANT: usize = 20;
-/// Most queries per server that sample an answer.
+/// Servers disagree if one returns a record this many times and another never does. If both chose from the same
+/// distribution, the probability of that would be one in 500,000.
+const DISAGREEMENT_THRESHOLD: usize = 20;
+/// The maximum number of queries per server when answers are sampled.
 const MAX_SAMPLES: u8 = 250;
-/// Sampling of distant servers ends after this time, once each has answered [`SIGNIFICANT`] times.
+/// Sampling of distant servers ends after this time, once each has answered [`DISAGREEMENT_THRESHOLD`] times.
 const SAMPLING_TIME: Duration = Duration::from_secs(5);
 
-/// What to ask, and whom.
+/// The queries to send, and the servers to send them to.
 #[derive(Debug)]
 struct Lookup {
     name: Name,
@@ -41,7 +41,7 @@ struct Lookup {
     allow_refused: bool,
 }
 
-/// Asks, compares and prints.
+/// Queries the servers, compares their responses and prints them.
 pub(super) fn lookup(
     LookupArguments { command: wanted, allow_refused }: &LookupArguments,
     arguments: &CommandLine,
@@ -53,10 +53,10 @@ pub(super) fn lookup(
         let plain = settings.listen.value.iter().filter(|listener| listener.service == Service::Plain);
         servers.extend(plain.map(|listener| listener.address));
     }
-    if servers.is_empty() && live::is_meant(&wanted.host) {
+    if servers.is_empty() && live::is_requested(&wanted.host) {
         match live::name_servers(&wanted.host, &wanted.name, settings, output) {
             Ok(found) => servers = found,
-            // Run as a plug-in without flags: the zone's name servers can be found without a host.
+            // As a kubectl plugin without flags, fall back to finding the name servers through DNS.
             Err(_) if wanted.host.kubeconfig.is_none() && wanted.host.context.is_none() => {}
             Err(error) => return Err(error),
         }
@@ -68,22 +68,22 @@ pub(super) fn lookup(
     let name = Name::from_labels(wanted.name.labels()).context("the name cannot be queried")?;
     let short = wanted.short || !output.is_terminal() && !wanted.table;
     let lookup = Lookup { name, types, servers, short, allow_refused: *allow_refused };
-    small_runtime()?.block_on(lookup.run(output))
+    single_thread_runtime()?.block_on(lookup.run(output))
 }
 
-/// What one server said.
+/// The response of one server.
 #[derive(Debug)]
-struct Said {
+struct Response {
     /// RCODE, or why there is no answer.
     status: String,
-    /// False if it could not be reached, or gave no answer that can be read.
+    /// False if the server was unreachable or its response was malformed.
     is_answer: bool,
     /// Records of the answer section.
     records: Vec<Received>,
 }
 
-impl Said {
-    /// The answer without order and TTL, which may differ between servers that agree, as may the case of names.
+impl Response {
+    /// The response in a comparable form. Servers that agree may still differ in order, TTLs and the case of names.
     fn content(&self) -> (&str, Vec<(&OwnerName, RecordType, &str)>) {
         let mut records: Vec<_> =
             self.records.iter().map(|record| (&record.owner, record.record_type, record.data.as_str())).collect();
@@ -100,25 +100,25 @@ impl Lookup {
         let mut rows = Vec::new();
         let mut lines = Vec::new();
         for &record_type in &self.types {
-            let mut answers: Vec<(SocketAddr, Said, Duration)> = Vec::new();
+            let mut answers: Vec<(SocketAddr, Response, Duration)> = Vec::new();
             for &server in &servers {
                 let started = Instant::now();
-                let said = ask(None, server, name, record_type).await;
-                let said = said.unwrap_or_else(|error| Said {
+                let response = query(None, server, name, record_type).await;
+                let response = response.unwrap_or_else(|error| Response {
                     status: format!("{error:#}"),
                     is_answer: false,
                     records: Vec::new(),
                 });
-                answers.push((server, said, started.elapsed()));
+                answers.push((server, response, started.elapsed()));
             }
             let mut groups: BTreeMap<_, Vec<SocketAddr>> = BTreeMap::new();
-            for (server, said, _) in answers.iter().filter(|(_, said, _)| said.is_answer) {
-                groups.entry(said.content()).or_default().push(*server);
+            for (server, response, _) in answers.iter().filter(|(_, response, _)| response.is_answer) {
+                groups.entry(response.content()).or_default().push(*server);
             }
             let answering: Vec<SocketAddr> = groups.values().flatten().copied().collect();
             let may_be_steered = matches!(record_type, RecordType::A | RecordType::AAAA)
                 && groups.keys().all(|(status, _)| *status == "NOERROR");
-            if groups.len() > 1 && may_be_steered && self.vary_alike(&answering, record_type).await {
+            if groups.len() > 1 && may_be_steered && self.have_same_candidates(&answering, record_type).await {
                 output.say(&format!(
                     "{name} {record_type}: answers vary by query or client, and do so alike on all servers"
                 ));
@@ -132,22 +132,20 @@ impl Lookup {
                 }
             }
             // A pipe gets only data, so the reason for missing data goes to standard error.
-            for (server, said, _) in &answers {
-                if self.short && said.status != "NOERROR" {
-                    output.say(&format!("{name} {record_type}: {server}: {}", said.status));
+            for (server, response, _) in &answers {
+                if self.short && response.status != "NOERROR" {
+                    output.say(&format!("{name} {record_type}: {server}: {}", response.status));
                 }
             }
-            if answers.iter().any(|(_, said, _)| !said.is_answer)
-                || !answers.iter().any(|(_, said, _)| self.is_success(&said.status))
+            if answers.iter().any(|(_, response, _)| !response.is_answer)
+                || !answers.iter().any(|(_, response, _)| self.is_success(&response.status))
             {
                 outcome = Outcome::Findings;
             }
             lines.extend(short_lines(&answers));
-            rows.extend(
-                answers
-                    .iter()
-                    .flat_map(|(server, said, took)| rows_of(output, *server, name, record_type, said, *took)),
-            );
+            rows.extend(answers.iter().flat_map(|(server, response, elapsed)| {
+                rows_of(output, *server, name, record_type, response, *elapsed)
+            }));
         }
         if self.short {
             output.print(&lines.into_iter().map(|line| line + "\n").collect::<String>())?;
@@ -162,28 +160,29 @@ impl Lookup {
     }
 
     /// Samples the answers of the servers, and returns whether they all choose from the same records.
-    async fn vary_alike(&self, servers: &[SocketAddr], record_type: RecordType) -> bool {
+    async fn have_same_candidates(&self, servers: &[SocketAddr], record_type: RecordType) -> bool {
         let mut counts: BTreeMap<_, Vec<usize>> = BTreeMap::new();
         let started = Instant::now();
         for round in 0..MAX_SAMPLES {
             // Servers may see different source addresses, so each round names one client, from the range of RFC 2544.
             let client = Some(Ipv4Addr::new(198, 18, round, 0));
-            let answers = try_join_all(servers.iter().map(|server| ask(client, *server, &self.name, record_type)));
+            let answers = try_join_all(servers.iter().map(|server| query(client, *server, &self.name, record_type)));
             let Ok(answers) = answers.await else { return false };
-            if answers.iter().any(|said| said.status != "NOERROR") {
+            if answers.iter().any(|response| response.status != "NOERROR") {
                 return false;
             }
-            for (index, said) in answers.into_iter().enumerate() {
-                for Received { owner, record_type, data, .. } in said.records {
+            for (index, response) in answers.into_iter().enumerate() {
+                for Received { owner, record_type, data, .. } in response.records {
                     counts.entry((owner, record_type, data)).or_insert_with(|| vec![0; servers.len()])[index] += 1;
                 }
             }
-            let is_one_sided =
-                |counts: &Vec<usize>| counts.contains(&0) && counts.iter().any(|count| *count >= SIGNIFICANT);
+            let is_one_sided = |counts: &Vec<usize>| {
+                counts.contains(&0) && counts.iter().any(|count| *count >= DISAGREEMENT_THRESHOLD)
+            };
             if counts.values().any(is_one_sided) {
                 return false;
             }
-            if usize::from(round) >= SIGNIFICANT && started.elapsed() > SAMPLING_TIME {
+            if usize::from(round) >= DISAGREEMENT_THRESHOLD && started.elapsed() > SAMPLING_TIME {
                 break;
             }
         }
@@ -192,9 +191,9 @@ impl Lookup {
 }
 
 /// The data of the first server that answered, as `dig +short` prints it.
-fn short_lines(answers: &[(SocketAddr, Said, Duration)]) -> Vec<String> {
-    let first = answers.iter().find(|(_, said, _)| !said.records.is_empty());
-    first.map_or_else(Vec::new, |(_, said, _)| said.records.iter().map(|record| record.data.clone()).collect())
+fn short_lines(answers: &[(SocketAddr, Response, Duration)]) -> Vec<String> {
+    let first = answers.iter().find(|(_, response, _)| !response.records.is_empty());
+    first.map_or_else(Vec::new, |(_, response, _)| response.records.iter().map(|record| record.data.clone()).collect())
 }
 
 fn rows_of(
@@ -202,38 +201,38 @@ fn rows_of(
     server: SocketAddr,
     name: &Name,
     asked: RecordType,
-    said: &Said,
-    took: Duration,
+    response: &Response,
+    elapsed: Duration,
 ) -> Vec<Vec<String>> {
-    let status = said.status.clone();
+    let status = response.status.clone();
     let paint = if status == "NOERROR" { Paint::Good } else { Paint::Odd };
     let status = output.paint(paint, &status);
-    if said.records.is_empty() {
-        let nothing = format!("no {asked} ({} ms)", took.as_millis());
+    if response.records.is_empty() {
+        let nothing = format!("no {asked} ({} ms)", elapsed.as_millis());
         return vec![vec![server.to_string(), status, name.to_ascii(), String::new(), asked.to_string(), nothing]];
     }
     let row = |Received { owner, ttl, record_type, data }: &Received| {
         let (ttl, record_type) = (ttl.to_string(), record_type.to_string());
         vec![server.to_string(), status.clone(), owner.fqdn(), ttl, record_type, data.clone()]
     };
-    said.records.iter().map(row).collect()
+    response.records.iter().map(row).collect()
 }
 
-/// Asks one server: UDP, and TCP where the answer is truncated.
-async fn ask(client: Option<Ipv4Addr>, server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Said> {
-    let answer = ask::ask_for(client, server, name, rr::RecordType::from(record_type.0)).await?;
+/// Queries one server and parses its answer section.
+async fn query(client: Option<Ipv4Addr>, server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Response> {
+    let answer = dns_client::query_for_client(client, server, name, rr::RecordType::from(record_type.0)).await?;
     let records = Received::read_answers(&answer).map_err(anyhow::Error::from_boxed).context(UNREADABLE)?;
-    Ok(Said { status: mnemonic(answer.response_code), is_answer: true, records })
+    Ok(Response { status: mnemonic(answer.response_code), is_answer: true, records })
 }
 
 /// The addresses of all servers of the zone that a name is in, found with the system's resolver.
 async fn servers_of(name: &Name, output: Output) -> Result<Vec<SocketAddr>> {
     let help = "name a server with --server ADDR:PORT (the demo listens on 127.0.0.1:5300)";
-    let resolver =
-        ask::system_resolver().with_context(|| format!("no resolver is configured on this machine\n  help: {help}"))?;
+    let resolver = dns_client::system_resolver()
+        .with_context(|| format!("no resolver is configured on this machine\n  help: {help}"))?;
     let mut apex = name.clone();
     let names = loop {
-        let found = ask::recurse(resolver, &apex, rr::RecordType::NS).await;
+        let found = dns_client::resolve(resolver, &apex, rr::RecordType::NS).await;
         let found = found.with_context(|| format!("the servers of {name} cannot be found\n  help: {help}"))?;
         let targets: Vec<Name> = found
             .into_iter()
@@ -252,7 +251,9 @@ async fn servers_of(name: &Name, output: Output) -> Result<Vec<SocketAddr>> {
     };
     let mut servers = Vec::new();
     for server in names {
-        servers.extend(ask::addresses(resolver, &server).await.into_iter().map(|address| SocketAddr::new(address, 53)));
+        servers.extend(
+            dns_client::addresses(resolver, &server).await.into_iter().map(|address| SocketAddr::new(address, 53)),
+        );
     }
     servers.sort();
     servers.dedup();
@@ -260,7 +261,8 @@ async fn servers_of(name: &Name, output: Output) -> Result<Vec<SocketAddr>> {
         bail!("no server of {apex} has an address\n  help: {help}");
     }
     let servers = servers.into_iter().map(|server| (server.to_string(), server)).collect();
-    let servers: Vec<SocketAddr> = ask::reachable(servers, output).into_iter().map(|(_, server)| server).collect();
+    let servers: Vec<SocketAddr> =
+        dns_client::reachable(servers, output).into_iter().map(|(_, server)| server).collect();
     if servers.is_empty() {
         bail!("this machine has no route to any server of {apex}\n  help: {help}");
     }

@@ -14,7 +14,7 @@ use mcdns_control::{
 };
 use mcdns_sources::objects::{Rights, enabled_sources};
 
-use super::{Outcome, kube_clients, small_runtime};
+use super::{Outcome, kube_clients, single_thread_runtime};
 use crate::{
     args::{Join, TwoClusters, Unjoin},
     output::{Output, Paint, plural},
@@ -40,7 +40,7 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
     let local: Vec<String> = enabled_sources(&settings.discovery_options()).map(str::to_owned).collect();
     let named = arguments.sources.clone().or((!local.is_empty()).then_some(local));
     if arguments.dry_run {
-        output.print(&planned(&request, &access(arguments, named.unwrap_or_default()), arguments)?)?;
+        output.print(&render_dry_run(&request, &access(arguments, named.unwrap_or_default()), arguments)?)?;
         return Ok(Outcome::Fine);
     }
     let existing = match arguments.error_on_existing {
@@ -50,14 +50,14 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
     };
     let options = JoinOptions { existing, timeout: arguments.timeout };
     let progress = output.progress("contacting both clusters");
-    let joined = small_runtime()?.block_on(async {
+    let joined = single_thread_runtime()?.block_on(async {
         let host = kube_clients::client(&kubeconfig, host_context)?;
         let member = kube_clients::client(&kubeconfig, member_context)?;
         let sources = match named {
             Some(sources) => sources,
             None => sources_in_host(&host, &request).await?,
         };
-        let (access, mut say) = (access(arguments, sources), steps(&progress, output));
+        let (access, mut say) = (access(arguments, sources), step_reporter(&progress, output));
         let joined = join::join_with_access(&Clients { host, member }, &request, options, &access, &mut say).await?;
         anyhow::Ok((joined, access.sources))
     });
@@ -137,7 +137,7 @@ fn access(arguments: &Join, sources: Vec<String>) -> Access {
     access
 }
 
-/// Says what was verified, or what is left to do.
+/// Describes what was verified, or what the user still has to do.
 fn summary(credential: &Credential, expires: &str) -> String {
     let token = match credential {
         Credential::Iam { cluster, role, .. } => {
@@ -185,13 +185,13 @@ pub(super) fn unjoin(arguments: &Unjoin, settings: &Settings, output: Output) ->
         return Ok(Outcome::Fine);
     }
     let progress = output.progress("contacting both clusters");
-    let unjoined = small_runtime()?.block_on(async {
+    let unjoined = single_thread_runtime()?.block_on(async {
         let host = kube_clients::client(&kubeconfig, host_context)?;
         let member = match member_context.map(|context| kube_clients::client(&kubeconfig, context)) {
             Some(Err(error)) if !arguments.force => return Err(error),
             other => other.and_then(Result::ok),
         };
-        Ok(unjoin::unjoin(&host, member.as_ref(), &request, &mut steps(&progress, output)).await?)
+        Ok(unjoin::unjoin(&host, member.as_ref(), &request, &mut step_reporter(&progress, output)).await?)
     });
     progress.finish_and_clear();
     let unjoined = unjoined?;
@@ -219,7 +219,7 @@ fn contexts<'k>(
 }
 
 /// Shows each step as it is taken: in the spinner on a terminal, else as a line.
-fn steps(progress: &ProgressBar, output: Output) -> impl FnMut(String) + use<> {
+fn step_reporter(progress: &ProgressBar, output: Output) -> impl FnMut(String) + use<> {
     let progress = progress.clone();
     let mut last = String::new();
     move |step| {
@@ -233,8 +233,8 @@ fn steps(progress: &ProgressBar, output: Output) -> impl FnMut(String) + use<> {
     }
 }
 
-/// What would be created: one line per object, or the objects themselves, each under a comment that names its cluster.
-fn planned(request: &JoinRequest, access: &Access, arguments: &Join) -> Result<String> {
+/// Renders a dry run: one line per object, or the objects as YAML, each under a comment that names its cluster.
+fn render_dry_run(request: &JoinRequest, access: &Access, arguments: &Join) -> Result<String> {
     let objects = arguments.output.is_some();
     let (in_member, mut token) = (access.member_objects(request), Token::placeholder());
     if let Some(secret) = in_member.iter().find(|object| object.kind() == "Secret") {

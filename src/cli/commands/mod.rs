@@ -3,7 +3,6 @@
 mod admin_port;
 mod agent;
 mod agent_limits;
-mod ask;
 mod chain_of_trust;
 mod check;
 mod clusters;
@@ -12,6 +11,7 @@ mod daemon;
 mod dashboard;
 mod delegation;
 mod demo;
+mod dns_client;
 mod dnssec;
 mod drain;
 mod explain;
@@ -56,10 +56,10 @@ use crate::{
 pub use crate::compat::execute;
 pub use publishers::check_providers;
 
-/// How a command that could do its work ended.
+/// The result of a command that ran to completion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// Nothing of severity error.
+    /// No finding has the severity error.
     Fine,
     /// Findings of severity error, or answers that differ.
     Findings,
@@ -146,7 +146,7 @@ fn with_telemetry(arguments: &CommandLine, settings: &Settings, output: Output) 
     let started = traces.as_ref().ok().and_then(Option::as_ref);
     telemetry::start(settings.log_format.value, &level, output.colours_stderr(), started)
         .map_err(anyhow::Error::msg)?;
-    // Only now, because a program that reads JSON is told of errors by the log.
+    // This error is returned only after logging has started, because with JSON logs it is reported as a log line.
     let traces = traces?;
     if serves {
         faults::catch_panics();
@@ -198,13 +198,13 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
 }
 
 /// The settings as options of the engine, with findings about the zones' master files, which are read here.
-fn core_options(settings: &Settings) -> (mcdns_engine::Options, Vec<Diagnostic>) {
+fn engine_options(settings: &Settings) -> (mcdns_engine::Options, Vec<Diagnostic>) {
     let (files, _) = StaticRecords::launch(settings, None);
     (files.options(), files.diagnostics())
 }
 
 /// Reports how many objects were ignored, by kind.
-fn say_ignored(output: Output, ignored: &BTreeMap<String, u64>) {
+fn report_ignored(output: Output, ignored: &BTreeMap<String, u64>) {
     if ignored.is_empty() {
         return;
     }
@@ -213,6 +213,6 @@ fn say_ignored(output: Output, ignored: &BTreeMap<String, u64>) {
 }
 
 /// A runtime for one-shot commands.
-fn small_runtime() -> io::Result<tokio::runtime::Runtime> {
+fn single_thread_runtime() -> io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }

@@ -12,7 +12,7 @@ use mcdns_model::check::{Finding, FindingCode};
 
 use crate::settings::{Settings, SettingsError};
 
-/// It lacks the prefix `MCDNS_`, so that older releases ignore it.
+/// The variable with the path of the copy. It lacks the prefix `MCDNS_`, so that older releases ignore it.
 const VARIABLE: &str = "PINNED_MCDNS_SETTINGS";
 
 /// The path of the copy, if the environment asks for one.

@@ -12,10 +12,10 @@ use tokio::sync::watch;
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, SLOW},
+    admin_port::{AdminPort, LONG_TIMEOUT},
     load,
     publishers::{destinations, publisher_views},
-    small_runtime,
+    single_thread_runtime,
 };
 use crate::{
     args::{self, PlanOutput},
@@ -23,11 +23,11 @@ use crate::{
     settings::Settings,
 };
 
-/// Prints plans, or has one applied.
+/// Prints the plans, or tells the server to apply one.
 pub(super) fn plan(arguments: &args::Plan, settings: &Settings, output: Output) -> Result<Outcome> {
     let answer = match &arguments.directory {
         Some(path) => from_directory(load::load(path, settings, output)?, arguments, settings)?,
-        None => ask(arguments, settings)?,
+        None => from_server(arguments, settings)?,
     };
     output.print(&answer.text)?;
     if arguments.directory.is_none() && !arguments.apply && !settings.publish.value.to.is_empty() {
@@ -40,7 +40,7 @@ pub(super) fn plan(arguments: &args::Plan, settings: &Settings, output: Output) 
 }
 
 /// Plans from a directory against what is published now.
-fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {
+fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {
     let (destinations, _) = destinations(settings);
     let Some(manager) = &settings.publish.value.manager else {
         bail!("nothing is published\n  help: set publish.manager and publish.to in the settings");
@@ -52,7 +52,7 @@ fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Setti
     let (engine, views) = (Arc::new(loaded.engine), publisher_views(settings));
     let (mut plans, mut failed, mut findings) = (Vec::new(), Vec::new(), loaded.diagnostics);
     let mut limitations = BTreeSet::new();
-    small_runtime()?.block_on(async {
+    single_thread_runtime()?.block_on(async {
         for one in destinations.iter().filter(|one| arguments.to.as_deref().is_none_or(|to| to == one.publisher.name()))
         {
             let (engine, views, name) = (engine.clone(), views.clone(), one.publisher.name().to_owned());
@@ -87,19 +87,19 @@ fn from_directory(loaded: load::Loaded, arguments: &args::Plan, settings: &Setti
     Ok(render(&plans, &publishers, &views, failed, findings, format))
 }
 
-fn ask(arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {
+fn from_server(arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {
     let (port, to) = (
         AdminPort::open(arguments.admin_url.server(arguments.admin).as_deref(), &arguments.host, settings)?,
         ("to", arguments.to.clone()),
     );
     if arguments.apply {
         let query = [to, ("checksum", arguments.checksum.clone()), ("force", Some(arguments.force.to_string()))];
-        return port.ask(Method::POST, "plan", &query, SLOW);
+        return port.request(Method::POST, "plan", &query, LONG_TIMEOUT);
     }
     let form = match arguments.output {
         PlanOutput::Text => "text",
         PlanOutput::Json => "json",
         PlanOutput::Markdown => "markdown",
     };
-    port.ask(Method::GET, "plan", &[to, ("output", Some(form.to_owned()))], SLOW)
+    port.request(Method::GET, "plan", &[to, ("output", Some(form.to_owned()))], LONG_TIMEOUT)
 }

@@ -1,4 +1,4 @@
-//! What `mcdns run` would refuse or report at its start, beyond the findings about objects and master files.
+//! Finds the problems that `mcdns run` would report at start-up, apart from those in objects and master files.
 //!
 //! Nothing here opens a socket, writes a file or runs a credential plug-in, so it is safe beside a running server.
 
@@ -13,24 +13,25 @@ use mcdns_sources::{
     hosts::HostsFile, inputs::SkyDnsSource, internal::read_geoip, kubernetes::kubeconfig, master_file::ensure_readable,
 };
 
-use super::{kube_clients, run, small_runtime};
-use crate::{output::help_last, settings::Settings};
+use super::{kube_clients, run, single_thread_runtime};
+use crate::{output::format_error, settings::Settings};
 
 const STATE_DIR_HELP: &str = "set stateDir; if the server gets --state-dir, give this command MCDNS_STATE_DIR";
 
 /// Returns the findings about the settings and the files that they name.
 pub(super) fn findings(settings: &Settings) -> Vec<Diagnostic> {
     let mut findings =
-        [settings.warnings.clone(), certificates(settings), unreadable_files(settings), machine(settings)].concat();
+        [settings.warnings.clone(), certificates(settings), unreadable_files(settings), user_and_state_dir(settings)]
+            .concat();
     match run::uses_kubernetes(settings, kube_clients::has_default_host()) {
         Ok(true) => findings.extend(kubeconfigs(settings)),
         Ok(false) if settings.state_dir.value.is_none() => findings.extend(missing_storage(settings)),
         Ok(false) => {}
-        Err(error) => findings.push(settings.kubernetes.enabled.origin.place(refused(&error))),
+        Err(error) => findings.push(settings.kubernetes.enabled.origin.place(error_finding(&error))),
     }
-    findings.extend(Access::new(&settings.admin_access).err().map(|why| refused(&anyhow!(why))));
-    findings.extend(Prober::check_files(settings).err().map(|error| refused(&error.into())));
-    findings.extend(skydns(settings).err().map(|error| refused(&error).field("sources.skydns")));
+    findings.extend(Access::new(&settings.admin_access).err().map(|why| error_finding(&anyhow!(why))));
+    findings.extend(Prober::check_files(settings).err().map(|error| error_finding(&error.into())));
+    findings.extend(skydns(settings).err().map(|error| error_finding(&error).field("sources.skydns")));
 
     let mut findings: Vec<Diagnostic> = findings.into_iter().map(Into::into).collect();
     findings.extend(settings.clients.geoip_database.value.as_deref().and_then(|file| Some(*read_geoip(file).err()?)));
@@ -38,15 +39,15 @@ pub(super) fn findings(settings: &Settings) -> Vec<Diagnostic> {
     if let (Some(file), None) = (&settings.hosts.value, &settings.directory.value) {
         match HostsFile::new(file).load().with_context(|| format!("the hosts file {} cannot be read", file.display())) {
             Ok(batch) => findings.extend(batch.findings),
-            Err(error) => findings.push(settings.hosts.origin.place(refused(&error)).into()),
+            Err(error) => findings.push(settings.hosts.origin.place(error_finding(&error)).into()),
         }
     }
     findings
 }
 
 /// Converts an error with which `run` would exit.
-fn refused(error: &Error) -> Finding {
-    let text = help_last(error);
+fn error_finding(error: &Error) -> Finding {
+    let text = format_error(error);
     let (message, help) =
         text.split_once("\n  help: ").unwrap_or((&text, "correct the setting, or the file that it names"));
     Finding::new(FindingCode::RefusedSetting, message).help(help)
@@ -85,7 +86,7 @@ fn unreadable_files(settings: &Settings) -> Vec<Finding> {
     let files = files.chain(settings.tracing.endpoint.value.as_ref().map(|_| ("tracing.ca", &settings.tracing.ca)));
     let unreadable = |file: &Path| {
         let opened = if file.is_dir() { Err(io::ErrorKind::IsADirectory.into()) } else { ensure_readable(file) };
-        Some(refused(&opened.with_context(|| format!("{} cannot be read", file.display())).err()?))
+        Some(error_finding(&opened.with_context(|| format!("{} cannot be read", file.display())).err()?))
     };
     let of_nacos = settings.discovery.nacos.iter().enumerate().filter_map(|(index, entry)| {
         Some(unreadable(&entry.user.as_ref()?.1)?.field(format!("sources.nacos[{index}].passwordFile")))
@@ -96,7 +97,7 @@ fn unreadable_files(settings: &Settings) -> Vec<Finding> {
 }
 
 /// Findings for the user and the state directory. The server may run elsewhere, so a missing user is only a warning.
-fn machine(settings: &Settings) -> Vec<Finding> {
+fn user_and_state_dir(settings: &Settings) -> Vec<Finding> {
     let (server, mut findings) = (&settings.server, Vec::new());
     if let Some(Err(error)) = server.user.value.as_ref().map(|user| find_account(&user.user, user.group.as_deref())) {
         let severity = if matches!(error, PrivilegeError::Root(_)) { Severity::Error } else { Severity::Warning };
@@ -104,7 +105,7 @@ fn machine(settings: &Settings) -> Vec<Finding> {
     }
     if let Some(path) = settings.state_dir.value.as_ref().filter(|path| path.ancestors().any(Path::is_file)) {
         let error = anyhow!("{} cannot be a directory, because a file is in its path", path.display());
-        findings.push(settings.state_dir.origin.place(refused(&error).field("stateDir")));
+        findings.push(settings.state_dir.origin.place(error_finding(&error).field("stateDir")));
     }
     findings
 }
@@ -114,7 +115,7 @@ fn kubeconfigs(settings: &Settings) -> Vec<Finding> {
     let unusable = |field: &str, file: Option<&Path>, context: Option<&str>| {
         let message = format!("the kubeconfig {} cannot be used", file?.display());
         let check = || anyhow::Ok(kubeconfig::config(&kubeconfig::read(file)?, context)?);
-        Some(refused(&check().context(message).err()?).field(field))
+        Some(error_finding(&check().context(message).err()?).field(field))
     };
     let (file, context) = (&settings.kubernetes.kubeconfig, settings.kubernetes.context.value.as_deref());
     let host = unusable("sources.kubernetes.kubeconfig", file.value.as_deref(), context);
@@ -140,7 +141,7 @@ fn missing_storage(settings: &Settings) -> Vec<Finding> {
 
 /// Opens the source on a runtime that never runs, so that it validates its options and does not connect.
 fn skydns(settings: &Settings) -> Result<()> {
-    let runtime = small_runtime()?;
+    let runtime = single_thread_runtime()?;
     let _context = runtime.enter();
     SkyDnsSource::launch(&settings.skydns)?;
     Ok(())

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 
 use crate::settings::Settings;
 
-/// The keys in force. It is a source only to be notified of reloads.
+/// The current keys. It implements [`Source`] only to be notified of reloads.
 pub(super) struct PublisherKeys(watch::Sender<KeyRing>);
 
 impl PublisherKeys {

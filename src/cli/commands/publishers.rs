@@ -1,4 +1,4 @@
-//! From settings to publishers.
+//! Creates the publishers from the settings, and rejects entries that conflict.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -29,13 +29,13 @@ pub(super) fn destinations_with(settings: &Settings, keys: &PublisherKeys) -> (V
     for (index, one) in publish.to.iter().enumerate() {
         if let Some(why) = publish.to[..index]
             .iter()
-            .find_map(|before| mixed_views(settings, before, one).or_else(|| exclusion(before, one)))
+            .find_map(|earlier| view_conflict(settings, earlier, one).or_else(|| zone_conflict(earlier, one)))
         {
-            findings.push(refusal(&one.provider, &why));
+            findings.push(provider_finding(&one.provider, &why));
             continue;
         }
-        if let Some(why) = delegation_fault(settings, one) {
-            findings.push(refusal(&one.provider, &why).field(format!("publish.to[{index}].delegate")));
+        if let Some(why) = delegation_conflict(settings, one) {
+            findings.push(provider_finding(&one.provider, &why).field(format!("publish.to[{index}].delegate")));
             continue;
         }
         match publisher(one, manager, keys, settings) {
@@ -45,19 +45,19 @@ pub(super) fn destinations_with(settings: &Settings, keys: &PublisherKeys) -> (V
                 }
                 accepted.push((one, publisher));
             }
-            Err(faults) => {
-                let mut faults: Vec<Finding> = faults.iter().map(|why| refusal(&one.provider, why)).collect();
-                // A key that cannot be read is missing too, which is said after that.
-                let mut told = BTreeSet::new();
-                faults.retain(|fault| told.insert(fault.field.clone()));
-                findings.extend(faults);
+            Err(errors) => {
+                let mut errors: Vec<Finding> = errors.iter().map(|why| provider_finding(&one.provider, why)).collect();
+                // An invalid key is also reported as missing, so only the first finding for each field is kept.
+                let mut reported = BTreeSet::new();
+                errors.retain(|error| reported.insert(error.field.clone()));
+                findings.extend(errors);
             }
         }
     }
     let destination = |(one, publisher): &(&DestinationSettings, Arc<dyn Publisher>)| Destination {
         publisher: publisher.clone(),
         zones: one.zones.clone(),
-        beside: beside(&accepted, one),
+        beside: neighbours(&accepted, one),
         options: one.options,
         empty_levels: one.empty_levels.unwrap_or(empty_levels),
     };
@@ -70,7 +70,7 @@ pub(crate) fn publisher_views(settings: &Settings) -> PublisherViews {
     entries.filter_map(|one| Some((one.name.clone(), settings.publisher_view(&one.name)?.to_owned()))).collect()
 }
 
-/// Makes one publisher. Each provider has a match arm here and reads its own section; it connects later.
+/// Creates a publisher without connecting it. Each provider has a match arm here, and parses its own section.
 fn publisher(
     settings: &DestinationSettings,
     manager: &ManagerId,
@@ -105,15 +105,15 @@ fn rfc2136_view<'a>(settings: &'a Settings, publisher: &str) -> Option<mcdns_rfc
     Some(mcdns_rfc2136::View { name, others })
 }
 
-/// Zones of other entries that are published to the same system as this one.
-fn beside(entries: &[(&DestinationSettings, Arc<dyn Publisher>)], one: &DestinationSettings) -> Vec<Neighbour> {
+/// The zones that other entries publish to the same provider as this one.
+fn neighbours(entries: &[(&DestinationSettings, Arc<dyn Publisher>)], one: &DestinationSettings) -> Vec<Neighbour> {
     let others =
         entries.iter().filter(|(entry, _)| !std::ptr::eq(*entry, one) && overlap(entry, one) != Overlap::Nothing);
     let zones = others.flat_map(|(entry, publisher)| entry.zones.iter().map(move |apex| (apex, publisher)));
     zones.map(|(apex, publisher)| Neighbour { apex: apex.clone(), publisher: publisher.clone() }).collect()
 }
 
-/// How much of what an entry publishes to is reached by another one too.
+/// How far the destinations of two entries overlap.
 fn overlap(one: &DestinationSettings, other: &DestinationSettings) -> Overlap {
     let (one, other) = (&one.provider, &other.provider);
     match (one.word, other.word) {
@@ -126,31 +126,33 @@ fn overlap(one: &DestinationSettings, other: &DestinationSettings) -> Overlap {
     }
 }
 
-/// Why two entries exclude each other: as they share a manager, each would delete what the other publishes.
-fn exclusion(before: &DestinationSettings, one: &DestinationSettings) -> Option<String> {
-    let same_place = overlap(before, one) == Overlap::All;
+/// Describes the conflict if two entries write the same names. They share a manager, so each would delete the other's
+/// records.
+fn zone_conflict(earlier: &DestinationSettings, one: &DestinationSettings) -> Option<String> {
+    let same_place = overlap(earlier, one) == Overlap::All;
     let within = |a: &OwnerName, b: &OwnerName| if one.provider.word == "etcd" { a.is_at_or_below(b) } else { a == b };
-    let mut pairs = before.zones.iter().flat_map(|theirs| one.zones.iter().map(move |ours| (theirs, ours)));
+    let mut pairs = earlier.zones.iter().flat_map(|theirs| one.zones.iter().map(move |ours| (theirs, ours)));
     let (a, b) = pairs.find(|(a, b)| same_place && (within(a, b) || within(b, a)))?;
-    Some(format!("{b} goes to the same place as {a} of `{}`; put both into one entry", before.name))
+    Some(format!("{b} goes to the same place as {a} of `{}`; put both into one entry", earlier.name))
 }
 
-/// Why two entries with different views may write to one zone, which would expose one view to the clients of the other.
-fn mixed_views(settings: &Settings, before: &DestinationSettings, one: &DestinationSettings) -> Option<String> {
-    let zone = one.zones.iter().find(|zone| before.zones.contains(zone))?;
-    let (is_shared, help) = match (before.provider.word, one.provider.word) {
+/// Describes the conflict if two entries with different views may write to one zone, which would expose one view to the
+/// clients of the other.
+fn view_conflict(settings: &Settings, earlier: &DestinationSettings, one: &DestinationSettings) -> Option<String> {
+    let zone = one.zones.iter().find(|zone| earlier.zones.contains(zone))?;
+    let (is_shared, help) = match (earlier.provider.word, one.provider.word) {
         ("route53", "route53") => (
-            mcdns_route53::may_share_zone(&before.provider.value, &one.provider.value),
+            mcdns_route53::may_share_zone(&earlier.provider.value, &one.provider.value),
             "set zoneType or zoneIds in both entries, to different values",
         ),
-        _ => (overlap(before, one) == Overlap::All, "give each view its own destination"),
+        _ => (overlap(earlier, one) == Overlap::All, "give each view its own destination"),
     };
-    (is_shared && settings.publisher_view(&before.name) != settings.publisher_view(&one.name))
-        .then(|| format!("`{}` has another view, and may publish {zone} to the same place; help: {help}", before.name))
+    (is_shared && settings.publisher_view(&earlier.name) != settings.publisher_view(&one.name))
+        .then(|| format!("`{}` has another view, and may publish {zone} to the same place; help: {help}", earlier.name))
 }
 
-/// Why an entry cannot keep the delegations that it names.
-fn delegation_fault(settings: &Settings, one: &DestinationSettings) -> Option<String> {
+/// Describes the problem if an entry's `delegate` conflicts with itself, its `zones` or another entry.
+fn delegation_conflict(settings: &Settings, one: &DestinationSettings) -> Option<String> {
     let delegated = settings.delegated_zones(&one.name);
     delegated.iter().enumerate().find_map(|(index, zone)| {
         if let Some(hidden) = one.zones.iter().find(|published| published.is_at_or_below(zone)) {
@@ -176,8 +178,8 @@ fn delegation_fault(settings: &Settings, one: &DestinationSettings) -> Option<St
     })
 }
 
-/// What a provider says, `KEY: what is wrong; help: what would be right`, at the place of the key.
-fn refusal(section: &ProviderSection, why: &str) -> Finding {
+/// Converts a provider's error of the form `KEY: problem; help: advice` into a finding at the position of that key.
+fn provider_finding(section: &ProviderSection, why: &str) -> Finding {
     let (why, help) = why.split_once("; help: ").map_or((why, None), |(why, help)| (why, Some(help)));
     let (key, message) = why.split_once(": ").filter(|(key, _)| !key.contains(' ')).unwrap_or(("", why));
     let place = key.split('.').next().and_then(|key| section.places.get(key));
@@ -279,12 +281,12 @@ mod tests {
     }
 
     #[test]
-    fn all_faults_of_a_provider_are_told_beside_the_others() {
+    fn provider_errors_are_reported_with_other_settings_errors() {
         let error = refused(
             "version: 1\npublish:\n  manager: prod\n  to:\n    - name: coredns\n      zones: [a.test]\n      etcd:\n        \
          endpoints: [localhost]\n        maxTxnOps: 0\n        leese: 5m\n        prefix: []\nlog: {level: loud}\n",
         );
-        let told: Vec<&str> = error.lines().filter_map(|line| line.strip_prefix("settings.yaml:")).collect();
+        let reported: Vec<&str> = error.lines().filter_map(|line| line.strip_prefix("settings.yaml:")).collect();
         let starts = [
             "8:9: error[refused-setting]: publish.to[0].etcd.endpoints: `localhost` ",
             "9:9: error[refused-setting]: publish.to[0].etcd.maxTxnOps: 0 ",
@@ -292,8 +294,8 @@ mod tests {
             "11:9: error[refused-setting]: publish.to[0].etcd.prefix: ",
             "12:14: error[refused-setting]: log.level: ",
         ];
-        assert_eq!(told.len(), starts.len(), "{error}");
-        assert!(told.iter().zip(starts).all(|(told, start)| told.starts_with(start)), "{error}");
+        assert_eq!(reported.len(), starts.len(), "{error}");
+        assert!(reported.iter().zip(starts).all(|(reported, start)| reported.starts_with(start)), "{error}");
         assert!(error.contains("did you mean `lease`?"), "{error}");
     }
 

@@ -7,7 +7,7 @@ use mcdns_control::desired::host_objects_in;
 use mcdns_dns::{OwnerName, Rrset};
 use mcdns_engine::Engine;
 
-use super::{Outcome, live, load, say_ignored};
+use super::{Outcome, live, load, report_ignored};
 use crate::{
     args::{Records, RecordsOutput},
     output::Output,
@@ -16,7 +16,7 @@ use crate::{
 
 /// Prints what would be served or written.
 pub(super) fn print(arguments: &Records, view: Option<&str>, settings: &Settings, output: Output) -> Result<Outcome> {
-    let loaded = match live::directory_instead(arguments.directory.as_deref(), &arguments.host, settings) {
+    let loaded = match live::directory_to_read(arguments.directory.as_deref(), &arguments.host, settings) {
         Some(path) => load::load(path, settings, output)?,
         None => live::load(&arguments.host, settings, output)?,
     };
@@ -33,7 +33,7 @@ pub(super) fn print(arguments: &Records, view: Option<&str>, settings: &Settings
         let what = if arguments.output == RecordsOutput::Zone { "zones" } else { "DNSEndpoints" };
         output.say(&format!("the {what} are those of view {}; --view selects another", view.name));
     }
-    say_ignored(output, &loaded.ignored);
+    report_ignored(output, &loaded.ignored);
     output.findings(&loaded.findings);
     Ok(Outcome::of(&loaded.findings))
 }

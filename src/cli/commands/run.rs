@@ -23,7 +23,7 @@ use super::{
     host, kube_clients,
     publisher_keys::PublisherKeys,
     publishers::{destinations_with, publisher_views},
-    say_ignored,
+    report_ignored,
 };
 use crate::{
     output::{Output, Paint},
@@ -42,7 +42,7 @@ pub(super) fn run(
         let (leadership, ignored) = add_sources(&mut builder, settings).await?;
         add_prober(&mut builder, settings)?;
         let keys = PublisherKeys::new(settings);
-        // Settings with a refused entry do not get here.
+        // The findings are empty, because the settings have been validated.
         let (destinations, _) = destinations_with(settings, &keys);
         builder.components.sources.push(Box::new(keys));
         let to: Vec<String> = destinations.iter().map(describe).collect();
@@ -59,7 +59,7 @@ pub(super) fn run(
         progress.finish_and_clear();
         let announce = |state: &State, server: &DnsServer| {
             output.findings(&initial_findings(state, settings));
-            say_ignored(output, &ignored);
+            report_ignored(output, &ignored);
             let mut zones: Vec<String> = store.load().zones().map(|zone| zone.apex().to_string()).collect();
             zones.sort();
             let zones = if zones.is_empty() { "no zone yet".to_owned() } else { zones.join(", ") };
@@ -92,9 +92,9 @@ async fn add_sources(
     let recovered = recovered.filter(|(key, _)| !(settings.webhook.is_on() && WebhookSource::is_source_of(key)));
     let (addresses, objects): (RecoveredObjects, RecoveredObjects) =
         recovered.partition(|(key, _)| key.kind == ResourceKind::HostAddresses);
-    let (of_nacos, objects): (RecoveredObjects, RecoveredObjects) =
+    let (from_nacos, objects): (RecoveredObjects, RecoveredObjects) =
         objects.into_iter().partition(|(key, _)| NacosSource::is_source_of(key));
-    let (of_files, of_host): (RecoveredObjects, RecoveredObjects) =
+    let (from_files, from_host): (RecoveredObjects, RecoveredObjects) =
         objects.into_iter().partition(|(_, object)| directory.is_some() && (!kubernetes || object.origin.is_some()));
 
     let records = StaticRecords::launch(settings, state);
@@ -110,15 +110,15 @@ async fn add_sources(
         builder.admin.releases = Some(keys.0.releases());
         components.add_source(keys);
     }
-    if let Some(nacos) = NacosSource::launch(settings, of_nacos) {
+    if let Some(nacos) = NacosSource::launch(settings, from_nacos) {
         components.add_source(nacos);
     }
     let (mut hosts, mut ignored) = (hosts_file(settings, directory), BTreeMap::new());
     if let Some(path) = directory {
         components.setup.expects_objects = !kubernetes;
-        components.setup.overlay = kubernetes.then(|| Overlay::between(DirectorySource::ID, &of_files, &of_host));
-        let (source, first) = DirectorySource::launch(path, settings, of_files)?;
-        // An unreadable directory still has the hosts file that it had before the restart.
+        components.setup.overlay = kubernetes.then(|| Overlay::between(DirectorySource::ID, &from_files, &from_host));
+        let (source, first) = DirectorySource::launch(path, settings, from_files)?;
+        // If the directory is unreadable, keep using the hosts file that it had before the restart.
         let file = path.join("hosts");
         let mut origins = addresses.iter().filter_map(|(_, object)| object.origin.as_ref());
         if first.status.as_ref().is_some_and(|status| status.lost)
@@ -137,7 +137,7 @@ async fn add_sources(
         components.subscribers.push(Box::new(host_names));
     }
     let (leadership, storage) =
-        if kubernetes { Some(host::add(builder, settings, of_host).await?) } else { None }.unzip();
+        if kubernetes { Some(host::add(builder, settings, from_host).await?) } else { None }.unzip();
     if settings.webhook.is_on() {
         let webhook =
             WebhookSource::bind(settings, builder.runtime.clone(), storage.unwrap_or(WebhookStorage::Local)).await?;
@@ -163,19 +163,19 @@ pub(super) fn deletion_guard(settings: &Settings) -> DeletionGuard {
 
 /// Whether Kubernetes is among the sources. Fails if there is no source at all.
 pub(super) fn uses_kubernetes(settings: &Settings, has_host: bool) -> Result<bool> {
-    let (has_directory, has_keys) = (settings.directory.value.is_some(), !settings.skydns.endpoints.value.is_empty());
-    let is_standalone = has_keys || settings.webhook.is_on() && !has_host;
+    let (has_directory, has_skydns) = (settings.directory.value.is_some(), !settings.skydns.endpoints.value.is_empty());
+    let is_standalone = has_skydns || settings.webhook.is_on() && !has_host;
     let by_default = !has_directory && (!is_standalone || settings.kubernetes.is_mentioned);
     let kubernetes = settings.kubernetes.enabled.value.unwrap_or(by_default);
     ensure!(
-        kubernetes || has_directory || has_keys || settings.webhook.is_on() || !settings.zones.is_empty(),
+        kubernetes || has_directory || has_skydns || settings.webhook.is_on() || !settings.zones.is_empty(),
         "sources.kubernetes.enabled is false and there is no other source\n  \
          help: set sources.directory, sources.skydns, webhook.zones or serve.zones"
     );
     Ok(kubernetes)
 }
 
-/// Every server probes for itself, whatever its sources are.
+/// Adds the health checker, which every server runs, whatever its sources are.
 fn add_prober(builder: &mut Builder, settings: &Settings) -> Result<()> {
     let (prober, results) = Prober::open(settings)?;
     builder.components.setup.renews_state = true;
@@ -185,7 +185,7 @@ fn add_prober(builder: &mut Builder, settings: &Settings) -> Result<()> {
     Ok(())
 }
 
-/// True if there is a default way to a host cluster, or if the state directory has a federation.
+/// Whether the environment points to a host cluster, or the state directory has a federation.
 fn has_host(builder: &Builder) -> bool {
     let state = builder.components.setup.state.as_ref();
     kube_clients::has_default_host() || state.is_some_and(|(_, recovered)| recovered.has_federation())
@@ -201,25 +201,25 @@ fn describe(destination: &Destination) -> String {
 fn print_summary(facts: &[(&str, String)], state: &State, server: &DnsServer, hints: Vec<String>, output: Output) {
     if output.is_log() {
         // Both streams of a pod end in one log, in which every line has to be JSON.
-        let facts: Vec<String> = facts.iter().map(|(word, fact)| format!("{word} {fact}")).collect();
+        let facts: Vec<String> = facts.iter().map(|(label, fact)| format!("{label} {fact}")).collect();
         output.say(&facts.join(" "));
         return;
     }
-    let mut lines: Vec<String> = facts.iter().map(|(word, fact)| format!("{word:>7} {fact}")).collect();
+    let mut lines: Vec<String> = facts.iter().map(|(label, fact)| format!("{label:>7} {fact}")).collect();
     lines[0] = lines[0].replacen("serving", &output.paint(Paint::Strong, "serving"), 1);
     if let Some(address) = server.server().addresses().first() {
         let local = state.engine().served().find(|one| one.view().is_none_or(|view| view.has_client(address.ip())));
-        let digs = local.map(|engine| engine.example_names()).unwrap_or_default();
-        if !digs.is_empty() {
+        let examples = local.map(|engine| engine.example_names()).unwrap_or_default();
+        if !examples.is_empty() {
             lines.push("try:".to_owned());
         }
-        for (level, name) in digs {
+        for (level, name) in examples {
             lines.push(format!("  dig @{} -p {} {name}  # {level}", address.ip(), address.port()));
         }
     }
     lines.extend(hints);
     lines.push(String::new());
-    // What the program was started for is not a log line; it is printed once, on standard output.
+    // The summary is the command's output and not a log line, so it goes to standard output.
     if output.print(&lines.join("\n")).is_err() {
         tracing::warn!("standard output is closed");
     }

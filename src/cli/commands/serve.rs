@@ -9,7 +9,7 @@ use mcdns_sources::inputs::ZoneSource;
 use super::{
     Outcome,
     daemon::{Builder, initial_findings},
-    small_runtime,
+    single_thread_runtime,
 };
 use crate::{output::Output, settings::Settings};
 
@@ -39,7 +39,7 @@ pub(super) fn serve(paths: &[PathBuf], settings: &Settings, output: Output) -> R
     builder.admin.has_federation = false;
     builder.components.add_source((files, first));
     builder.components.subscribers.push(Box::new(ChangeLog::new(move |findings| output.findings(findings))));
-    small_runtime()?.block_on(async {
+    single_thread_runtime()?.block_on(async {
         let (runtime, admin) = Box::pin(builder.start(settings)).await?;
         let announce = |state: &State, server: &DnsServer| {
             output.findings(&initial_findings(state, settings));

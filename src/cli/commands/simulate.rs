@@ -11,7 +11,7 @@ use mcdns_sites::Sites;
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, SLOW},
+    admin_port::{AdminPort, LONG_TIMEOUT},
     live, load,
     publishers::{destinations, publisher_views},
 };
@@ -25,8 +25,8 @@ use crate::{
 pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output) -> Result<Outcome> {
     let query =
         [("cluster", Some(arguments.fail_cluster.join(","))), ("region", Some(arguments.fail_region.join(",")))];
-    let ask = |port: &AdminPort| port.ask(Method::GET, "simulate", &query, SLOW);
-    let compute = |loaded: load::Loaded| {
+    let ask = |port: &AdminPort| port.request(Method::GET, "simulate", &query, LONG_TIMEOUT);
+    let compute = |loaded: load::Federation| {
         // An object that cannot be read is missing from the simulation.
         if Outcome::of(&loaded.findings) == Outcome::Findings {
             output.say("warning: the federation has errors, which may affect the result; `mcdns records` lists them");
@@ -35,11 +35,11 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
             Scenario::Fail { clusters: arguments.fail_cluster.clone(), regions: arguments.fail_region.clone() };
         offline(&loaded.engine, &loaded.sites, &scenario, settings)
     };
-    let directory = live::directory_instead(arguments.directory.as_deref(), &arguments.host, settings);
+    let directory = live::directory_to_read(arguments.directory.as_deref(), &arguments.host, settings);
     let simulation = match (directory, &arguments.admin) {
         (Some(path), None) => compute(load::load(path, settings, output)?)?,
         (_, Some(admin)) => ask(&AdminPort::at(Some(admin), settings)?)?,
-        (None, None) => match AdminPort::ask_replica(&arguments.host, settings, output, ask)? {
+        (None, None) => match AdminPort::query_replica(&arguments.host, settings, output, ask)? {
             Some(simulation) => simulation,
             None => compute(live::load(&arguments.host, settings, output)?)?,
         },
@@ -86,8 +86,8 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
         args::Output::Json => output.print(&(serde_json::to_string_pretty(simulation)? + "\n"))?,
         args::Output::Text if rows.is_empty() => {}
         args::Output::Text => {
-            let heads = ["VIEW", "NAME", "BEFORE", "AFTER", "RESULT", "TTL", "WITHIN"];
-            output.print(&output.table(&heads[usize::from(simulation.names[0].view.is_none())..], &rows))?;
+            let headers = ["VIEW", "NAME", "BEFORE", "AFTER", "RESULT", "TTL", "WITHIN"];
+            output.print(&output.table(&headers[usize::from(simulation.names[0].view.is_none())..], &rows))?;
         }
     }
     let views = simulation.names.chunk_by(|one, other| one.view == other.view);

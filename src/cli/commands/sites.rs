@@ -11,12 +11,12 @@ use mcdns_sources::internal::read_report;
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, QUICK},
-    kube_clients, live, small_runtime,
+    admin_port::{AdminPort, SHORT_TIMEOUT},
+    kube_clients, live, single_thread_runtime,
 };
 use crate::{args, output::Output, settings::Settings};
 
-const GRANT: &str = "grant list on sites.mcdns.io in the system namespace";
+const GRANT_HELP: &str = "grant list on sites.mcdns.io in the system namespace";
 
 /// Finds out whether a host is linked, for a command that changes it. Roles that predate Sites lack the right to list
 /// them, so that is an error only if the site's report shows a link.
@@ -25,11 +25,11 @@ pub(super) async fn linkage(client: &Client, namespace: &str, settings: &Setting
     if linkage == Linkage::Unknown {
         match read_report(client, namespace, &settings.kubernetes.lease_name.value).await {
             Ok(Some(report)) if report.site.is_some() => {
-                bail!("this site is linked, but the host does not let you list its Sites\n  help: {GRANT}")
+                bail!("this site is linked, but the host does not let you list its Sites\n  help: {GRANT_HELP}")
             }
             Ok(Some(_)) => return Ok(Linkage::Unlinked),
             _ => output.say(&format!(
-                "warning: cannot tell whether this site is linked, so only its own objects change\n  help: {GRANT}"
+                "warning: cannot tell whether this site is linked, so only its own objects change\n  help: {GRANT_HELP}"
             )),
         }
     }
@@ -40,9 +40,9 @@ pub(super) async fn linkage(client: &Client, namespace: &str, settings: &Setting
 pub(super) fn sites(arguments: &args::Sites, settings: &Settings, output: Output) -> Result<Outcome> {
     let has_host = live::is_preferred(&arguments.host, settings) || live::is_configured(settings);
     let sites: Vec<SiteSummary> = if has_host && arguments.admin.is_none() {
-        small_runtime()?.block_on(at_host(&arguments.host, settings))?
+        single_thread_runtime()?.block_on(at_host(&arguments.host, settings))?
     } else {
-        AdminPort::at(arguments.admin.as_deref(), settings)?.ask(Method::GET, "sites", &[], QUICK)?
+        AdminPort::at(arguments.admin.as_deref(), settings)?.request(Method::GET, "sites", &[], SHORT_TIMEOUT)?
     };
     if sites.iter().any(|site| site.local && site.role == "agent") {
         bail!("this site is an agent, which receives no reports\n  help: name a server site with --context");
@@ -66,7 +66,7 @@ async fn at_host(host: &args::Host, settings: &Settings) -> Result<Vec<SiteSumma
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     let client = kube_clients::host(host, settings, "; or name a server with --admin ADDR:PORT").await?;
     if OrderStore::new(&client, &namespace).linkage().await? == Linkage::Unknown {
-        bail!("the host does not let you list its Sites\n  help: {GRANT}");
+        bail!("the host does not let you list its Sites\n  help: {GRANT_HELP}");
     }
     Ok(SiteSummary::all(&live::sites_at(&client, &namespace, settings).await?.1))
 }

@@ -7,7 +7,7 @@ use mcdns_model::check::{OneLine, Severity};
 
 use super::{
     Outcome,
-    admin_port::{AdminPort, QUICK},
+    admin_port::{AdminPort, SHORT_TIMEOUT},
 };
 use crate::{
     args,
@@ -15,8 +15,8 @@ use crate::{
     settings::Settings,
 };
 
-/// The characters of a bar at 100 %.
-const BAR: u8 = 20;
+/// The width of a full bar, in characters.
+const BAR_WIDTH: u8 = 20;
 
 /// Prints the overview of one replica.
 pub(super) fn status(
@@ -26,7 +26,8 @@ pub(super) fn status(
     output: Output,
 ) -> Result<Outcome> {
     let port = AdminPort::preferred(arguments.admin.as_deref(), &arguments.host, settings)?;
-    let overview: Overview = port.ask(Method::GET, "overview", &[("view", view.map(str::to_owned))], QUICK)?;
+    let overview: Overview =
+        port.request(Method::GET, "overview", &[("view", view.map(str::to_owned))], SHORT_TIMEOUT)?;
     output.print(&match arguments.output {
         args::Output::Json => serde_json::to_string_pretty(&overview)? + "\n",
         args::Output::Text => render(&overview, &port.describe(), output),
@@ -69,13 +70,13 @@ fn render(overview: &Overview, server: &str, output: Output) -> String {
         format!("  {} {}", output.paint(paint, &format!("{:8}", format!("{}:", item.severity))), OneLine(&item.message))
     }));
     let share = |percent: f64| {
-        let filled = (0..BAR)
-            .filter(|step| output.is_terminal() && (f64::from(*step) + 0.5) * 100.0 <= percent * f64::from(BAR));
+        let filled = (0..BAR_WIDTH)
+            .filter(|step| output.is_terminal() && (f64::from(*step) + 0.5) * 100.0 <= percent * f64::from(BAR_WIDTH));
         format!("{percent:.1}% {}", "█".repeat(filled.count())).trim_end().to_owned()
     };
     let mut clusters: Vec<&ClusterSummary> = clusters.iter().collect();
     clusters.sort_by_key(|cluster| &cluster.region);
-    let of_clusters = clusters.into_iter().map(|cluster| {
+    let cluster_rows = clusters.into_iter().map(|cluster| {
         let paint = match cluster.status {
             ClusterStatus::Ready => Paint::Good,
             ClusterStatus::Down => Paint::Bad,
@@ -88,7 +89,7 @@ fn render(overview: &Overview, server: &str, output: Output) -> String {
     let external = overview.external_targets.iter();
     let external =
         external.map(|(name, percent)| ["-", name, "External", "-", "-", &share(*percent)].map(str::to_owned).into());
-    let rows: Vec<Vec<String>> = of_clusters.chain(external).collect();
+    let rows: Vec<Vec<String>> = cluster_rows.chain(external).collect();
     if !rows.is_empty() {
         lines.push(format!(
             "\n{}",

@@ -30,8 +30,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     Outcome,
-    link::{Contexts, PAUSE, next_term},
-    live, small_runtime,
+    link::{Contexts, POLL_INTERVAL, next_term},
+    live, single_thread_runtime,
 };
 use crate::{
     args::link::Unlink,
@@ -40,16 +40,16 @@ use crate::{
 };
 
 /// How long a host may take to answer before it counts as unreachable.
-const REACH_TIMEOUT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A site whose host answers.
-struct Reached {
+struct ConnectedSite {
     name: String,
     host: Host,
     objects: SiteObjects,
 }
 
-impl Reached {
+impl ConnectedSite {
     /// Its own Site, if it is a linked server.
     fn as_server(&self) -> Option<&Site> {
         self.objects.get(&self.name).filter(|site| site.is_server())
@@ -57,7 +57,7 @@ impl Reached {
 }
 
 /// One run of the command.
-struct Unlinking<'a> {
+struct UnlinkCommand<'a> {
     arguments: &'a Unlink,
     settings: &'a Settings,
     output: Output,
@@ -67,10 +67,10 @@ struct Unlinking<'a> {
 /// Unlinks a site, or prints what would be done.
 pub(super) fn unlink(arguments: &Unlink, settings: &Settings, output: Output) -> Result<Outcome> {
     let contexts = Contexts::read(&arguments.hosts, settings)?;
-    small_runtime()?.block_on(Unlinking { arguments, settings, output, contexts }.run())
+    single_thread_runtime()?.block_on(UnlinkCommand { arguments, settings, output, contexts }.run())
 }
 
-impl Unlinking<'_> {
+impl UnlinkCommand<'_> {
     async fn run(&self) -> Result<Outcome> {
         let (name, system) = (&self.arguments.site, &self.contexts.namespace);
         let start = self.contexts.host(self.arguments.context.as_deref(), "--context")?;
@@ -80,14 +80,14 @@ impl Unlinking<'_> {
             !is_server || known.values().filter(|site| site.is_server()).count() > 1,
             "{name} is the last server\n  help: it works alone while it stays linked; to remove it, uninstall it"
         );
-        let (mut remaining, unreached) = self.reach_all(start, known).await?;
+        let (mut remaining, unreached) = self.connect_all(start, known).await?;
         let leaving = remaining.iter().position(|site| site.name == *name).map(|index| remaining.remove(index));
         let is_server = is_server || remaining.iter().any(|site| site.objects.get(name).is_some_and(Site::is_server));
         if is_server {
             self.hand_over(&remaining, &unreached).await?;
         }
 
-        self.note_epoch(&remaining, leaving.as_ref()).await?;
+        self.record_unlink(&remaining, leaving.as_ref()).await?;
         let objects = removal(system, name);
         let mut has_deleted = false;
         if let Some(leaving) = &leaving {
@@ -103,8 +103,8 @@ impl Unlinking<'_> {
             }
         }
 
-        let is_noted = self.arguments.force && remaining.iter().any(|site| site.as_server().is_some());
-        if !has_deleted && !is_noted && leaving.is_none() {
+        let is_recorded = self.arguments.force && remaining.iter().any(|site| site.as_server().is_some());
+        if !has_deleted && !is_recorded && leaving.is_none() {
             self.ensure_was_unlinked(&remaining).await?;
         }
         for (site, error) in &unreached {
@@ -117,7 +117,9 @@ impl Unlinking<'_> {
         match (has_deleted, self.arguments.dry_run) {
             (true, true) => {}
             (true, false) => self.output.say(&format!("{name} is unlinked")),
-            (false, false) if is_noted => self.output.say(&format!("{name} has no Site, and is recorded as unlinked")),
+            (false, false) if is_recorded => {
+                self.output.say(&format!("{name} has no Site, and is recorded as unlinked"));
+            }
             (false, _) => self.output.say(&format!("{name} is not linked; there is nothing to delete")),
         }
         if is_server && !self.arguments.dry_run {
@@ -130,14 +132,15 @@ impl Unlinking<'_> {
     }
 
     /// Fails for a name without a Site, unless a server remembers that its link has ended.
-    async fn ensure_was_unlinked(&self, reached: &[Reached]) -> Result<()> {
+    async fn ensure_was_unlinked(&self, reached: &[ConnectedSite]) -> Result<()> {
         let name = self.arguments.site.as_str();
         let servers: Vec<_> = reached.iter().filter(|site| site.as_server().is_some()).collect();
         ensure!(
             !servers.is_empty(),
             "there is no Site {name}, and no linked server was reached\n  help: name one with --context"
         );
-        if reached.iter().filter_map(Reached::as_server).flat_map(Site::unlinked).any(|(other, _)| other == name) {
+        if reached.iter().filter_map(ConnectedSite::as_server).flat_map(Site::unlinked).any(|(other, _)| other == name)
+        {
             return Ok(());
         }
         // Reports also have the links that were ended at other servers.
@@ -151,10 +154,11 @@ impl Unlinking<'_> {
         Ok(())
     }
 
-    /// Lets the remaining servers delete the site's published records, which a missing Site alone does not.
-    async fn note_epoch(&self, remaining: &[Reached], leaving: Option<&Reached>) -> Result<()> {
+    /// Records the unlinked epoch at the remaining servers. They delete the site's published records only then, not
+    /// just because its Site is missing.
+    async fn record_unlink(&self, remaining: &[ConnectedSite], leaving: Option<&ConnectedSite>) -> Result<()> {
         let copies = remaining.iter().chain(leaving).filter_map(|site| site.objects.get(&self.arguments.site));
-        // An epoch is the time of its link.
+        // An epoch is the Unix time at which the site was linked.
         let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
         let epoch = copies.map(|site| site.spec.epoch).max().or(self.arguments.force.then_some(now));
         let Some(epoch) = epoch.filter(|_| !self.arguments.dry_run) else { return Ok(()) };
@@ -164,12 +168,13 @@ impl Unlinking<'_> {
         Ok(())
     }
 
-    /// Returns the sites that may have objects of the link, with `start` first, and why the others do not answer.
-    async fn reach_all(
+    /// Connects to the sites that may have objects of the link. Returns the reachable ones, with `start` first, and an
+    /// error for each of the others.
+    async fn connect_all(
         &self,
         start: Host,
         known: SiteObjects,
-    ) -> Result<(Vec<Reached>, BTreeMap<String, anyhow::Error>)> {
+    ) -> Result<(Vec<ConnectedSite>, BTreeMap<String, anyhow::Error>)> {
         let name = &self.arguments.site;
         let is_agent = known.get(name).is_some_and(|site| !site.is_server());
         let identity = start.identity().await?;
@@ -178,14 +183,15 @@ impl Unlinking<'_> {
             // The host is not linked, or was restored into another cluster.
             None => start.site_name().await?,
         };
-        let (mut reached, mut unreached) = (vec![Reached { name: own, host: start, objects: known }], BTreeMap::new());
+        let (mut reached, mut unreached) =
+            (vec![ConnectedSite { name: own, host: start, objects: known }], BTreeMap::new());
         // An agent knows no other agent, so the second round asks the servers.
         for _ in 0..2 {
             let listed = reached.iter().flat_map(|site| site.objects.clone());
             let mut wanted: SiteObjects =
                 listed.filter(|(other, site)| !is_agent || site.is_server() || other == name).collect();
             wanted.retain(|other, _| !unreached.contains_key(other) && reached.iter().all(|site| site.name != *other));
-            let results = join_all(wanted.iter().map(|(other, site)| self.reach(other, site))).await;
+            let results = join_all(wanted.iter().map(|(other, site)| self.connect(other, site))).await;
             for (other, result) in wanted.into_keys().zip(results) {
                 match result {
                     Ok(site) => reached.push(site),
@@ -197,7 +203,7 @@ impl Unlinking<'_> {
     }
 
     /// Finds the context of a site by its name or URL, and verifies that it leads to the linked cluster.
-    async fn reach(&self, name: &str, site: &Site) -> Result<Reached> {
+    async fn connect(&self, name: &str, site: &Site) -> Result<ConnectedSite> {
         let kubeconfig = &self.contexts.kubeconfig;
         let has_url = |context| {
             MemberEndpoint::of(kubeconfig, context)
@@ -210,45 +216,46 @@ impl Unlinking<'_> {
                     let host = self.contexts.host(Some(context), "--context")?;
                     let identity = host.identity().await?;
                     ensure!(site.identity() == Some(identity.as_str()), "context {context} is another cluster");
-                    Ok(Reached { name: name.to_owned(), objects: host.sites().await?, host })
+                    Ok(ConnectedSite { name: name.to_owned(), objects: host.sites().await?, host })
                 };
-                result =
-                    timeout(REACH_TIMEOUT, attempt).await.unwrap_or_else(|_| Err(anyhow!("it did not answer in time")));
+                result = timeout(CONNECT_TIMEOUT, attempt)
+                    .await
+                    .unwrap_or_else(|_| Err(anyhow!("it did not answer in time")));
             }
         }
         result
     }
 
     /// Moves the configuration and the coordinator role of the leaving server to a remaining one.
-    async fn hand_over(&self, remaining: &[Reached], unreached: &BTreeMap<String, anyhow::Error>) -> Result<()> {
+    async fn hand_over(&self, remaining: &[ConnectedSite], unreached: &BTreeMap<String, anyhow::Error>) -> Result<()> {
         let name = &self.arguments.site;
         let servers: Vec<_> = remaining.iter().filter(|site| site.as_server().is_some()).collect();
         if servers.is_empty() && !self.arguments.no_copy {
-            return self.unless_forced("no other server is reachable; name one with --context");
+            return self.fail_unless_forced("no other server is reachable; name one with --context");
         }
         // A server that missed an earlier run still has the site's last report. Copying that again would undo deletions.
         let has_ended = |link: &Site| servers.iter().any(|one| has_unlinked(&one.objects, name, link.spec.epoch));
         let mut linked = servers.clone();
         linked.retain(|server| server.objects.get(name).is_some_and(|link| !has_ended(link)));
-        let Some(heir) = linked.first() else { return Ok(()) };
-        let views = self.read(&linked).await?;
+        let Some(successor) = linked.first() else { return Ok(()) };
+        let states = self.read(&linked).await?;
         if !self.arguments.no_copy {
             let is_server = |other: &str| servers.iter().any(|one| one.objects.get(other).is_some_and(Site::is_server));
             if let Some((other, error)) = unreached.iter().find(|(other, _)| *other != name && is_server(other)) {
                 let cause = error.root_cause();
-                self.unless_forced(&format!(
+                self.fail_unless_forced(&format!(
                     "{other} was not reached, and may have a newer report of {name}: {cause}"
                 ))?;
             }
-            self.copy_configuration(&linked, &views).await?;
+            self.copy_configuration(&linked, &states).await?;
         }
-        let sites = &views[0];
+        let sites = &states[0];
 
         // The term is also renewed for a coordinator that stays, because only the leaving site may have stored it.
         let staying = sites.roster.coordinator().map(|site| &**site).filter(|site| *site != name.as_str());
-        let coordinator = staying.unwrap_or(&heir.name);
+        let coordinator = staying.unwrap_or(&successor.name);
         if !self.arguments.dry_run {
-            let term = next_term(&heir.objects, &sites.roster);
+            let term = next_term(&successor.objects, &sites.roster);
             for server in servers.iter().filter(|server| server.objects.contains_key(coordinator)) {
                 server.host.set_coordinator(coordinator, term).await?;
             }
@@ -259,29 +266,30 @@ impl Unlinking<'_> {
         Ok(())
     }
 
-    /// Copies to the first of the servers. `views` has what each of them knows.
-    async fn copy_configuration(&self, servers: &[&Reached], views: &[Sites]) -> Result<()> {
-        let (name, heir) = (self.arguments.site.as_str(), servers[0]);
-        let target = &heir.name;
-        let is_known = match newest_reports(views).get(name) {
+    /// Copies the configuration that only the leaving site has to the first of `servers`. `states` has each server's
+    /// data about the linked sites.
+    async fn copy_configuration(&self, servers: &[&ConnectedSite], states: &[Sites]) -> Result<()> {
+        let (name, successor) = (self.arguments.site.as_str(), servers[0]);
+        let target = &successor.name;
+        let is_known = match newest_reports(states).get(name) {
             Some(report) => report.site.as_ref().is_some_and(|header| header.is_complete),
             None => !servers.iter().any(|server| server.objects[name].has_reported()),
         };
         if !is_known {
-            self.unless_forced(&format!("no server has a complete report of {name}; see `mcdns sites`"))?;
+            self.fail_unless_forced(&format!("no server has a complete report of {name}; see `mcdns sites`"))?;
         }
         let mut copied = Vec::new();
-        for copy in only_at(name, views) {
+        for copy in configuration_only_at(name, states) {
             let key = &copy.content.key;
-            let result = if overwrites_edit(&copy, &views[0]) {
+            let result = if overwrites_edit(&copy, &states[0]) {
                 Err("that site has not reported its own version yet; check that its Pods run".to_owned())
             } else if self.arguments.dry_run {
                 copies::manifest(&copy).map(drop)
             } else {
-                copies::store(heir.host.client.clone(), &copy).await
+                copies::store(successor.host.client.clone(), &copy).await
             };
             match result {
-                Err(reason) => self.unless_forced(&format!("{key} cannot be copied to {target}: {reason}"))?,
+                Err(reason) => self.fail_unless_forced(&format!("{key} cannot be copied to {target}: {reason}"))?,
                 Ok(()) if self.arguments.dry_run => self.output.print(&format!("{target}\tcopy\t{key}\n"))?,
                 Ok(()) => {
                     self.output.say(&format!("copied {key} to {target}"));
@@ -289,32 +297,33 @@ impl Unlinking<'_> {
                 }
             }
         }
-        // Running servers take over tombstones by themselves. Without one, a copy that has lost would apply again.
-        let mut losses = sole_tombstones(name, &newest_reports(views));
+        // Wait for the tombstones too, which running servers adopt automatically. Without its tombstone, a superseded
+        // copy of an object would apply again.
+        let mut tombstones = sole_tombstones(name, &newest_reports(states));
         let deadline = Instant::now() + self.arguments.timeout;
-        while !self.arguments.dry_run && copied.len() + losses.len() > 0 {
-            sleep(PAUSE).await;
-            let views = self.read(servers).await?;
-            let pending = only_at(name, &views);
+        while !self.arguments.dry_run && copied.len() + tombstones.len() > 0 {
+            sleep(POLL_INTERVAL).await;
+            let states = self.read(servers).await?;
+            let pending = configuration_only_at(name, &states);
             copied.retain(|key| pending.iter().any(|copy| copy.content.key == *key));
-            losses = sole_tombstones(name, &newest_reports(&views));
-            if let Some(key) = copied.first().or(losses.first()).filter(|_| Instant::now() >= deadline) {
-                return self.unless_forced(&format!("{target} has not reported {key}; check that its Pods run"));
+            tombstones = sole_tombstones(name, &newest_reports(&states));
+            if let Some(key) = copied.first().or(tombstones.first()).filter(|_| Instant::now() >= deadline) {
+                return self.fail_unless_forced(&format!("{target} has not reported {key}; check that its Pods run"));
             }
         }
         Ok(())
     }
 
-    async fn read(&self, servers: &[&Reached]) -> Result<Vec<Sites>> {
-        let mut views = Vec::new();
-        for Reached { host, .. } in servers {
-            views.push(Box::pin(live::sites_at(&host.client, &host.namespace, self.settings)).await?.1);
+    async fn read(&self, servers: &[&ConnectedSite]) -> Result<Vec<Sites>> {
+        let mut states = Vec::new();
+        for ConnectedSite { host, .. } in servers {
+            states.push(Box::pin(live::sites_at(&host.client, &host.namespace, self.settings)).await?.1);
         }
-        Ok(views)
+        Ok(states)
     }
 
-    /// Deletes those of the objects that a site has, and returns whether it had any.
-    async fn delete(&self, site: &Reached, objects: &[Planned]) -> Result<bool> {
+    /// Deletes the objects from a site, and returns whether any of them existed.
+    async fn delete(&self, site: &ConnectedSite, objects: &[Planned]) -> Result<bool> {
         let mut had_any = false;
         for object in objects {
             if !self.arguments.dry_run {
@@ -328,7 +337,7 @@ impl Unlinking<'_> {
     }
 
     /// Fails with a problem that would lose configuration, or with --force only warns of it.
-    fn unless_forced(&self, problem: &str) -> Result<()> {
+    fn fail_unless_forced(&self, problem: &str) -> Result<()> {
         if !self.arguments.force {
             let name = &self.arguments.site;
             bail!("{problem}\n  help: {name} stays linked; --force unlinks it and loses what only that site has");
@@ -343,9 +352,9 @@ impl Unlinking<'_> {
 }
 
 /// Returns the newest report of each server that any of the hosts has, as a replica would use it.
-fn newest_reports(views: &[Sites]) -> BTreeMap<SiteName, Arc<SiteReport>> {
+fn newest_reports(states: &[Sites]) -> BTreeMap<SiteName, Arc<SiteReport>> {
     let mut reports = Vec::new();
-    for Sites { roster, .. } in views {
+    for Sites { roster, .. } in states {
         reports.extend(roster.servers().filter_map(|(site, peer)| Some((site.clone(), peer.report.clone()?))));
         reports.extend(roster.own_report().map(|report| (roster.name().clone(), report.clone())));
     }
@@ -355,17 +364,17 @@ fn newest_reports(views: &[Sites]) -> BTreeMap<SiteName, Arc<SiteReport>> {
     newest
 }
 
-/// Returns the configuration in force that no other server has.
-fn only_at(name: &str, views: &[Sites]) -> Vec<SiteCopy> {
-    let mut copies = sole_copies(name, &newest_reports(views));
+/// Returns the configuration objects in effect that only the site `name` has.
+fn configuration_only_at(name: &str, states: &[Sites]) -> Vec<SiteCopy> {
+    let mut copies = sole_copies(name, &newest_reports(states));
     copies.retain(|copy| {
         let key = &copy.content.key;
-        key.kind != ResourceKind::Drain || !views.iter().any(|sites| sites.operations.is_removed(&key.name))
+        key.kind != ResourceKind::Drain || !states.iter().any(|sites| sites.operations.is_removed(&key.name))
     });
     copies
 }
 
-/// Whether a host has another version of the object that its report lacks, and that may therefore be the newer one.
+/// Whether a host has an edit of the object that it has not reported yet, and that may be newer than `copy`.
 fn overwrites_edit(copy: &SiteCopy, host: &Sites) -> bool {
     let key = StatementKey::Config(config::Key::Object(copy.content.key.clone()));
     let hash = |statement: &Arc<Statement>| match &**statement {

@@ -1,4 +1,4 @@
-//! Logs on standard error, and spans for a collector.
+//! Sets up logging to standard error, and the export of traces.
 
 mod traces;
 
@@ -29,18 +29,18 @@ impl io::Write for Escaped {
 }
 
 /// kube logs every failed request as an error, the verifier every certificate, and notify every watched folder that is
-/// gone; their callers report each failure once, with its meaning.
+/// gone. These logs are turned off, because the callers report each failure once, with more context.
 fn filter(level: &str) -> Result<EnvFilter, String> {
     EnvFilter::try_new(format!("kube_client=off,rustls_platform_verifier=off,notify=off,{level}"))
         .map_err(|error| format!("`{level}` is not a valid log level: {error}"))
 }
 
 /// Starts logging. `level` is a level or a filter in the syntax of `tracing-subscriber` (`info,mcdns_serve=debug`);
-/// `colours` are for the text format only. `traces` get their spans at every level.
+/// `colours` are for the text format only. The level does not affect `traces`.
 ///
 /// # Errors
 ///
-/// What is wrong with the filter.
+/// The filter is invalid.
 pub fn start(format: LineFormat, level: &str, colours: bool, traces: Option<&Traces>) -> Result<(), String> {
     let filter = filter(level)?;
     let (filter, handle) = reload::Layer::new(filter);
@@ -53,7 +53,7 @@ pub fn start(format: LineFormat, level: &str, colours: bool, traces: Option<&Tra
     let result =
         tracing_subscriber::registry().with(lines.with_filter(filter)).with(traces.map(Traces::layer)).try_init();
     result.map_err(|error| format!("logging cannot start: {error}"))?;
-    // A second start was refused above.
+    // This cannot fail, because `try_init` rejects a second call.
     let _ = LEVEL.set(handle);
     Ok(())
 }
@@ -62,7 +62,7 @@ pub fn start(format: LineFormat, level: &str, colours: bool, traces: Option<&Tra
 ///
 /// # Errors
 ///
-/// What is wrong with the filter; the level is then unchanged.
+/// The filter is invalid; the level is then unchanged.
 pub fn set_level(level: &str) -> Result<(), String> {
     let filter = filter(level)?;
     match LEVEL.get() {

@@ -1,4 +1,4 @@
-//! Spans for an OpenTelemetry collector, by OTLP over gRPC (<https://opentelemetry.io/docs/specs/otlp/>).
+//! Exports spans to an OpenTelemetry collector, with OTLP over gRPC (<https://opentelemetry.io/docs/specs/otlp/>).
 //!
 //! ```text
 //!   a step ends ─► bounded queue ─► thread of the exporter ─► collector
@@ -32,23 +32,24 @@ use tracing_subscriber::{Layer, filter::filter_fn, registry::LookupSpan};
 
 use crate::settings::TracingSettings;
 
-/// The spans that are exported. Others (`watch`, `publish`) last as long as the program, and only give log lines a place.
-const STEPS: [&str; 6] = ["observe", "probe", "write", "request", "read", "apply"];
-/// How long the end of the program waits for the last spans to be sent.
-const LAST_EXPORT: Duration = Duration::from_secs(2);
-/// Longest TLS handshake: OTLP's default for a whole export.
-const HANDSHAKE: Duration = Duration::from_secs(10);
+/// The spans that are exported. The others (`watch`, `publish`) last as long as the process, and only add context to
+/// log lines.
+const EXPORTED_SPANS: [&str; 6] = ["observe", "probe", "write", "request", "read", "apply"];
+/// How long shutdown waits for the last spans to be sent.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+/// The timeout of a TLS handshake. It equals OTLP's default for a whole export.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The way to a collector. [`Traces::end`] sends what is left.
+/// The export of spans to a collector. Call [`Traces::end`] to flush it.
 #[derive(Debug)]
 pub struct Traces {
     provider: SdkTracerProvider,
-    /// Drives the connection, which begins before the runtime of a command and ends after it.
+    /// The connection needs its own runtime, because it outlives that of the command.
     runtime: Runtime,
 }
 
 impl Traces {
-    /// Prepares the export; none if the settings name no collector. It need not be reachable.
+    /// Starts the exporter, or returns `None` if the settings name no collector. The collector need not be reachable.
     ///
     /// # Errors
     ///
@@ -67,15 +68,15 @@ impl Traces {
         Ok(Some(Self { provider, runtime }))
     }
 
-    /// Sends the last spans, if the collector takes them within two seconds.
+    /// Flushes the remaining spans, waiting at most two seconds.
     pub fn end(self) {
-        if let Err(error) = self.provider.shutdown_with_timeout(LAST_EXPORT) {
+        if let Err(error) = self.provider.shutdown_with_timeout(FLUSH_TIMEOUT) {
             tracing::debug!(%error, "the last spans were not exported");
         }
         self.runtime.shutdown_background();
     }
 
-    /// Collects the steps, whatever the log level is.
+    /// The tracing layer that collects the exported spans, regardless of the log level.
     pub(super) fn layer<S: Subscriber + for<'a> LookupSpan<'a>>(&self) -> impl Layer<S> + use<S> {
         tracing_opentelemetry::layer()
             .with_tracer(self.provider.tracer("mcdns"))
@@ -86,29 +87,29 @@ impl Traces {
     }
 }
 
-/// Our steps, and in them warnings and failures. A failure is an event with an error and no message, as `instrument(err)`
-/// makes it; it sets the status of its span.
+/// Selects the exported spans, and the warnings and failures in them. A failure is an event with an error and no
+/// message, as `instrument(err)` emits it; it sets the status of its span.
 fn is_exported(metadata: &Metadata<'_>) -> bool {
     let is_wanted = if metadata.is_span() {
-        STEPS.contains(&metadata.name())
+        EXPORTED_SPANS.contains(&metadata.name())
     } else {
         *metadata.level() <= Level::WARN || metadata.fields().iter().map(|field| field.name()).eq(["error"])
     };
     is_wanted && metadata.target().starts_with("mcdns")
 }
 
-/// Who sends. `OTEL_RESOURCE_ATTRIBUTES` and `OTEL_SERVICE_NAME` win, in this order.
+/// Identifies this process. `OTEL_RESOURCE_ATTRIBUTES` overrides the defaults, and `OTEL_SERVICE_NAME` overrides both.
 fn resource() -> Resource {
-    let of_variable = |key: &'static str, name: &str| {
+    let from_env = |key: &'static str, name: &str| {
         std::env::var(name).ok().filter(|value| !value.is_empty()).map(|value| KeyValue::new(key, value))
     };
     Resource::builder_empty()
         .with_service_name("mcdns")
         .with_attribute(KeyValue::new("service.version", env!("CARGO_PKG_VERSION")))
-        .with_attributes(of_variable("service.instance.id", "HOSTNAME"))
+        .with_attributes(from_env("service.instance.id", "HOSTNAME"))
         .with_detector(Box::new(TelemetryResourceDetector))
         .with_detector(Box::new(EnvResourceDetector::new()))
-        .with_attributes(of_variable("service.name", "OTEL_SERVICE_NAME"))
+        .with_attributes(from_env("service.name", "OTEL_SERVICE_NAME"))
         .build()
 }
 
@@ -125,7 +126,7 @@ impl Exporter {
     fn new(endpoint: &Uri, settings: &TracingSettings) -> Result<Self> {
         let mut otlp = opentelemetry_otlp::SpanExporter::builder().with_tonic().with_endpoint(endpoint.to_string());
         if endpoint.scheme() == Some(&Scheme::HTTPS) {
-            let tls = ClientTlsConfig::new().timeout(HANDSHAKE);
+            let tls = ClientTlsConfig::new().timeout(HANDSHAKE_TIMEOUT);
             otlp = otlp.with_tls_config(match &settings.ca.value {
                 Some(file) => {
                     let pem =

@@ -24,7 +24,7 @@ use mcdns_model::{
 };
 use mcdns_runtime::{
     Role, RuntimeHandle, SourceId, State, changed,
-    internal::{Commit, Input, Source, SourceStatus, Subscriber},
+    internal::{Action, Commit, Input, Source, SourceStatus, Subscriber},
     sleep_until,
 };
 use tokio::{
@@ -97,7 +97,7 @@ struct Writing {
     /// The Lease, which gets the Events about the host as a whole.
     lease_object: Regarding,
     term: Option<u64>,
-    /// [`State::lacks_configuration`] as of the last commit.
+    /// Whether [`Action::AddTargets`] was forbidden at the last commit.
     lacked_configuration: bool,
     complete: Vec<StandingKind>,
     domains: BTreeMap<NamespacedName, Vec<Condition>>,
@@ -292,7 +292,7 @@ impl Subscriber for Controller {
             for update in updates {
                 writing.writer.queue_records(update.records.iter().cloned(), Urgency::Answers);
             }
-            let lacked = std::mem::replace(&mut writing.lacked_configuration, state.lacks_configuration());
+            let lacked = std::mem::replace(&mut writing.lacked_configuration, !state.may(Action::AddTargets));
             if opened || lacked != writing.lacked_configuration || updates.iter().any(|update| update.all_records) {
                 writing.writer.queue_records(state.engine().record_ids().cloned(), Urgency::Status);
             }

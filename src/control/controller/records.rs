@@ -13,7 +13,7 @@ use mcdns_model::{
     report::{DISCOVERY_CONDITION, TRAFFIC_CONDITION},
 };
 use mcdns_publish::PublishedCondition;
-use mcdns_runtime::{RuntimeHandle, SourceId, State, policy_limitations};
+use mcdns_runtime::{RuntimeHandle, SourceId, State, internal::Action, policy_limitations};
 use tokio::sync::watch;
 
 use super::superseded;
@@ -93,7 +93,7 @@ impl DesiredRecords {
         let objects = objects_of(engine, self.endpoint_view.as_deref(), key, &self.groups, published);
         let objects = objects.filter(|_| engine.record_object(key).is_some_and(|record| !record.is_remote()));
         let objects = superseded::mark_record(objects, state, key, &self.groups)
-            .map(|one| RecordObjects { unsettled: one.unsettled || state.lacks_configuration(), ..one });
+            .map(|one| RecordObjects { unsettled: one.unsettled || !state.may(Action::AddTargets), ..one });
         if engine.is_record_settling(key) {
             // Kubernetes may be deleting its DNSEndpoints. They are written again only if the deletion is held.
             return objects.map(|objects| RecordObjects { endpoints: Vec::new(), ..objects });
@@ -145,12 +145,12 @@ impl DesiredState for DesiredRecords {
         let name = name.to_owned();
         let wanted =
             self.endpoints(move |this, state, engine| match discovered_endpoints(engine, &name, &this.groups) {
-                Some(DiscoveredEndpoints::Wanted { endpoints, .. }) if state.lacks_configuration() => {
+                Some(DiscoveredEndpoints::Wanted { endpoints, .. }) if !state.may(Action::AddTargets) => {
                     DiscoveredEndpoints::Wanted { endpoints, unsettled: true }
                 }
                 Some(wanted) => wanted,
                 None if has_local_copy(state, &name) => DiscoveredEndpoints::Gone,
-                None if !state.role().may_publish || state.unread().next().is_some() => DiscoveredEndpoints::Unread,
+                None if !state.role().may_publish || !state.may(Action::Delete) => DiscoveredEndpoints::Unread,
                 None => DiscoveredEndpoints::Gone,
             });
         wanted.unwrap_or(DiscoveredEndpoints::Unknown)
@@ -164,14 +164,14 @@ impl DesiredState for DesiredRecords {
     fn amend(&self, name: &str, published: &DnsEndpoint) -> Option<Vec<EndpointItem>> {
         let (name, published) = (name.to_owned(), published.clone());
         self.endpoints(move |_, state, engine| {
-            let before = state.lacks_configuration().then(|| published.spec.endpoints.clone());
+            let before = (!state.may(Action::AddTargets)).then(|| published.spec.endpoints.clone());
             let items = amended_items(engine, &name, published)?;
             Some(before.map(|before| without_additions(before, &items)).unwrap_or(items))
         })?
     }
 
     fn lacks_configuration(&self) -> bool {
-        self.view(|_, state| state.lacks_configuration()).unwrap_or(true)
+        self.view(|_, state| !state.may(Action::AddTargets)).unwrap_or(true)
     }
 
     fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {

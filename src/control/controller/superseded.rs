@@ -8,7 +8,7 @@ use std::sync::Arc;
 use mcdns_api::Condition;
 use mcdns_engine::RecordCondition;
 use mcdns_model::{Object, ObjectKey, RecordId};
-use mcdns_runtime::State;
+use mcdns_runtime::{State, internal::Action};
 use serde_json::json;
 
 use crate::{RecordObjects, Warning, desired};
@@ -44,7 +44,7 @@ pub(super) fn mark_record(
     let mut objects = match objects {
         Some(objects) => objects,
         // The winner may only be unread.
-        None if state.unread().next().is_some() => return None,
+        None if !state.may(Action::Delete) => return None,
         None => desired::without_names(record, local, groups)?,
     };
     objects.record["status"]["conditions"].as_array_mut()?.push(json!(condition));

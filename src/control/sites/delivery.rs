@@ -12,7 +12,7 @@ use mcdns_runtime::{
     internal::{Change, Input, SourceEvent},
     now,
 };
-use mcdns_sites::transport::{HEARTBEAT_PERIOD, Seen};
+use mcdns_sites::transport::{HEARTBEAT_PERIOD, ReceivedVersion};
 use serde_json::json;
 use tokio::{
     sync::watch,
@@ -83,7 +83,8 @@ impl Delivery {
         let (api, mut sequence, mut failures) = (Host::new(self.server.client.clone()), self.sequence.subscribe(), 0);
         let place = Place::object(LEASES, &self.server.namespace, HEARTBEAT_LEASE);
         let site = self.site.clone();
-        let view = move |state: &State| state.sites().roster.peers().get(&site)?.report.as_deref().map(Seen::of);
+        let view =
+            move |state: &State| state.sites().roster.peers().get(&site)?.report.as_deref().map(ReceivedVersion::of);
         // A replica whose runtime hangs must fall silent.
         while let Some(seen) = self.context.runtime.view(view.clone()).await {
             let (started, time) = (Instant::now(), time::precisely_now());

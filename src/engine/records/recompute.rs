@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, RecordId, Scope, steering::Target};
+use mcdns_model::{ClusterName, RecordId, steering::Target};
 
 use super::{
     claims::{Claimant, Claims},
@@ -137,7 +137,7 @@ impl Engine {
             records.extend(self.traffic.governed().cloned());
             // Whether an unknown list matters depends on its cluster.
             let mut unknown = self.model.reported.all_unknown();
-            if unknown.any(|list| matches!(&list.scope, Scope::Member(cluster) if clusters.contains(cluster))) {
+            if unknown.any(|list| list.member().is_some_and(|cluster| clusters.contains(cluster))) {
                 records.extend(self.records.keys().cloned());
             }
         }

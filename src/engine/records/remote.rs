@@ -37,7 +37,7 @@ impl Engine {
         if remote == self.model.reported.remote {
             return;
         }
-        let unknown: Vec<ListId> = self.model.reported.all_unknown().cloned().collect();
+        let unknown: Vec<_> = self.model.reported.all_unknown().cloned().collect();
         let before = std::mem::take(&mut self.model.reported.remote);
         let elsewhere: BTreeSet<_> = remote.clusters.keys().chain(&remote.displaced).cloned().collect();
         let moved = &elsewhere ^ &self.model.reported.elsewhere;

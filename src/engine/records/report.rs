@@ -3,10 +3,10 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
-    ClusterFact, ClusterName, Locality, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope,
+    ClusterFact, ClusterName, Locality, Object, ObjectKey, RecordId, Resource, ResourceKind,
     check::{Diagnostic, Reason, Severity},
     health::Standing,
-    report::{Entry, ListId, Shard, SiteReport, Substitution},
+    report::{Entry, ListId, Shard, SiteReport, Substitution, UnknownList},
     traffic::TrafficPolicy,
 };
 
@@ -28,6 +28,7 @@ impl Engine {
             self.discovery.note_cluster(&ObjectKey::host(ResourceKind::Cluster, &namespace, name));
             self.staged.insert(Touched::Cluster(name.clone()));
         }
+        let unknown = unknown.into_iter().map(UnknownList::One).collect();
         (self.model.reported.unknown, self.model.reported.states) = (unknown, states);
         self.review_unknown(&was_unknown);
         let switched = &was_own ^ &self.own_record_lists();
@@ -55,10 +56,9 @@ impl Engine {
     }
 
     /// Has the next update compute the records again, if other lists were unknown `before`.
-    pub(super) fn review_unknown(&mut self, before: &[ListId]) {
+    pub(super) fn review_unknown(&mut self, before: &[UnknownList]) {
         if !self.model.reported.all_unknown().eq(before) {
-            let has_objects =
-                before.iter().chain(self.model.reported.all_unknown()).any(|list| list.kind.is_for_records());
+            let has_objects = before.iter().chain(self.model.reported.all_unknown()).any(UnknownList::is_for_records);
             let objects = self.records.keys().filter(|_| has_objects);
             self.staged.extend(self.model.discovered.keys().chain(objects).cloned().map(Touched::Record));
         }
@@ -74,7 +74,7 @@ impl Engine {
     }
 
     /// Returns the lists that may hold published names, and are neither read nor reported.
-    pub fn unknown_lists(&self) -> impl Iterator<Item = &ListId> {
+    pub fn unknown_lists(&self) -> impl Iterator<Item = &UnknownList> {
         self.context().unknown_lists()
     }
 
@@ -161,7 +161,7 @@ impl Engine {
             "{}, so queries for unknown names fail, and unknown addresses stay published",
             self.context().describe_unknown()?
         );
-        let help = if self.unknown_lists().next() == Some(&ListId::OTHER_SITES) {
+        let help = if self.unknown_lists().next() == Some(&UnknownList::OtherSites) {
             "`mcdns sites` shows which reports are missing; restore those sites, or unlink them"
         } else {
             "restore access, or cordon or remove the member; the SiteReport CRD and its permissions let a new \
@@ -173,16 +173,15 @@ impl Engine {
 
 impl<'a> Context<'a> {
     /// A cordoned cluster is in no answer, so its lists do not matter.
-    fn unknown_lists(self) -> impl Iterator<Item = &'a ListId> {
-        self.model.reported.all_unknown().filter(|list| match &list.scope {
-            Scope::Member(cluster) => self.clusters.states.get(cluster).is_some_and(|state| !state.cordoned),
-            Scope::Host | Scope::World => true,
+    fn unknown_lists(self) -> impl Iterator<Item = &'a UnknownList> {
+        self.model.reported.all_unknown().filter(|list| {
+            list.member().is_none_or(|cluster| self.clusters.states.get(cluster).is_some_and(|state| !state.cordoned))
         })
     }
 
     /// Whether an unknown list may have targets of a record.
     pub(super) fn may_lack_targets(self, record: &RecordId) -> bool {
-        self.unknown_lists().any(|list| list.kind.is_for_records() || record.workload().is_some())
+        self.unknown_lists().any(|list| list.is_for_records() || record.workload().is_some())
     }
 
     /// Says which lists are unknown, if any are.
@@ -196,13 +195,13 @@ impl<'a> Context<'a> {
     /// Whether all unknown lists are those of members that are unready beyond their grace period.
     pub(super) fn are_unknown_withdrawn(self) -> bool {
         let is_withdrawn = |name| self.clusters.states.get(name).is_some_and(|one| one.standing == Standing::Withdrawn);
-        self.unknown_lists().all(|list| matches!(&list.scope, Scope::Member(name) if is_withdrawn(name)))
+        self.unknown_lists().all(|list| list.member().is_some_and(is_withdrawn))
     }
 
     /// Returns the best rank that an unknown pool of a workload may have: its tier, and whether its weight is 0.
     pub(super) fn best_unknown_rank(self, policy: &TrafficPolicy) -> Option<(usize, bool)> {
-        let rank = |list: &ListId| {
-            let Scope::Member(name) = &list.scope else { return Some((0, false)) };
+        let rank = |list: &UnknownList| {
+            let Some(name) = list.member() else { return Some((0, false)) };
             let state = self.clusters.states.get(name)?;
             // Without a check that vouches for it, a withdrawn cluster gets no traffic, whatever it has.
             if state.standing == Standing::Withdrawn && policy.health_check.is_none() {

@@ -8,7 +8,7 @@ use std::{
 
 use mcdns_model::{
     ClusterName, Object, ObjectKey, Timestamp,
-    report::{Entry, ListId},
+    report::{Entry, UnknownList},
     site::{SiteName, facts::Registry},
 };
 
@@ -26,7 +26,7 @@ pub struct Remote {
     /// The clusters that a Remedy at any of their readers takes traffic away from.
     pub under_traffic_control: BTreeSet<ClusterName>,
     /// The lists of other sites that may hold published names, and are not known.
-    pub unknown: BTreeSet<ListId>,
+    pub unknown: BTreeSet<UnknownList>,
     /// The name servers of all sites.
     pub servers: SiteServers,
     /// The held losses of reports.

@@ -7,7 +7,7 @@ use std::{
 
 use mcdns_model::{
     ClusterName, ConditionStatus, NamespacedName, Object, ObjectKey, Resource, ResourceKind, Scope,
-    report::{ListId, ListState, Networks},
+    report::{ListId, ListState, Networks, UnknownList},
     site::{Link, SiteRole},
 };
 
@@ -20,7 +20,7 @@ pub(crate) struct Reported {
     /// The lists whose entries replace the objects in the model.
     pub(crate) lists: BTreeSet<ListId>,
     /// The lists that are neither read nor reported.
-    pub(crate) unknown: BTreeSet<ListId>,
+    pub(crate) unknown: BTreeSet<UnknownList>,
     /// The state of each list that this site reports.
     pub(crate) states: BTreeMap<ListId, ListState>,
     /// This site's own link.
@@ -54,8 +54,10 @@ impl Reported {
     }
 
     /// Returns the lists of all sites that count, and are neither read nor reported.
-    pub(crate) fn all_unknown(&self) -> impl Iterator<Item = &ListId> {
-        self.unknown.iter().filter(|list| !self.is_elsewhere(&list.scope)).chain(&self.remote.unknown)
+    pub(crate) fn all_unknown(&self) -> impl Iterator<Item = &UnknownList> {
+        let own =
+            self.unknown.iter().filter(|one| !matches!(one, UnknownList::One(list) if self.is_elsewhere(&list.scope)));
+        own.chain(&self.remote.unknown)
     }
 
     /// Whether any list of a member is taken from the report of any site.

@@ -103,6 +103,8 @@ reasons! {
         SiteReportRefused = "site-report-refused",
         /// A server lacks the report of a linked site that may have names.
         SiteReportMissing = "site-report-missing",
+        /// Merging the reports of linked sites did not reach a stable result, which indicates a bug in mcdns.
+        SitesUnsettled = "sites-unsettled",
         /// A command cannot list the clusters of an inventory.
         InventoryUnreadable = "inventory-unreadable",
         /// No server of a Nacos source can be read.

@@ -247,15 +247,15 @@ convert_events!(
 
 impl From<SourceStatus> for internal::SourceStatus {
     fn from(SourceStatus { sync, lost, stale, unread, findings }: SourceStatus) -> Self {
-        Self { sync, lost, stale, unread, findings: convert(&findings), ..Self::default() }
+        let gaps = unread.into_iter().map(internal::Gap::Upstream).collect();
+        Self { sync, lost, stale, gaps, findings: convert(&findings) }
     }
 }
 
 impl From<internal::SourceStatus> for SourceStatus {
-    fn from(
-        internal::SourceStatus { sync, lost, stale, unread, unknown, findings, .. }: internal::SourceStatus,
-    ) -> Self {
-        Self { sync, lost, stale, unread: [unread, unknown].concat(), findings: convert(&findings) }
+    fn from(internal::SourceStatus { sync, lost, stale, gaps, findings }: internal::SourceStatus) -> Self {
+        let unread = gaps.iter().filter_map(internal::Gap::unread_part).map(str::to_owned).collect();
+        Self { sync, lost, stale, unread, findings: convert(&findings) }
     }
 }
 

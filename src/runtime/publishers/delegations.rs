@@ -7,15 +7,18 @@ use mcdns_plan::{Ownership, SkipReason};
 use mcdns_publish::{PublisherViews, Publishing, ZoneReport, delegation::Delegation};
 
 use super::about_domain;
-use crate::State;
+use crate::{
+    State,
+    gaps::{Action, Gap},
+};
 
 /// The delegation that a publisher should hold.
 pub(super) fn desired(state: &State, views: &PublisherViews, publisher: &str, zone: &OwnerName) -> Option<Delegation> {
     let engine = views.engine(state.engine(), publisher)?;
     let mut delegation = Delegation::of(&engine, zone, state.unread().next())?;
-    if state.lacks_configuration() || state.sites().roster.servers().any(|(_, peer)| peer.header().is_none()) {
+    if !state.may(Action::AddTargets) || state.sites().roster.servers().any(|(_, peer)| peer.header().is_none()) {
         delegation.doubt = Some("the report of a server site is missing here".to_owned());
-    } else if state.sources.lack_names() || state.sources.unknown_zones().contains(zone) {
+    } else if state.gaps().any(|gap| matches!(gap, Gap::File(_)) || matches!(gap, Gap::Zone(apex, _) if apex == zone)) {
         delegation.doubt = Some("a file that may name the servers could not be read yet".to_owned());
     }
     Some(delegation)

@@ -9,7 +9,7 @@ use mcdns_model::{
 use mcdns_plan::ManagerId;
 use mcdns_publish::lease::{Arbiter, Gap, LeaseStatus, LinkedSite, SiteView, record_name};
 
-use crate::State;
+use crate::{State, gaps::Action};
 
 /// What the leases need to know of the sites.
 pub fn site_view(state: &State) -> SiteView {
@@ -23,8 +23,8 @@ pub(super) fn without_probes(state: &State) -> SiteView {
     let roster = &state.sites().roster;
     let mut view = SiteView {
         name: roster.name().clone(),
-        is_active: if roster.is_linked() { roster.is_server() } else { !state.lacks_configuration() },
-        lacks_report: state.lacks_configuration(),
+        is_active: if roster.is_linked() { roster.is_server() } else { state.may(Action::AddTargets) },
+        lacks_report: !state.may(Action::AddTargets),
         coordinator: roster.coordinator().filter(|_| roster.is_linked()).cloned(),
         is_coordinator: roster.is_coordinator(),
         ..SiteView::default()

@@ -1,7 +1,8 @@
-//! The part of the state machine that follows linked sites.
+//! Connects the state machine with `mcdns_sites`: passes events to it, serves its results and saves its state.
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use mcdns_engine::Engine;
 use mcdns_model::{
     Timestamp,
     report::{ListId, SiteReport},
@@ -10,10 +11,19 @@ use mcdns_model::{
 use mcdns_sites::{SiteEvent, Sites};
 
 use super::{Commit, State, report};
-use crate::{Published, internal::LINKED_SITES};
+use crate::{
+    Published,
+    site_rounds::{self, SitesAndEngine},
+};
+
+impl SitesAndEngine for State {
+    fn sites_and_engine(&mut self) -> (&mut Sites, &Engine) {
+        (&mut self.sites, &self.engine)
+    }
+}
 
 impl State {
-    /// What this replica knows of all sites.
+    /// This replica's state of all linked sites.
     #[doc(hidden)]
     pub fn sites(&self) -> &Sites {
         &self.sites
@@ -31,7 +41,7 @@ impl State {
         self.reports.dates()
     }
 
-    /// Takes a version of the own report from the host, or a copy from another server.
+    /// Records a version of this site's report. It comes from another server if `is_copy`, and otherwise from the host.
     pub(super) fn set_own_report(
         &mut self,
         version: Arc<SiteReport>,
@@ -68,10 +78,10 @@ impl State {
         }
     }
 
-    /// Serves what has changed in the own lists and at other sites.
+    /// Runs one round, which serves the changes in this site's lists and at other sites.
     pub(super) fn resolve_sites(&mut self, now: Timestamp, commit: &mut Commit) {
         let (is_substituted, mut observations) = (self.substitute(), Vec::new());
-        if self.sites.resolve(&mut self.engine, &mut observations, now) || is_substituted {
+        if site_rounds::prepare_step(&mut self.sites, &mut self.engine, &mut observations, now) || is_substituted {
             self.compute(now, commit, |engine| engine.load(&observations, Some(now)));
         }
     }
@@ -84,13 +94,11 @@ impl State {
         }
     }
 
-    /// Runs the engine until it agrees with the sites.
+    /// Runs rounds until no work is left, then updates readiness, the saved roster and this site's statements.
     pub(super) fn settle_sites(&mut self, now: Timestamp, commit: &mut Commit) {
-        for _ in 0..Sites::MAX_ROUNDS {
-            if !self.sites.needs_round(&self.engine, self.role.leads && self.role.may_publish, now) {
-                break;
-            }
-            self.resolve_sites(now, commit);
+        let leads = self.role.leads && self.role.may_publish;
+        if site_rounds::settle(self, leads, now, |state| state.resolve_sites(now, commit)) {
+            self.schedule_review(now);
         }
         let roster = &self.sites.roster;
         // Another server may have the policy of any name. A server that has been ready stays so while it is linked.
@@ -108,7 +116,7 @@ impl State {
         }
     }
 
-    /// Applies the serials in the own report.
+    /// Applies the SOA serials that the leader has written to this site's report.
     pub(super) fn see_reported_serials(&mut self, now: Timestamp, commit: &mut Commit) {
         for (domain, generation) in self.sites.status.take_serials() {
             let published = generation.map(|(serial, digest)| Published { serial, digest });
@@ -116,26 +124,12 @@ impl State {
         }
     }
 
-    /// Puts the verdicts and serials of a commit that have no object in the host into the own report.
+    /// Moves a commit's health verdicts and serials to this site's report if the host has no object to store them.
     pub(super) fn report_statuses(&mut self, commit: &mut Commit) {
         let writes = self.sites.roster.is_server() && self.role.leads && self.role.may_publish && !self.awaits_servers;
         let (status, engine) = (&mut self.sites.status, &self.engine);
         status.review(engine, &commit.traffic.policies, writes);
         commit.serials.retain(|(domain, due)| !status.publish_serial(engine, domain, due.serial, due.digest));
         commit.statements.extend(self.sites.take_changed());
-    }
-
-    /// True while another server may have policies that this process has never known. Published names only lose targets.
-    #[doc(hidden)]
-    pub fn lacks_configuration(&self) -> bool {
-        self.site_unready_reason().is_some() || self.unread().any(|part| part == LINKED_SITES)
-    }
-
-    /// Why the links keep this server from being ready, if they do.
-    pub(super) fn site_unready_reason(&self) -> Option<&'static str> {
-        if self.sites.roster.awaits_link() {
-            return Some("this site has site.join and is not linked; run `mcdns link`");
-        }
-        (self.awaits_servers && self.sites.roster.is_linked()).then_some("the report of another server site is missing")
     }
 }

@@ -1,7 +1,8 @@
-//! The serials and verdicts of Domains and policies that exist only at other sites.
+//! Stores SOA serials and health verdicts for Domains and policies that exist only at other sites.
 //!
-//! Replicas normally agree on both through the object. Without one, the leader states them in the site's report. Like
-//! every replica, it acts on them once its watch has returned that report.
+//! The leader normally writes these values to the object, where the other replicas read them. If the host has no such
+//! object, it writes them to the site's report instead. Every replica, including the leader, applies a value only after
+//! its watch has returned that report.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,45 +18,47 @@ use mcdns_model::{
     traffic::{PolicyStatus, RecordHealth},
 };
 
-/// The statements that a site makes for its own replicas.
+/// The serials and verdicts that a site's leader shares with its own replicas.
 #[derive(Debug, Default)]
 pub struct ReportedStatus {
-    /// What the own report says.
+    /// The values in this site's report.
     reported: BTreeMap<Key, Statement>,
-    /// What it should say, while this replica writes it.
-    stated: Option<BTreeMap<Key, Statement>>,
+    /// The values for the next report, or `None` if this replica does not write it.
+    desired: Option<BTreeMap<Key, Statement>>,
     changed: BTreeSet<Key>,
-    /// What the engine and the catalog have not got yet.
+    /// Changes that the engine has not received yet.
     new_verdicts: BTreeMap<NamespacedName, Option<PolicyStatus>>,
+    /// Changes that the catalog has not received yet.
     new_serials: BTreeMap<Arc<str>, Option<(Serial, u128)>>,
 }
 
 impl ReportedStatus {
-    /// Takes the serials and digests that have changed in the report, by Domain name.
+    /// Returns the serials and digests that have changed in the report since the last call, by Domain name.
     pub fn take_serials(&mut self) -> BTreeMap<Arc<str>, Option<(Serial, u128)>> {
         take(&mut self.new_serials)
     }
 
-    /// States a new serial. Returns false if the Domain is in the host, and must be annotated instead.
+    /// Adds a new serial to the report. Returns false if the Domain is in the host, and must be annotated instead.
     pub fn publish_serial(&mut self, engine: &Engine, domain: &str, serial: Serial, digest: u128) -> bool {
         let (key, is_remote) = (Key::Serial(domain.into()), engine.is_remote_object(&domain_key(engine, domain)));
-        // The report is about to give this serial to earlier content.
-        if matches!(self.current().get(&key), Some(Statement::Serial(stated, _)) if serial <= *stated) {
+        // A pending report already assigns this serial to earlier content, and a serial must not be reused.
+        if matches!(self.current().get(&key), Some(Statement::Serial(desired, _)) if serial <= *desired) {
             return true;
         }
-        self.state(key, is_remote.then(|| Statement::Serial(serial, format!("{digest:032x}"))));
+        self.set_desired(key, is_remote.then(|| Statement::Serial(serial, format!("{digest:032x}"))));
         is_remote
     }
 
-    /// States the verdicts of the `changed` policies if this replica `writes`, and those of all when it begins to.
+    /// If this replica `writes` the report, updates the verdicts of the `changed` policies. A new writer updates them
+    /// all.
     pub fn review(&mut self, engine: &Engine, changed: &BTreeSet<NamespacedName>, writes: bool) {
         if !writes {
-            self.stated = None;
+            self.desired = None;
             return;
         }
         let mut policies = changed.clone();
-        if self.stated.is_none() {
-            self.stated = Some(self.reported.clone());
+        if self.desired.is_none() {
+            self.desired = Some(self.reported.clone());
             self.changed.extend(self.reported.keys().cloned());
             let reported = self.reported.keys().filter_map(|key| match key {
                 Key::Verdicts(name) => Some(name),
@@ -65,15 +68,18 @@ impl ReportedStatus {
         }
         for name in policies {
             let key = Key::Verdicts(name.clone());
-            // A new local copy takes over once it has a status.
+            // After a local copy is created, the report keeps the verdicts until that copy has a status.
             let awaits_status =
                 self.current().contains_key(&key) && engine.host_resource(ResourceKind::PolicyStatus, &name).is_none();
             let object = engine.policy_object(&name).filter(|object| object.is_remote() || awaits_status);
             let status = object.and_then(|_| engine.policy_health(&name)).filter(|status| !status.is_empty());
             let verdicts = status.map(|PolicyStatus { records, views }| {
-                Arc::new(Verdicts { records: records.into_iter().map(|one| (one.record, one.view)).collect(), views })
+                Arc::new(Verdicts {
+                    records: records.into_iter().map(|health| (health.record, health.view)).collect(),
+                    views,
+                })
             });
-            self.state(key, verdicts.map(Statement::Verdicts));
+            self.set_desired(key, verdicts.map(Statement::Verdicts));
         }
         let domains = self.current().keys().map_while(|key| match key {
             Key::Serial(domain) => Some(domain),
@@ -81,20 +87,20 @@ impl ReportedStatus {
         });
         let gone: Vec<_> = domains.filter(|domain| engine.apex_of(domain).is_none()).cloned().collect();
         for domain in gone {
-            self.state(Key::Serial(domain), None);
+            self.set_desired(Key::Serial(domain), None);
         }
     }
 
-    /// Notes a changed statement in the own report.
+    /// Records a changed statement in this site's report.
     pub(crate) fn receive(&mut self, key: &Key, statement: Option<&Statement>) {
         match (key, statement) {
             (Key::Serial(domain), Some(Statement::Serial(serial, digest))) => {
-                // A damaged digest fits no content, so the leader states the next serial.
+                // A damaged digest matches no content, so the leader assigns the next serial.
                 let digest = u128::from_str_radix(digest, 16).unwrap_or_default();
                 self.new_serials.insert(domain.clone(), Some((*serial, digest)));
                 // This may be the last write of the previous leader.
-                if matches!(self.current().get(key), Some(Statement::Serial(stated, _)) if stated < serial) {
-                    self.state(key.clone(), statement.cloned());
+                if matches!(self.current().get(key), Some(Statement::Serial(desired, _)) if desired < serial) {
+                    self.set_desired(key.clone(), statement.cloned());
                 }
             }
             (Key::Serial(domain), None) => _ = self.new_serials.insert(domain.clone(), None),
@@ -109,13 +115,9 @@ impl ReportedStatus {
         super::set(&mut self.reported, key, statement.cloned());
     }
 
-    /// Gives the engine the changed verdicts. Returns whether it needs a step.
-    pub(crate) fn resolve(&mut self, engine: &mut Engine) -> bool {
-        let is_needed = !self.new_verdicts.is_empty();
-        for (name, status) in take(&mut self.new_verdicts) {
-            engine.set_reported_status(name, status);
-        }
-        is_needed
+    /// Returns the policy statuses that have changed in the report since the last call.
+    pub(crate) fn take_policy_statuses(&mut self) -> BTreeMap<NamespacedName, Option<PolicyStatus>> {
+        take(&mut self.new_verdicts)
     }
 
     pub(crate) fn take_changed(&mut self) -> BTreeSet<Key> {
@@ -124,12 +126,12 @@ impl ReportedStatus {
 
     /// The statements for the next report.
     pub(crate) fn current(&self) -> &BTreeMap<Key, Statement> {
-        self.stated.as_ref().unwrap_or(&self.reported)
+        self.desired.as_ref().unwrap_or(&self.reported)
     }
 
-    fn state(&mut self, key: Key, statement: Option<Statement>) {
-        let Some(stated) = &mut self.stated else { return };
-        if super::set(stated, &key, statement) {
+    fn set_desired(&mut self, key: Key, statement: Option<Statement>) {
+        let Some(desired) = &mut self.desired else { return };
+        if super::set(desired, &key, statement) {
             self.changed.insert(key);
         }
     }

@@ -1,10 +1,7 @@
-//! Three servers with real engines. The tests play the hosts and carry the reports.
+//! Tests with three servers and real engines. The fixture simulates the hosts, and delivers the reports.
 
 use mcdns_engine::Options;
-use mcdns_model::{
-    DomainFact, DomainRules, IngressRecordFact, InvalidRule, Origin, RecordId, Restored,
-    site::{SiteOptions, config::Winner},
-};
+use mcdns_model::{DomainFact, DomainRules, IngressRecordFact, InvalidRule, Origin, RecordId, Restored};
 
 use super::*;
 
@@ -17,7 +14,7 @@ struct Server {
     links: LinkState,
     host: BTreeMap<ObjectKey, Arc<Object>>,
     /// The reports in its host.
-    inbox: BTreeMap<SiteName, Report>,
+    reports: BTreeMap<SiteName, Report>,
     saved: BTreeMap<ObjectKey, Observation>,
     config: SharedConfig,
     engine: Engine,
@@ -50,13 +47,13 @@ impl Server {
         let mut server = Self {
             links: LinkState {
                 name: NAMES[index].into(),
-                shares: false,
+                is_server: false,
                 has_joined: index > 0,
                 unread: Some([].into()),
                 read: BTreeSet::new(),
             },
             host: BTreeMap::new(),
-            inbox: BTreeMap::new(),
+            reports: BTreeMap::new(),
             saved: BTreeMap::new(),
             config: SharedConfig::default(),
             engine: engine(),
@@ -70,17 +67,19 @@ impl Server {
     fn step(&mut self, observations: &[Observation]) {
         let update = self.engine.load(observations, None);
         self.config.review(&self.engine, &update);
-        self.saved.extend(update.accepted.into_iter().map(|one| (one.key.clone(), one)));
+        self.saved.extend(update.accepted.into_iter().map(|observation| (observation.key.clone(), observation)));
     }
 
     fn resolve(&mut self) {
-        let observations = self.config.resolve_with(self.links.clone(), &mut self.engine, Timestamp(self.clock));
-        self.step(&observations);
+        let mut changes = EngineChanges::default();
+        self.config.resolve_with(self.links.clone(), &self.engine, Timestamp(self.clock), &mut changes);
+        self.engine.adopt_releases(changes.releases);
+        self.step(&changes.observations);
     }
 
     fn observe(&mut self, mut observations: Vec<Observation>) {
         self.clock += 1;
-        for Observation { key, object } in observations.iter().filter(|one| one.restored().is_none()) {
+        for Observation { key, object } in observations.iter().filter(|observation| observation.restored().is_none()) {
             set(&mut self.host, key, object.clone());
         }
         self.config.merge(self.links.clone(), &self.engine, &mut observations, Timestamp(self.clock));
@@ -116,14 +115,14 @@ impl Server {
 
     fn restart(&mut self, has_state: bool) {
         (self.config, self.engine) = (SharedConfig::default(), engine());
-        self.saved.retain(|_, one| has_state && one.object.is_some());
+        self.saved.retain(|_, observation| has_state && observation.object.is_some());
         let saved = serde_json::to_string(&self.saved.values().collect::<Vec<_>>()).unwrap();
         self.step(&serde_json::from_str::<Vec<Observation>>(&saved).unwrap());
         if !has_state {
             self.config.await_host();
         }
-        self.links.read.retain(|site| self.inbox.contains_key(site));
-        for (site, report) in &self.inbox {
+        self.links.read.retain(|site| self.reports.contains_key(site));
+        for (site, report) in &self.reports {
             for (key, statement) in report {
                 self.config.receive(site, key, Some(statement));
             }
@@ -136,7 +135,7 @@ impl Server {
         self.resolve();
     }
 
-    /// Writes the due stamps; true if there were any.
+    /// Writes the pending stamp annotations, and returns whether there were any.
     fn stamp(&mut self) -> bool {
         let due = self.config.due_stamps().filter(|_| self.may_stamp).map(|(key, _, stamp)| Observation {
             key: key.clone(),
@@ -148,13 +147,13 @@ impl Server {
         has_written
     }
 
-    /// Brings the own report up to date with the keys that are noted as changed.
+    /// Returns this site's report, updating only the keys that are marked as changed.
     fn report(&mut self) -> Report {
-        let mut report = self.inbox.get(&self.links.name).cloned().unwrap_or_default();
+        let mut report = self.reports.get(&self.links.name).cloned().unwrap_or_default();
         report.retain(|key, _| self.config.statement(key).is_some());
         for key in self.config.take_changed() {
             let text = serde_json::to_string(&self.config.statement(&key)).unwrap();
-            report.extend(serde_json::from_str::<Option<Statement>>(&text).unwrap().map(|one| (key, one)));
+            report.extend(serde_json::from_str::<Option<Statement>>(&text).unwrap().map(|statement| (key, statement)));
         }
         assert_eq!(report, self.config.keys().map(|key| (key.clone(), self.config.statement(&key).unwrap())).collect());
         report
@@ -162,7 +161,7 @@ impl Server {
 
     /// Reads a report; true if it has changed.
     fn read(&mut self, site: usize, report: &Report) -> bool {
-        let before = self.inbox.insert(NAMES[site].into(), report.clone()).unwrap_or_default();
+        let before = self.reports.insert(NAMES[site].into(), report.clone()).unwrap_or_default();
         for key in before.keys().chain(report.keys()).filter(|key| before.get(key) != report.get(key)) {
             self.config.receive(&NAMES[site].into(), key, report.get(key));
         }
@@ -179,14 +178,14 @@ impl Server {
         if let Resource::IngressRecord(record) = &self.web()?.resource { Some(record.ttl) } else { None }
     }
 
-    fn loss(&self) -> Option<(&str, &str)> {
+    fn conflict(&self) -> Option<(&str, &str)> {
         self.config.superseded(&key("web")).map(|(_, conflict)| (conflict.reason(), &*conflict.winner))
     }
 }
 
 fn link(servers: &mut [Server; 3]) {
     for server in &mut *servers {
-        server.links.shares = true;
+        server.links.is_server = true;
         server.resolve();
     }
     settle(servers, &ALL);
@@ -216,9 +215,10 @@ fn settle(servers: &mut [Server; 3], reachable: &[usize]) {
 
 /// Returns the TTL that all servers agree on.
 #[track_caller]
-fn agreed(servers: &mut [Server; 3]) -> Option<i64> {
+fn agreed_ttl(servers: &mut [Server; 3]) -> Option<i64> {
     settle(servers, &ALL);
-    let views = servers.each_ref().map(|one| (one.ttl(), one.web().map(|web| web.created), one.config.findings()));
+    let views =
+        servers.each_ref().map(|server| (server.ttl(), server.web().map(|web| web.created), server.config.findings()));
     assert!(views.iter().all(|view| *view == views[0]), "{views:#?}");
     servers[0].ttl()
 }
@@ -228,20 +228,20 @@ fn a_site_without_links_keeps_and_writes_nothing() {
     let mut server = Server::new(0);
     server.apply(10);
     assert_eq!(server.web(), server.host.get(&key("web")));
-    assert!(server.config.entries.is_empty() && server.config.take_changed().is_empty() && !server.stamp());
+    assert!(server.config.objects.is_empty() && server.config.take_changed().is_empty() && !server.stamp());
 }
 
 #[test]
-fn the_copy_of_a_joining_site_yields() {
+fn the_copy_of_a_joining_site_loses() {
     let mut servers = ALL.map(Server::new);
     servers[0].apply(10);
     servers[1].clock += 5000;
     servers[1].apply(20);
     link(&mut servers);
-    assert_eq!(agreed(&mut servers), Some(10));
-    assert_eq!(servers[1].loss(), Some(("NewerCopy", "ohio")));
+    assert_eq!(agreed_ttl(&mut servers), Some(10));
+    assert_eq!(servers[1].conflict(), Some(("NewerCopy", "ohio")));
     assert_eq!(servers[1].web().unwrap().uid, servers[1].host[&key("web")].uid);
-    assert_eq!(servers.each_ref().map(|one| one.web().unwrap().is_remote()), [false, false, true]);
+    assert_eq!(servers.each_ref().map(|server| server.web().unwrap().is_remote()), [false, false, true]);
 }
 
 #[test]
@@ -257,36 +257,36 @@ fn a_change_of_the_views_is_an_edit_without_a_new_generation() {
         servers[site].observe(vec![Observation { key: key("web"), object: Some(object.into()) }]);
         settle(&mut servers, &ALL);
         servers[2].restart(true);
-        assert!(servers.iter().all(|one| one.web().unwrap().views == views), "{annotation}");
+        assert!(servers.iter().all(|server| server.web().unwrap().views == views), "{annotation}");
     }
 }
 
 #[test]
-fn a_later_edit_wins_at_once_whatever_the_clocks_say() {
+fn a_later_edit_wins_at_once_despite_clock_skew() {
     let mut servers = linked();
     servers[0].clock += 1_000_000;
     for (site, ttl) in [(0, 10), (1, 20), (0, 30), (1, 40)] {
         servers[site].apply(ttl);
         assert_eq!(servers[site].ttl(), Some(ttl));
-        assert_eq!(agreed(&mut servers), Some(ttl));
+        assert_eq!(agreed_ttl(&mut servers), Some(ttl));
     }
 }
 
 #[test]
-fn a_copy_that_has_lost_counts_again_once_a_restore_makes_the_winner_equal() {
+fn a_superseded_copy_applies_again_once_a_restore_makes_the_winner_equal() {
     let mut servers = linked();
     for site in [0, 1] {
         servers[site].apply(11);
-        assert_eq!(agreed(&mut servers), Some(11));
+        assert_eq!(agreed_ttl(&mut servers), Some(11));
     }
-    let backup = (servers[0].host.clone(), servers[0].inbox.clone());
+    let backup = (servers[0].host.clone(), servers[0].reports.clone());
     servers[0].apply(22);
-    assert_eq!(agreed(&mut servers), Some(22));
-    (servers[0].host, servers[0].inbox) = backup;
+    assert_eq!(agreed_ttl(&mut servers), Some(22));
+    (servers[0].host, servers[0].reports) = backup;
     servers[0].restart(false);
-    assert_eq!(agreed(&mut servers), Some(11));
+    assert_eq!(agreed_ttl(&mut servers), Some(11));
     servers[0].delete();
-    assert_eq!(agreed(&mut servers), Some(11));
+    assert_eq!(agreed_ttl(&mut servers), Some(11));
 }
 
 #[test]
@@ -295,14 +295,14 @@ fn the_newest_remaining_copy_applies_once_a_restore_undoes_the_winning_edit() {
         let (mut servers, mut backups) = (linked(), Vec::new());
         for (site, ttl) in [(1, 10), (0, 20), (1, 30)] {
             servers[site].apply(ttl);
-            assert_eq!(agreed(&mut servers), Some(ttl));
-            backups.push((servers[1].host.clone(), servers[1].inbox.clone()));
+            assert_eq!(agreed_ttl(&mut servers), Some(ttl));
+            backups.push((servers[1].host.clone(), servers[1].reports.clone()));
         }
-        (servers[1].host, servers[1].inbox) = backups.remove(edits_in_backup - 1);
+        (servers[1].host, servers[1].reports) = backups.remove(edits_in_backup - 1);
         servers[1].restart(false);
-        assert_eq!(agreed(&mut servers), Some(20));
+        assert_eq!(agreed_ttl(&mut servers), Some(20));
         servers[1].delete();
-        assert_eq!(agreed(&mut servers), Some(20));
+        assert_eq!(agreed_ttl(&mut servers), Some(20));
     }
 }
 
@@ -315,29 +315,29 @@ fn a_loser_applies_while_a_restore_has_removed_the_winner() {
             settle(&mut servers, &ALL);
         }
         servers[1].clock += 5000;
-        let (inbox, saved) = (servers[1].inbox.clone(), Timestamp(servers[1].clock));
+        let (reports, saved) = (servers[1].reports.clone(), Timestamp(servers[1].clock));
         servers[1].apply(20);
-        assert_eq!(agreed(&mut servers), Some(20));
+        assert_eq!(agreed_ttl(&mut servers), Some(20));
         let host = servers[1].host.clone();
         if is_running {
             servers[1].delete();
             settle(&mut servers, &ALL);
             servers[1].config.note_rollback(&(saved..saved.plus_seconds(1)));
         } else {
-            (servers[1].host, servers[1].inbox) = (BTreeMap::new(), inbox);
+            (servers[1].host, servers[1].reports) = (BTreeMap::new(), reports);
             servers[1].restart(false);
         }
-        assert_eq!(agreed(&mut servers), Some(10));
+        assert_eq!(agreed_ttl(&mut servers), Some(10));
         servers[1].host = host;
         servers[1].restart(false);
-        assert_eq!(agreed(&mut servers), Some(20));
+        assert_eq!(agreed_ttl(&mut servers), Some(20));
 
-        // A rebuild undoes no deletion.
+        // Rebuilding the site does not undo the deletion.
         servers[1].delete();
         settle(&mut servers, &ALL);
-        servers[1].inbox.clear();
+        servers[1].reports.clear();
         servers[1].restart(false);
-        assert_eq!(agreed(&mut servers), None);
+        assert_eq!(agreed_ttl(&mut servers), None);
     }
 }
 
@@ -348,7 +348,7 @@ fn a_loser_applies_although_the_restored_site_reads_no_report() {
         servers[site].apply(ttl);
         settle(&mut servers, &ALL);
     }
-    (servers[1].host, servers[1].inbox) = Default::default();
+    (servers[1].host, servers[1].reports) = Default::default();
     servers[1].restart(false);
     let report = servers[1].report();
     for site in [0, 2] {
@@ -358,9 +358,12 @@ fn a_loser_applies_although_the_restored_site_reads_no_report() {
         servers[site].restart(false);
         assert_eq!(servers[site].ttl(), Some(10));
     }
-    let statements = &servers[0].config.entries[&key("web")].reported;
-    assert!(rule::sole_copy("tokyo", statements, &servers[0].links.read).is_some(), "an unlink must keep it in force");
-    assert_eq!(agreed(&mut servers), Some(10));
+    let statements = &servers[0].config.objects[&key("web")].reported;
+    assert!(
+        precedence::sole_copy("tokyo", statements, &servers[0].links.read).is_some(),
+        "an unlink must keep it in force"
+    );
+    assert_eq!(agreed_ttl(&mut servers), Some(10));
 }
 
 #[test]
@@ -373,21 +376,21 @@ fn a_loser_applies_until_the_winner_or_its_deletion_arrives() {
     settle(&mut servers, &[0, 2]);
     assert_eq!(servers[0].ttl(), Some(10));
     servers[1].delete();
-    assert_eq!(agreed(&mut servers), None);
+    assert_eq!(agreed_ttl(&mut servers), None);
 }
 
 #[test]
-fn a_copy_whose_loss_is_void_can_lose_again() {
+fn a_copy_can_be_superseded_again_after_a_restore_removes_its_winner() {
     let mut servers = linked();
     for (site, ttl) in [(0, 10), (1, 20), (2, 20)] {
         servers[site].apply(ttl);
         settle(&mut servers, &ALL);
     }
-    (servers[1].host, servers[1].inbox) = Default::default();
+    (servers[1].host, servers[1].reports) = Default::default();
     servers[1].restart(false);
-    assert_eq!(agreed(&mut servers), Some(20));
+    assert_eq!(agreed_ttl(&mut servers), Some(20));
     servers[2].delete();
-    assert_eq!((agreed(&mut servers), servers[0].loss()), (None, Some(("WinnerGone", "paris"))));
+    assert_eq!((agreed_ttl(&mut servers), servers[0].conflict()), (None, Some(("WinnerGone", "paris"))));
 }
 
 #[test]
@@ -402,14 +405,14 @@ fn deleting_an_equal_copy_changes_neither_spec_nor_age() {
     servers[0].delete();
     settle(&mut servers, &ALL);
     servers[1].restart(false);
-    assert_eq!((agreed(&mut servers), servers[2].web().unwrap().created), (Some(10), created));
+    assert_eq!((agreed_ttl(&mut servers), servers[2].web().unwrap().created), (Some(10), created));
     servers[1].delete();
-    assert_eq!(agreed(&mut servers), None);
-    assert!(servers.iter().all(|one| one.config.entries.is_empty()));
+    assert_eq!(agreed_ttl(&mut servers), None);
+    assert!(servers.iter().all(|server| server.config.objects.is_empty()));
 }
 
 #[test]
-fn a_loser_stays_out_of_force_until_it_is_edited() {
+fn a_copy_stays_superseded_until_it_is_edited() {
     for (reachable, may_stamp) in [(&ALL[..], true), (&ALL[1..], true), (&ALL[..], false)] {
         let mut servers = linked();
         servers[0].may_stamp = may_stamp;
@@ -422,16 +425,16 @@ fn a_loser_stays_out_of_force_until_it_is_edited() {
         for server in &mut servers {
             server.restart(false);
         }
-        assert_eq!(agreed(&mut servers), None);
-        assert_eq!(servers[0].loss(), Some(("WinnerGone", "tokyo")));
+        assert_eq!(agreed_ttl(&mut servers), None);
+        assert_eq!(servers[0].conflict(), Some(("WinnerGone", "tokyo")));
         servers[0].apply(11);
-        assert_eq!((agreed(&mut servers), servers[0].loss()), (Some(11), None));
+        assert_eq!((agreed_ttl(&mut servers), servers[0].conflict()), (Some(11), None));
         assert!(servers[1].report().is_empty(), "the edit ends the tombstone");
     }
 }
 
 #[test]
-fn an_edit_that_is_undone_before_its_stamp_is_a_change() {
+fn an_edit_that_is_reverted_before_it_is_stamped_gets_a_new_version() {
     let mut servers = linked();
     servers[0].apply(10);
     settle(&mut servers, &ALL);
@@ -439,7 +442,7 @@ fn an_edit_that_is_undone_before_its_stamp_is_a_change() {
     settle(&mut servers, &ALL);
     servers[0].apply(11);
     servers[0].apply(10);
-    assert_eq!(agreed(&mut servers), Some(10));
+    assert_eq!(agreed_ttl(&mut servers), Some(10));
 }
 
 #[test]
@@ -450,11 +453,11 @@ fn a_rollback_makes_the_loser_an_equal_copy_again() {
         settle(&mut servers, &ALL);
     }
     servers[1].delete();
-    assert_eq!(agreed(&mut servers), Some(10));
+    assert_eq!(agreed_ttl(&mut servers), Some(10));
 }
 
 #[test]
-fn a_restore_is_no_change() {
+fn a_restore_does_not_count_as_an_edit() {
     for case in 0..8 {
         let [is_stamped, is_recreated, is_running] = [1, 2, 4].map(|bit| case & bit != 0);
         let mut servers = linked();
@@ -476,12 +479,12 @@ fn a_restore_is_no_change() {
         observations.push(Observation { key: key("web"), object: Some(backup.into()) });
         server.config.set_progress(is_running, true);
         server.observe(observations);
-        assert_eq!(agreed(&mut servers), Some(20), "case {case}");
+        assert_eq!(agreed_ttl(&mut servers), Some(20), "case {case}");
     }
 }
 
 #[test]
-fn no_restore_revives_a_loser() {
+fn a_superseded_copy_stays_superseded_after_a_restore() {
     for case in 0..16 {
         let [is_stamped, is_older, is_recreated, is_rebuilt] = [1, 2, 4, 8].map(|bit| case & bit != 0);
         let mut servers = linked();
@@ -489,7 +492,7 @@ fn no_restore_revives_a_loser() {
         if is_stamped {
             settle(&mut servers, &ALL);
         }
-        let (mut backup, inbox) = (Object::clone(&servers[0].host[&key("web")]), servers[0].inbox.clone());
+        let (mut backup, reports) = (Object::clone(&servers[0].host[&key("web")]), servers[0].reports.clone());
         for (site, ttl) in [(0, 10 + i64::from(is_older)), (1, 20)] {
             servers[site].apply(ttl);
             settle(&mut servers, &ALL);
@@ -506,22 +509,22 @@ fn no_restore_revives_a_loser() {
             let label = Restored { key: key("web"), uid, created, restore: "nightly".into() };
             server.observe(vec![label.into(), Observation { key: key("web"), object: Some(backup.into()) }]);
         } else {
-            (server.host, server.inbox) = ([(key("web"), backup.into())].into(), inbox);
+            (server.host, server.reports) = ([(key("web"), backup.into())].into(), reports);
             server.restart(false);
         }
-        assert_eq!(agreed(&mut servers), None, "case {case}");
+        assert_eq!(agreed_ttl(&mut servers), None, "case {case}");
         assert!(servers[0].host[&key("web")].stamp().unwrap().lost_to.is_some(), "case {case}");
 
         servers[0].delete();
         settle(&mut servers, &ALL);
         servers[0].clock = 0;
         servers[0].apply(10);
-        assert_eq!(agreed(&mut servers), Some(10), "case {case}: a new object is a change");
+        assert_eq!(agreed_ttl(&mut servers), Some(10), "case {case}: a new object is a change");
     }
 }
 
 #[test]
-fn a_loss_outlasts_the_link_of_its_site() {
+fn a_tombstone_survives_unlinking_its_site() {
     let mut servers = linked();
     servers[0].apply(10);
     settle(&mut servers, &ALL);
@@ -538,9 +541,9 @@ fn a_loss_outlasts_the_link_of_its_site() {
         server.restart(false);
     }
     link(&mut servers);
-    assert_eq!((agreed(&mut servers), servers[0].loss()), (None, Some(("WinnerGone", "tokyo"))));
+    assert_eq!((agreed_ttl(&mut servers), servers[0].conflict()), (None, Some(("WinnerGone", "tokyo"))));
     servers[0].apply(11);
-    assert_eq!(agreed(&mut servers), Some(11));
+    assert_eq!(agreed_ttl(&mut servers), Some(11));
 }
 
 #[test]
@@ -558,7 +561,10 @@ fn a_remaining_server_takes_over_the_tombstones_of_a_leaving_one() {
         servers[1].delete();
         for (reachable, is_sole) in [(&[1][..], true), (&[1, 2], false)] {
             settle(&mut servers, reachable);
-            assert_eq!(rule::has_sole_tombstone("tokyo", &servers[1].config.entries[&key("web")].reported), is_sole);
+            assert_eq!(
+                precedence::has_sole_tombstone("tokyo", &servers[1].config.objects[&key("web")].reported),
+                is_sole
+            );
         }
         servers[2].read(1, &Report::new());
         settle(&mut servers, &[0, 2]);
@@ -567,7 +573,7 @@ fn a_remaining_server_takes_over_the_tombstones_of_a_leaving_one() {
 }
 
 #[test]
-fn the_explanation_of_a_name_has_the_losers_that_concern_it() {
+fn explain_shows_the_superseded_copies_that_concern_a_name() {
     let mut servers = linked();
     servers[2].apply_domain("example.com", None);
     for (site, ttl) in [(0, 10), (1, 20)] {
@@ -584,22 +590,6 @@ fn the_explanation_of_a_name_has_the_losers_that_concern_it() {
             assert!(hints("web.example.com").contains(words) && !hints("blog.example.com").contains(words));
         }
     }
-}
-
-#[test]
-fn a_command_does_not_hold_the_copies_that_have_lost() {
-    let lost = |key, resource| {
-        let content = Content { key, object: Object::new(resource).into(), rules: None };
-        let lost_to = Some(Winner { site: "tokyo".into(), version: 2, ..Winner::default() });
-        let object = content.object.with_stamp(Stamp { hash: content.hash(), version: 1, lost_to });
-        Observation { key: content.key, object: Some(object.into()) }
-    };
-    let mut local: Vec<_> = (0..10).map(|number| lost(key(&format!("web-{number}")), record(10))).collect();
-    local.push(Observation::new(domain_key(), domain("example.com")));
-    let mut engine = engine();
-    engine.load(&local, Some(Timestamp(0)));
-    let sites = crate::Sites::load(SiteOptions::default(), Vec::new(), None, local, &mut engine, Timestamp(0));
-    assert_eq!((engine.record_ids().count(), sites.config.findings().len()), (0, 10));
 }
 
 #[test]
@@ -630,21 +620,21 @@ fn an_edit_during_an_outage_counts_from_when_it_was_made() {
         servers[0].host.insert(key("web"), object);
         servers[0].clock = 3_000_000;
         servers[0].restart(true);
-        assert_eq!(agreed(&mut servers), Some(expected));
+        assert_eq!(agreed_ttl(&mut servers), Some(expected));
     }
 }
 
 #[test]
-fn an_invalid_copy_beats_no_valid_one() {
+fn an_invalid_copy_loses_to_a_valid_one() {
     let mut servers = linked();
     servers[0].apply(10);
     settle(&mut servers, &ALL);
     servers[1].apply(-1);
-    assert_eq!((agreed(&mut servers), servers[1].loss()), (Some(10), Some(("ValidCopy", "ohio"))));
+    assert_eq!((agreed_ttl(&mut servers), servers[1].conflict()), (Some(10), Some(("ValidCopy", "ohio"))));
 }
 
 #[test]
-fn a_domain_travels_with_its_rules_and_survives_an_invalid_edit() {
+fn a_domain_is_shared_with_its_rules_and_survives_an_invalid_edit() {
     let mut servers = linked();
     let rules = DomainRules { reserve_service_names: true, ..DomainRules::default() };
     let invalid = InvalidRule { field: "namespaceRules".to_owned(), message: "is no list".to_owned(), help: None };
@@ -661,7 +651,7 @@ fn a_domain_travels_with_its_rules_and_survives_an_invalid_edit() {
             for has_state in [true, false, true] {
                 assert!(server.engine.apex_of("galactic").is_some());
                 let rules = server.engine.existing_object(&rules_key(&domain_key()).unwrap());
-                assert_eq!(rules.is_some_and(|one| rules_of(one).unwrap().reserve_service_names), reserves);
+                assert_eq!(rules.is_some_and(|object| rules_of(object).unwrap().reserve_service_names), reserves);
                 server.restart(has_state);
             }
         }
@@ -674,16 +664,16 @@ fn a_saved_object_stays_while_its_report_is_unread_and_goes_with_its_site() {
     servers[0].apply(10);
     settle(&mut servers, &ALL);
     let server = &mut servers[1];
-    server.inbox.clear();
+    server.reports.clear();
     for (unread, expected) in [(None, Some(10)), (Some(["ohio".into()].into()), Some(10)), (Some([].into()), None)] {
-        (server.links.shares, server.links.unread) = (unread.is_some(), unread);
+        (server.links.is_server, server.links.unread) = (unread.is_some(), unread);
         server.restart(true);
         assert_eq!((server.ttl(), server.config.keys().count()), (expected, 0));
     }
 }
 
 #[test]
-fn a_report_that_has_lost_much_is_held_and_one_release_serves_all_sites() {
+fn a_mass_deletion_is_held_and_one_release_applies_at_all_sites() {
     let mut servers = linked();
     servers[1].apply_domain("example.com", None);
     let keys = || (0..10).map(|number| key(&format!("web-{number}")));
@@ -692,11 +682,11 @@ fn a_report_that_has_lost_much_is_held_and_one_release_serves_all_sites() {
     settle(&mut servers, &ALL);
     servers[0].observe(keys().map(|key| Observation { key, object: None }).collect());
     settle(&mut servers, &ALL);
-    assert_eq!(servers.each_ref().map(|one| one.engine.record_ids().count()), [10; 3]);
+    assert_eq!(servers.each_ref().map(|server| server.engine.record_ids().count()), [10; 3]);
     let checksum = servers[2].engine.holds()[0].checksum.clone();
     servers[2].engine.release(&checksum, None).unwrap();
     settle(&mut servers, &ALL);
-    assert_eq!(servers.each_ref().map(|one| one.engine.record_ids().count()), [0; 3]);
+    assert_eq!(servers.each_ref().map(|server| server.engine.record_ids().count()), [0; 3]);
 }
 
 #[test]
@@ -716,7 +706,7 @@ fn a_statement_about_another_object_or_kind_changes_nothing() {
     let statement = servers[0].report().into_values().next().unwrap();
     let keys = [key("other"), ObjectKey::host(ResourceKind::Cluster, "fed", "ohio")];
     servers[1].read(0, &keys.map(|key| (Key::Object(key), statement.clone())).into());
-    assert!(servers[1].config.entries.is_empty());
+    assert!(servers[1].config.objects.is_empty());
 }
 
 #[test]
@@ -726,8 +716,9 @@ fn the_sole_copy_of_a_leaving_site_replaces_a_loser() {
         servers[site].apply(ttl);
         settle(&mut servers, &ALL);
     }
-    let sole =
-        |server: &Server, site| rule::sole_copy(site, &server.config.entries[&key("web")].reported, &server.links.read);
+    let sole = |server: &Server, site| {
+        precedence::sole_copy(site, &server.config.objects[&key("web")].reported, &server.links.read)
+    };
     assert_eq!(sole(&servers[0], "ohio"), None);
     let copy = sole(&servers[0], "tokyo").unwrap();
     let object = servers[0].edited(key("web"), record(20)).object.unwrap().with_stamp(copy.stamp);
@@ -748,7 +739,7 @@ fn all_servers_agree_and_become_idle_after_any_history() {
             state.to_be_bytes()[0] % limit
         };
         let (mut servers, mut backups) = (linked(), ALL.map(|_| BTreeMap::new()));
-        // Without deletions and restores, some copy is always in force.
+        // Without deletions and restores, some copy always applies.
         let actions = if seed % 2 == 0 { 10 } else { 13 };
         servers[0].apply(1);
         for _ in 0..50 {
@@ -772,13 +763,13 @@ fn all_servers_agree_and_become_idle_after_any_history() {
                 }
             }
         }
-        let ttl = agreed(&mut servers);
+        let ttl = agreed_ttl(&mut servers);
         assert!(ttl.is_some() || actions > 10, "seed {seed}");
         for server in &mut servers {
             server.restart(false);
         }
-        assert_eq!(agreed(&mut servers), ttl, "seed {seed}");
+        assert_eq!(agreed_ttl(&mut servers), ttl, "seed {seed}");
         servers[usize::from(random(3))].apply(99);
-        assert_eq!(agreed(&mut servers), Some(99), "seed {seed}");
+        assert_eq!(agreed_ttl(&mut servers), Some(99), "seed {seed}");
     }
 }

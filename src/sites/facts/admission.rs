@@ -1,4 +1,7 @@
-//! What an agent may report. Servers trust each other.
+//! Validates the report of an agent.
+//!
+//! Servers trust each other, but an agent may report only the clusters and namespaces that its Site object lists, and
+//! no configuration. A report that exceeds these limits, or the size limits below, is refused as a whole.
 
 use std::sync::Arc;
 
@@ -10,12 +13,12 @@ use mcdns_model::{
 };
 use mcdns_report::MAX_HISTORY;
 
-/// The most exports of an agent. Every server states the age of each in its own report.
+/// The limit of exports per agent. Every server stores the age of each export in its own report.
 const MAX_EXPORTS: usize = 50_000;
-/// The most lost entries that have not returned.
+/// The limit of entries that an agent's report may list as lost.
 const MAX_LOST: usize = 4 * MAX_EXPORTS;
 
-/// Checks a report against the link of its site, and says why it is refused.
+/// Checks a report against its site's link. The error is the reason for the refusal.
 pub fn admit(link: &Link, report: &SiteReport) -> Result<(), String> {
     if link.role == SiteRole::Server {
         return Ok(());
@@ -29,7 +32,7 @@ pub fn admit(link: &Link, report: &SiteReport) -> Result<(), String> {
     if !report.statements.iter().all(|statements| statements.iter().all(is_loss)) {
         return Err("it has configuration, operations or records, which only a server may state".to_owned());
     }
-    // Servers repeat these two after the site is rebuilt.
+    // Servers copy both lists into their own reports when the agent is rebuilt, so both need a limit.
     let lost: usize = report.statements.iter().map(|statements| statements.len()).sum();
     if report.losses.history.len() > MAX_HISTORY || lost > MAX_LOST {
         return Err("its history of losses is too long; delete the SiteReport objects at that site".to_owned());

@@ -1,73 +1,79 @@
-//! The entries of one other site that are in effect: those of its report, and those whose loss is held.
+//! The deletion guard for the report of one other site.
 //!
-//! A rebuilt site has forgotten its objects, so its own deletion guard holds nothing. The same thresholds therefore
-//! apply here, to the missing entries whose fate no report tells. A server that has missed versions may know other
-//! entries than the rest, so the checksum of a hold depends on the version that lost them, and not on the entries.
+//! A rebuilt site does not know which objects it had, so its own guard holds nothing and its report suddenly lacks many
+//! entries. This module decides which missing entries are removed, and which are held and stay in effect. If no report
+//! shows whether an entry was deleted or lost, the guard's usual threshold decides.
+//!
+//! A server that has missed versions may hold other entries than its peers. The checksum therefore depends on the
+//! version that lost the entries, so that one `mcdns release` works at all servers.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use mcdns_engine::{DeletionGuard, Engine, RemoteHold};
+use mcdns_engine::RemoteHold;
 use mcdns_model::{
     ClusterName, Object, ObjectKey, ResourceKind, Scope, Timestamp,
+    hold::{RETURN_SECONDS, Threshold, report_checksums, return_deadline},
     report::{Entry, ListId, ListState, Shard, SiteReport},
     site::{Link, SiteName, SiteRole, facts::Statement},
 };
 use mcdns_report::{decode_entry, encode_entry, take_large_loss};
 
-use super::witnesses::{self, Fate, Witnesses};
+use super::loss_evidence::{self, LossEvidence, RemovalCause};
 use crate::Roster;
 
-/// How long the rest of a hold stays after an entry has returned, as for objects.
-const RETURN_SECONDS: i64 = 60;
-/// The largest held entry that a server repeats in its own report, in bytes.
-const MAX_STATED: usize = 64 << 10;
+/// The size limit for a held entry that a server copies into its own report.
+const MAX_HELD_ENTRY_BYTES: usize = 64 << 10;
 
+/// The entries of one other site.
 #[derive(Debug, Default)]
-pub(super) struct Entries {
+pub(super) struct SiteEntries {
     link: Link,
-    /// The site was linked while this server ran.
+    /// The site had not reported yet when this process first saw its link.
     is_new: bool,
     report: Option<Arc<SiteReport>>,
+    /// The entries of the report, the held entries, and the last known entries of unread lists.
     in_effect: Shard,
-    /// The lists that may have published names, and that no version of the report has had.
+    /// The lists that may have published names, and that were unread in every version received so far.
     unknown: BTreeSet<ListId>,
     hold: Hold,
-    /// The held entries in this site's own report, until they can be compared with the other site's.
-    stored: BTreeMap<ObjectKey, Statement>,
-    /// For the entries in effect that the site no longer writes: the last version that had them.
-    seen: BTreeMap<ObjectKey, u64>,
-    /// The held entries that this site's leader no longer holds, each with the time of its removal.
-    withdrawn: BTreeMap<ObjectKey, Timestamp>,
-    /// The parts of the last version that the site has forgotten.
+    /// Held entries from this site's report that have not been compared with the other site's report yet.
+    held_by_leader: BTreeMap<ObjectKey, Statement>,
+    /// For each entry in effect that the site no longer writes, the last version that had it.
+    last_seen_in: BTreeMap<ObjectKey, u64>,
+    /// Held entries that this site's leader no longer holds, with the time at which this replica removes each.
+    pending_removals: BTreeMap<ObjectKey, Timestamp>,
+    /// A summary of the last version before the site was rebuilt or restored, by part number.
     pub(super) forgotten: BTreeMap<u32, Statement>,
-    /// A server has stated such a version since the hold was last reviewed.
-    pub(super) has_new_witness: bool,
+    /// Some server's summary of such a version has changed since the hold was last checked.
+    pub(super) has_new_evidence: bool,
 }
 
+/// The missing entries that stay in effect.
 #[derive(Debug, Clone, Default)]
 struct Hold {
     keys: Arc<BTreeSet<ObjectKey>>,
     checksum: String,
-    /// Set once entries return: when the rest is removed, unless more follow.
+    /// When the remaining entries are removed. Each entry that returns sets or extends it.
     until: Option<Timestamp>,
 }
 
+/// The result of [`SiteEntries::update`].
 #[derive(Default)]
-pub(super) struct Changes {
+pub(super) struct EntryChanges {
     /// The changed entries, each with its previous value.
     pub(super) entries: BTreeMap<ObjectKey, Option<Arc<Entry>>>,
-    /// The entries whose statements may have changed.
+    /// The entries whose [`Statement::Held`] may have changed.
     pub(super) held: Vec<ObjectKey>,
-    /// Whether the statements about a forgotten version have changed.
+    /// Whether the summary of a forgotten version has changed.
     pub(super) forgotten: bool,
-    /// The checksum of a hold whose rest was removed.
+    /// The checksum of a hold that was released or has expired.
     pub(super) ended: Option<String>,
 }
 
-impl Entries {
+impl SiteEntries {
     pub(super) fn new(link: &Link) -> Self {
         Self { link: link.clone(), is_new: !link.has_reported, ..Self::default() }
     }
@@ -85,11 +91,12 @@ impl Entries {
     }
 
     pub(super) fn keys_in(&self, scope: Scope) -> impl Iterator<Item = &ObjectKey> {
+        // `Domain` is the first kind in the order of keys.
         let first = ObjectKey { scope: scope.clone(), ..ObjectKey::host(ResourceKind::Domain, "", "") };
         self.in_effect.range(first..).map(|(key, _)| key).take_while(move |key| key.scope == scope)
     }
 
-    /// Returns the clusters, each with whether it is only held.
+    /// Returns the site's clusters. The flag is true for a cluster that is missing from the report and held.
     pub(super) fn clusters(&self) -> impl Iterator<Item = (&ClusterName, &Arc<Object>, bool)> {
         self.in_effect.iter().map_while(|(key, entry)| match &**entry {
             Entry::Cluster(object) => Some((&key.name, object, self.hold.keys.contains(key))),
@@ -106,7 +113,7 @@ impl Entries {
     }
 
     pub(super) fn deadline(&self) -> Option<Timestamp> {
-        self.hold.until.iter().chain(self.withdrawn.values()).copied().min()
+        self.hold.until.iter().chain(self.pending_removals.values()).copied().min()
     }
 
     pub(super) fn hold(&self, site: &str) -> Option<RemoteHold> {
@@ -119,93 +126,99 @@ impl Entries {
     }
 
     pub(super) fn held_keys(&self) -> impl Iterator<Item = &ObjectKey> {
-        self.hold.keys.iter().chain(self.stored.keys())
+        self.hold.keys.iter().chain(self.held_by_leader.keys())
     }
 
+    /// Returns a held entry for this site's report, so that the hold survives the loss of all Pods.
     pub(super) fn statement(&self, key: &ObjectKey) -> Option<Statement> {
         if !self.hold.keys.contains(key) {
-            return self.stored.get(key).cloned();
+            return self.held_by_leader.get(key).cloned();
         }
-        let (entry, seen) = (encode_entry(key, self.get(key)?), self.seen.get(key).copied());
-        (entry.len() <= MAX_STATED).then(|| Statement::Held { checksum: self.hold.checksum.clone(), entry, seen })
+        let (entry, seen) = (encode_entry(key, self.get(key)?), self.last_seen_in.get(key).copied());
+        (entry.len() <= MAX_HELD_ENTRY_BYTES).then(|| Statement::Held {
+            checksum: self.hold.checksum.clone(),
+            entry,
+            seen,
+        })
     }
 
-    /// Notes that this site's leader holds an entry, or no longer does.
+    /// Records from this site's report that the leader holds an entry, or no longer does.
     pub(super) fn receive(&mut self, key: ObjectKey, statement: Option<Statement>, now: Timestamp) {
         if let Some(statement) = statement {
-            self.withdrawn.remove(&key);
-            self.stored.insert(key, statement);
-        } else if self.stored.remove(&key).is_none() && self.hold.keys.contains(&key) {
-            // The entry may have returned in a version that this replica has yet to read.
-            self.withdrawn.insert(key, now.plus_seconds(RETURN_SECONDS));
+            self.pending_removals.remove(&key);
+            self.held_by_leader.insert(key, statement);
+        } else if self.held_by_leader.remove(&key).is_none() && self.hold.keys.contains(&key) {
+            // Wait before removing it: it may have returned in a version that this replica has not read yet.
+            self.pending_removals.insert(key, return_deadline(now));
         }
     }
 
-    /// Applies the latest report of the site, or its unlinking, and ends a hold that is over.
-    pub(super) fn follow(
+    /// Applies the site's newest report, or removes all entries if it was unlinked. Ends a released or expired hold.
+    pub(super) fn update(
         &mut self,
         site: &SiteName,
         roster: &Roster,
-        engine: &Engine,
-        released: &BTreeSet<String>,
+        threshold: Threshold,
+        is_released: impl Fn(&str) -> bool,
         now: Timestamp,
-    ) -> Changes {
-        let (mut changes, before) = (Changes::default(), self.hold.clone());
-        for (key, _) in self.withdrawn.extract_if(.., |_, at| *at <= now).collect::<Vec<_>>() {
+    ) -> EntryChanges {
+        let (mut changes, before) = (EntryChanges::default(), self.hold.clone());
+        for (key, _) in self.pending_removals.extract_if(.., |_, at| *at <= now).collect::<Vec<_>>() {
             self.drop_held(key, &mut changes);
         }
         let peer = roster.peers().get(site).filter(|_| roster.is_server());
         let Some((link, report)) = peer.and_then(|peer| Some((&peer.link, peer.report.as_ref()?))) else {
-            // A site with a new epoch keeps its entries until its next report.
+            // A site that was linked again keeps its entries until its next report.
             if peer.is_none() {
                 changes.forgotten = true;
                 changes.held.extend(self.held_keys().cloned());
                 changes
                     .entries
-                    .extend(std::mem::take(&mut self.in_effect).into_iter().map(|(key, one)| (key, Some(one))));
+                    .extend(std::mem::take(&mut self.in_effect).into_iter().map(|(key, entry)| (key, Some(entry))));
             }
             return changes;
         };
-        let is_released = |checksum: &str| released.contains(checksum) || engine.is_released(checksum);
-        let checksums = || Engine::report_checksums(site, report.losses.sudden_at);
-        let current = || checksums().find(|one| !is_released(one)).unwrap_or_default();
-        let is_loss_released = || checksums().take(1).any(|one| is_released(&one));
-        // A release also covers the earlier losses.
-        let is_over = |checksum: &str| is_released(checksum) || is_loss_released() && checksum != current();
-        if self.hold.until.is_some_and(|until| until <= now) || self.checksum().is_some_and(is_over) {
+        let checksums = || report_checksums(site, report.losses.sudden_at);
+        let current_checksum = || checksums().find(|checksum| !is_released(checksum)).unwrap_or_default();
+        let is_loss_released = || checksums().take(1).any(|checksum| is_released(&checksum));
+        // Releasing the newest loss also ends the hold of an earlier one.
+        let has_ended = |checksum: &str| is_released(checksum) || is_loss_released() && checksum != current_checksum();
+        if self.hold.until.is_some_and(|until| until <= now) || self.checksum().is_some_and(has_ended) {
             changes.ended = self.checksum().map(str::to_owned);
             for key in std::mem::take(&mut self.hold).keys.iter() {
                 self.set(key, None, &mut changes);
             }
         }
-        let witnesses = Witnesses { roster, site, report };
+        let evidence = LossEvidence { roster, site, report };
         if *link != self.link || !self.report.as_ref().is_some_and(|known| Arc::ptr_eq(known, report)) {
             let is_new_loss =
                 self.report.as_ref().is_some_and(|known| known.losses.sudden_at < report.losses.sudden_at);
-            let guard = Some(engine.deletion_guard()).filter(|_| !(is_new_loss && is_loss_released()));
-            let lost = self.apply(link, report, now, &mut changes);
-            let held = self.judge(lost, &witnesses, guard, is_released, &mut changes);
+            let is_already_released = is_new_loss && is_loss_released();
+            let threshold = (threshold.is_enabled() && !is_already_released).then_some(threshold);
+            let lost = self.apply_version(link, report, now, &mut changes);
+            let held = self.hold_or_remove(lost, &evidence, threshold, &is_released, &mut changes);
             if !held.is_empty() {
                 Arc::make_mut(&mut self.hold.keys).extend(held);
                 self.hold.until = None;
             }
         }
-        for (key, statement) in std::mem::take(&mut self.stored) {
+        // Take over the entries that this site's leader holds, unless they have returned or were deleted.
+        for (key, statement) in std::mem::take(&mut self.held_by_leader) {
             if let Statement::Held { checksum, entry, seen } = statement
-                && !is_over(&checksum)
-                && find(report, &key).is_none()
-                && witnesses.fate(&key, seen) != Fate::Deleted
+                && !has_ended(&checksum)
+                && find_entry(report, &key).is_none()
+                && evidence.removal_cause(&key, seen) != RemovalCause::Deleted
                 && let Some(entry) = decode_entry(&key, &entry).filter(|entry| entry.violation(&key, link).is_none())
             {
                 self.set(&key, Some(&entry), &mut changes);
                 Arc::make_mut(&mut self.hold.keys).insert(key.clone());
-                self.seen.extend(seen.map(|seen| (key.clone(), seen)));
+                self.last_seen_in.extend(seen.map(|seen| (key.clone(), seen)));
             }
             changes.held.push(key);
         }
-        if std::mem::take(&mut self.has_new_witness) {
+        if std::mem::take(&mut self.has_new_evidence) {
             for key in Arc::clone(&self.hold.keys).iter() {
-                if witnesses.fate(key, self.seen.get(key).copied()) == Fate::Deleted {
+                if evidence.removal_cause(key, self.last_seen_in.get(key).copied()) == RemovalCause::Deleted {
                     self.drop_held(key.clone(), &mut changes);
                 }
             }
@@ -213,7 +226,7 @@ impl Entries {
         if self.hold.keys.is_empty() {
             self.hold.until = None;
         } else {
-            self.hold.checksum = current();
+            self.hold.checksum = current_checksum();
         }
         if !Arc::ptr_eq(&before.keys, &self.hold.keys) || before.checksum != self.hold.checksum {
             changes.held.extend(before.keys.union(&self.hold.keys).cloned());
@@ -221,17 +234,17 @@ impl Entries {
         changes
     }
 
-    /// Applies a version, except for the losses that it returns.
-    fn apply(
+    /// Applies the new and changed entries of a version. Returns the newly missing entries, without removing them.
+    fn apply_version(
         &mut self,
         link: &Link,
         report: &Arc<SiteReport>,
         now: Timestamp,
-        changes: &mut Changes,
+        changes: &mut EntryChanges,
     ) -> BTreeSet<ObjectKey> {
         let previous = self.report.replace(Arc::clone(report));
         let has_joined =
-            link.role == SiteRole::Agent || report.site.as_ref().is_some_and(|one| one.name_servers.has_joined);
+            link.role == SiteRole::Agent || report.site.as_ref().is_some_and(|header| header.name_servers.has_joined);
         // A site that has only just joined has no published names.
         let may_have_names = previous.is_none() && !(self.is_new && has_joined);
         let unread = report.lists().filter(|(_, state)| *state == ListState::Unread).map(|(list, _)| list);
@@ -240,10 +253,10 @@ impl Entries {
 
         let previous = previous.unwrap_or_default();
         if !previous.losses.history.is_empty() && !report.losses.descends_from(previous.sequence) {
-            (self.forgotten, changes.forgotten) = (witnesses::describe(&previous), true);
+            (self.forgotten, changes.forgotten) = (loss_evidence::summarize_forgotten(&previous), true);
         }
         let mut keys: BTreeSet<ObjectKey> =
-            differing(report, &previous).chain(differing(&previous, report)).cloned().collect();
+            changed_keys(report, &previous).chain(changed_keys(&previous, report)).cloned().collect();
         let was_unread = previous.lists().any(|(list, state)| state == ListState::Unread && !unread.contains(&list));
         if was_unread || *link != self.link {
             keys.extend(self.in_effect.keys().chain(report.shards.iter().flat_map(|shard| shard.keys())).cloned());
@@ -252,23 +265,23 @@ impl Entries {
         let mut lost = BTreeSet::new();
         for key in keys {
             if has_written(report, &key) {
-                self.seen.remove(&key);
+                self.last_seen_in.remove(&key);
             } else if has_written(&previous, &key) {
-                self.seen.insert(key.clone(), previous.sequence);
+                self.last_seen_in.insert(key.clone(), previous.sequence);
             }
             let is_permitted = |entry: &&Arc<Entry>| entry.violation(&key, link).is_none();
-            match (find(report, &key), self.get(&key).filter(is_permitted)) {
+            match (find_entry(report, &key), self.get(&key).filter(is_permitted)) {
                 (None, Some(known))
                     if self.hold.keys.contains(&key) || unread.contains(&ListId::of_entry(&key, known)) => {}
                 (None, Some(_)) => lost.extend([key]),
                 (entry, _) => {
                     self.set(&key, entry.filter(is_permitted), changes);
-                    // A rebuilt cluster returns before its objects do.
+                    // A rebuilt cluster returns long before its objects do, so only an object starts the timer.
                     if self.hold.keys.contains(&key)
                         && Arc::make_mut(&mut self.hold.keys).remove(&key)
                         && is_object(&key)
                     {
-                        self.hold.until = Some(now.plus_seconds(RETURN_SECONDS));
+                        self.hold.until = Some(return_deadline(now));
                     }
                 }
             }
@@ -276,50 +289,60 @@ impl Entries {
         lost
     }
 
-    /// Removes the missing entries, except for those to hold, which it returns.
-    fn judge(
+    /// Returns the missing entries that must be held, and removes the others. Without a `threshold`, it holds none.
+    fn hold_or_remove(
         &mut self,
         missing: BTreeSet<ObjectKey>,
-        witnesses: &Witnesses<'_>,
-        guard: Option<DeletionGuard>,
+        evidence: &LossEvidence<'_>,
+        threshold: Option<Threshold>,
         is_released: impl Fn(&str) -> bool,
-        changes: &mut Changes,
+        changes: &mut EntryChanges,
     ) -> Vec<ObjectKey> {
-        let thresholds = guard.map(|guard| (guard.min_objects, guard.percent)).unwrap_or_default();
-        let fates: Vec<_> =
-            missing.into_iter().map(|key| (witnesses.fate(&key, self.seen.get(&key).copied()), key)).collect();
-        let losses = fates.iter().filter_map(|(fate, _)| if let Fate::Lost(at) = fate { Some(*at) } else { None });
+        let Some(Threshold { min_objects, percent }) = threshold else {
+            for key in &missing {
+                self.set(key, None, changes);
+            }
+            return Vec::new();
+        };
+        let causes: Vec<_> = missing
+            .into_iter()
+            .map(|key| (evidence.removal_cause(&key, self.last_seen_in.get(&key).copied()), key))
+            .collect();
+        let losses =
+            causes.iter().filter_map(|(cause, _)| if let RemovalCause::Lost(at) = cause { Some(*at) } else { None });
         let released = losses
-            .filter(|at| Engine::report_checksums(witnesses.site, *at).take(1).any(|one| is_released(&one)))
+            .filter(|at| report_checksums(evidence.site, *at).take(1).any(|checksum| is_released(&checksum)))
             .max();
         let (mut held, mut unknown) = (Vec::new(), BTreeSet::new());
-        for (fate, key) in fates {
-            match fate {
-                Fate::Lost(at) if thresholds.0 > 0 && Some(at) > released => held.push(key),
-                Fate::Unknown if thresholds.0 > 0 => unknown.extend([key]),
+        for (cause, key) in causes {
+            match cause {
+                RemovalCause::Lost(at) if Some(at) > released => held.push(key),
+                RemovalCause::Unknown => unknown.extend([key]),
                 _ => self.set(&key, None, changes),
             }
         }
         let before = self.in_effect.keys().filter(|key| !self.hold.keys.contains(key));
-        held.extend(take_large_loss(&mut unknown, before, thresholds));
+        held.extend(take_large_loss(&mut unknown, before, (min_objects, percent)));
         for key in unknown {
-            // This server may know only a small part of a loss.
-            let is_held = witnesses.holds(&key, self.seen.get(&key).copied()).any(|one| !is_released(one));
+            // This server may see only a small part of a mass deletion, so it also holds what other servers hold.
+            let is_held =
+                evidence.holds(&key, self.last_seen_in.get(&key).copied()).any(|checksum| !is_released(checksum));
             if is_held { held.push(key) } else { self.set(&key, None, changes) }
         }
         held
     }
 
-    fn drop_held(&mut self, key: ObjectKey, changes: &mut Changes) {
+    fn drop_held(&mut self, key: ObjectKey, changes: &mut EntryChanges) {
         Arc::make_mut(&mut self.hold.keys).remove(&key);
         self.set(&key, None, changes);
         changes.held.push(key);
     }
 
-    fn set(&mut self, key: &ObjectKey, entry: Option<&Arc<Entry>>, changes: &mut Changes) {
-        self.withdrawn.remove(key);
+    /// Sets or removes an entry in effect, and records the change.
+    fn set(&mut self, key: &ObjectKey, entry: Option<&Arc<Entry>>, changes: &mut EntryChanges) {
+        self.pending_removals.remove(key);
         if entry.is_none() {
-            self.seen.remove(key);
+            self.last_seen_in.remove(key);
         }
         let before = match entry {
             Some(entry) => self.in_effect.insert(key.clone(), Arc::clone(entry)),
@@ -333,18 +356,18 @@ fn is_object(key: &ObjectKey) -> bool {
     !matches!(key.kind, ResourceKind::Cluster | ResourceKind::Member)
 }
 
-/// Whether a version has an entry itself, and not only from an earlier one.
+/// Whether the site wrote an entry in this version. Entries kept from earlier versions are in additional shards.
 fn has_written(report: &SiteReport, key: &ObjectKey) -> bool {
     report.shards.iter().take(report.statements.len()).any(|shard| shard.contains_key(key))
 }
 
-fn find<'a>(report: &'a SiteReport, key: &ObjectKey) -> Option<&'a Arc<Entry>> {
+fn find_entry<'a>(report: &'a SiteReport, key: &ObjectKey) -> Option<&'a Arc<Entry>> {
     report.shards.iter().find_map(|shard| shard.get(key))
 }
 
-/// Returns the keys of the entries in `one` that the same shard of `other` does not have.
-fn differing<'a>(one: &'a SiteReport, other: &'a SiteReport) -> impl Iterator<Item = &'a ObjectKey> {
-    let pairs = one.shards.iter().enumerate().map(|(number, shard)| (shard, other.shards.get(number)));
+/// Returns the keys of the entries in `report` that are missing or different in the same shard of `other`.
+fn changed_keys<'a>(report: &'a SiteReport, other: &'a SiteReport) -> impl Iterator<Item = &'a ObjectKey> {
+    let pairs = report.shards.iter().enumerate().map(|(number, shard)| (shard, other.shards.get(number)));
     pairs.filter(|(shard, other)| !other.is_some_and(|other| Arc::ptr_eq(shard, other))).flat_map(|(shard, other)| {
         shard
             .iter()

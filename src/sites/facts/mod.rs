@@ -1,24 +1,27 @@
-//! Gives the engine the clusters and entries of other sites.
+//! Decides which clusters and entries of other sites the engine uses.
 //!
-//! | File | Job |
+//! Several sites may read the same cluster, and a report may be stale or may have lost entries. This module selects one
+//! site for each cluster, guards against mass deletions, and tells the engine which lists are unknown.
+//!
+//! | File | Decides |
 //! |---|---|
-//! | `admission.rs` | what an agent may report |
-//! | `entries.rs` | the entries of one site that are in effect, and the deletion guard |
-//! | `witnesses.rs` | whether a missing entry was deleted or lost |
-//! | `removals.rs` | the same for configuration objects |
-//! | `readers.rs` | whose reading of a cluster counts |
-//! | `registries.rs` | which sites read the same Nacos |
-//! | `claims.rs` | the age of the claims of agents |
-//! | `servers.rs` | the name servers of all sites |
+//! | `admission.rs` | whether an agent's report is within its limits |
+//! | `entries.rs` | which entries of one site are in effect or held |
+//! | `loss_evidence.rs` | whether a missing entry was deleted or lost |
+//! | `config_deletions.rs` | whether a missing configuration object was deleted or lost |
+//! | `cluster_selection.rs` | which site's data is used for each cluster |
+//! | `registries.rs` | which sites read the same Nacos group |
+//! | `claim_ages.rs` | how old an agent's claim to a name is |
+//! | `name_servers.rs` | the addresses of `ns1` and of each `ns-SITE` |
 
 mod admission;
-mod claims;
+mod claim_ages;
+mod cluster_selection;
+mod config_deletions;
 mod entries;
-mod readers;
+mod loss_evidence;
+mod name_servers;
 mod registries;
-mod removals;
-mod servers;
-mod witnesses;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,32 +33,34 @@ use mcdns_engine::{Engine, OwnReading, Remote, RemoteEntry, Update};
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Scope, Timestamp,
     check::{Diagnostic, Reason},
-    report::{Entry, ListId, ListState},
+    report::{Entry, ListId, ListState, UnknownList},
     site::{
         SiteName, SiteRole,
         facts::{Key, Registry, Statement},
     },
 };
 
-pub use self::{admission::admit, servers::name_servers};
-use self::{claims::Claims, entries::Entries, removals::Removals};
-use crate::{Roster, digests::stable_hash};
+pub use self::{admission::admit, name_servers::own_name_servers};
+use self::{claim_ages::ClaimAges, config_deletions::ConfigDeletions, entries::SiteEntries};
+use crate::{EngineChanges, RemoteChanges, Roster, digests::stable_hash};
 
-/// What this server has taken from the reports of other sites.
+/// The clusters and entries that this server has from the reports of other sites.
 #[derive(Debug, Default)]
 pub struct Facts {
-    sites: BTreeMap<SiteName, Entries>,
-    claims: Claims,
-    pub(crate) removals: Removals,
+    sites: BTreeMap<SiteName, SiteEntries>,
+    claims: ClaimAges,
+    pub(crate) config_deletions: ConfigDeletions,
     /// The checksums of the holds that were released or have ended at any server.
     released: BTreeSet<String>,
-    /// Changed statements about the losses of reports, by author, until [`Facts::resolve`] picks this site's.
+    /// Changed statements about held and forgotten entries, with their authors, for the next [`Facts::resolve`].
     incoming: Vec<(SiteName, Key, Option<Statement>)>,
-    /// The other site whose reading of each cluster counts.
-    readers: BTreeMap<ClusterName, SiteName>,
+    /// The selected site for each cluster whose data comes from another site.
+    selected_sites: BTreeMap<ClusterName, SiteName>,
     host_lists: HostLists,
-    /// The own clusters and addresses that the last result was based on.
-    own: (BTreeMap<ClusterName, OwnReading>, Vec<IpAddr>),
+    /// This site's clusters at the last [`Facts::resolve`], to detect a change.
+    own_readings: BTreeMap<ClusterName, OwnReading>,
+    /// This site's name server addresses at the same time.
+    own_addresses: Vec<IpAddr>,
     findings: Vec<Diagnostic>,
     changed: BTreeSet<Key>,
     /// Whether the site is linked as a server.
@@ -63,18 +68,19 @@ pub struct Facts {
     is_dirty: bool,
 }
 
-/// The current lists of the hosts, such as Karmada's bindings.
+/// Which sites have current data of the kinds that belong to no member, such as Karmada bindings and Nacos services.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct HostLists {
+    /// Each kind, with each site whose list of it is current.
     sites: BTreeSet<(ResourceKind, SiteName)>,
-    /// The clusters of the servers among those sites. A stale list has no say in them.
+    /// The clusters of the servers among those sites. Exports from a stale list are ignored in these clusters.
     clusters: BTreeSet<(ResourceKind, ClusterName)>,
-    /// The stale registries of each site that give way to those of such a server.
+    /// The stale Nacos groups of each site that are ignored because a server has current data for them.
     displaced: BTreeMap<SiteName, Vec<Registry>>,
 }
 
 impl Facts {
-    /// Notes a changed statement in the report of a server, which may be this site.
+    /// Records a changed statement in the report of a server, which may be this site.
     pub fn receive(&mut self, site: &SiteName, key: &Key, statement: Option<&Statement>) {
         self.is_dirty = true;
         match key {
@@ -88,21 +94,24 @@ impl Facts {
         }
     }
 
-    /// Brings the engine up to date with the roster. That takes effect with the engine's next step.
-    pub fn resolve(&mut self, roster: &Roster, engine: &mut Engine, now: Timestamp) {
+    /// Applies the newest reports, and adds the resulting clusters, entries and deletions to `changes`.
+    pub(crate) fn resolve(&mut self, roster: &Roster, engine: &Engine, now: Timestamp, changes: &mut EngineChanges) {
         self.is_dirty = false;
-        self.removals.resolve(roster, engine);
+        self.config_deletions.resolve(roster, engine, changes);
         let is_server = roster.is_server();
         if !std::mem::replace(&mut self.is_server, is_server) && !is_server {
             return;
         }
-        let mut keys = self.follow_reports(roster, engine, now);
-        self.own = (engine.own_readings(), engine.options().advertise.clone());
-        let (mut remote, findings) = readers::choose(roster, &self.own.0, &self.sites);
-        let readers: BTreeMap<_, _> =
-            remote.clusters.iter().map(|(name, one)| (name.clone(), one.site.clone())).collect();
-        for (cluster, site) in self.readers.iter().chain(&readers) {
-            if let Some(entries) = self.sites.get(site).filter(|_| self.readers.get(cluster) != readers.get(cluster)) {
+        let mut keys = self.apply_reports(roster, engine, changes, now);
+        self.own_readings = engine.own_readings();
+        self.own_addresses.clone_from(&engine.options().advertise);
+        let (mut remote, findings) = cluster_selection::select_clusters(roster, &self.own_readings, &self.sites);
+        let selected_sites: BTreeMap<_, _> =
+            remote.clusters.iter().map(|(name, cluster)| (name.clone(), cluster.site.clone())).collect();
+        for (cluster, site) in self.selected_sites.iter().chain(&selected_sites) {
+            if let Some(entries) =
+                self.sites.get(site).filter(|_| self.selected_sites.get(cluster) != selected_sites.get(cluster))
+            {
                 keys.extend(entries.keys_in(Scope::Member(cluster.clone())).cloned());
             }
         }
@@ -110,52 +119,56 @@ impl Facts {
         if host_lists != self.host_lists {
             keys.extend(self.sites.values().flat_map(|entries| entries.keys_in(Scope::Host)).cloned());
         }
-        (self.readers, self.host_lists, self.findings) = (readers, host_lists, findings);
+        (self.selected_sites, self.host_lists, self.findings) = (selected_sites, host_lists, findings);
         if is_server {
             self.findings.extend(registries::findings(roster));
-            self.complete(roster, engine, &mut remote);
+            self.add_site_state(roster, engine, &mut remote);
         }
         let entries = keys.into_iter().filter(|key| key.kind != ResourceKind::Cluster);
-        engine.set_remote(remote, entries.map(|key| (key.clone(), self.entries_of(&key))));
+        let entries = entries.map(|key| (key.clone(), self.entries_of(&key))).collect();
+        changes.remote = Some(RemoteChanges { state: remote, entries });
     }
 
-    /// The other site whose reading of a cluster counts.
-    pub(crate) fn reader(&self, cluster: &str) -> Option<&SiteName> {
-        self.readers.get(cluster)
+    /// Returns the site whose data is used for a cluster, unless that is this site.
+    pub(crate) fn selected_site(&self, cluster: &str) -> Option<&SiteName> {
+        self.selected_sites.get(cluster)
     }
 
-    /// Notes whether a step of the engine makes [`Facts::resolve`] due.
-    pub fn review(&mut self, roster: &Roster, engine: &Engine, update: &Update) {
+    /// Records the deletions, releases and cluster changes of an engine step. They may require another
+    /// [`Facts::resolve`].
+    pub(crate) fn review(&mut self, roster: &Roster, engine: &Engine, update: &Update) {
         if roster.is_server() {
-            self.removals.review(engine, update);
+            self.config_deletions.review(engine, update);
         }
-        let checksums = self.sites.values().filter_map(Entries::checksum);
-        let released: Vec<String> = checksums.filter(|one| engine.is_released(one)).map(str::to_owned).collect();
+        let checksums = self.sites.values().filter_map(SiteEntries::checksum);
+        let released: Vec<String> =
+            checksums.filter(|checksum| engine.is_released(checksum)).map(str::to_owned).collect();
         for checksum in &released {
             self.release(checksum);
         }
         if update.all_records && self.is_server {
-            self.is_dirty |= self.own.1 != engine.options().advertise || self.own.0 != engine.own_readings();
+            self.is_dirty |=
+                self.own_addresses != engine.options().advertise || self.own_readings != engine.own_readings();
         }
     }
 
-    /// Whether [`Facts::resolve`] may have a new result without a change of the roster.
-    pub fn is_due(&self, now: Timestamp) -> bool {
-        self.is_dirty || self.removals.is_due || self.next_deadline().is_some_and(|at| at <= now)
+    /// Whether [`Facts::resolve`] must run even if the roster is unchanged.
+    pub(crate) fn is_due(&self, now: Timestamp) -> bool {
+        self.is_dirty || self.config_deletions.is_due || self.next_deadline().is_some_and(|at| at <= now)
     }
 
-    /// When the rest of a hold is removed.
+    /// The next time at which held entries expire.
     pub fn next_deadline(&self) -> Option<Timestamp> {
-        self.sites.values().filter_map(Entries::deadline).min()
+        self.sites.values().filter_map(SiteEntries::deadline).min()
     }
 
-    /// Takes the keys of the own statements that may have changed.
+    /// Returns the keys of this site's statements that may have changed since the last call.
     pub fn take_changed(&mut self) -> BTreeSet<Key> {
-        self.changed.append(&mut self.removals.changed);
+        self.changed.append(&mut self.config_deletions.changed);
         std::mem::take(&mut self.changed)
     }
 
-    /// Returns the keys that may have an own statement.
+    /// Returns all keys for which this site may have a statement.
     pub fn keys(&self) -> impl Iterator<Item = Key> {
         let held = self
             .sites
@@ -167,7 +180,7 @@ impl Facts {
             .chain(self.released.iter().cloned().map(Key::Released))
     }
 
-    /// Returns an own statement.
+    /// Returns a statement for this site's report.
     pub fn statement(&self, key: &Key) -> Option<Statement> {
         match key {
             Key::Claim(agent, record) => {
@@ -178,9 +191,9 @@ impl Facts {
             Key::Released(checksum) => self.released.contains(checksum).then_some(Statement::Released),
             Key::Lost(_) => None,
             Key::Forgotten(site, part) => self.sites.get(site)?.forgotten.get(part).cloned(),
-            Key::Removals => self.removals.removals(),
-            Key::Holds => self.removals.holds(),
-            Key::Settling => self.removals.settling(),
+            Key::Removals => self.config_deletions.final_statement(),
+            Key::Holds => self.config_deletions.holds_statement(),
+            Key::Settling => self.config_deletions.settling_statement(),
         }
     }
 
@@ -202,16 +215,22 @@ impl Facts {
     }
 
     /// Applies the reports in the roster, and returns the keys of the entries that have changed.
-    fn follow_reports(&mut self, roster: &Roster, engine: &Engine, now: Timestamp) -> BTreeSet<ObjectKey> {
+    fn apply_reports(
+        &mut self,
+        roster: &Roster,
+        engine: &Engine,
+        pending: &EngineChanges,
+        now: Timestamp,
+    ) -> BTreeSet<ObjectKey> {
         for (site, peer) in roster.peers() {
-            self.sites.entry(site.clone()).or_insert_with(|| Entries::new(&peer.link));
+            self.sites.entry(site.clone()).or_insert_with(|| SiteEntries::new(&peer.link));
         }
         for (author, key, statement) in self.incoming.drain(..) {
             let (Key::Held(site, _) | Key::Forgotten(site, _)) = &key else { continue };
             let Some(entries) = self.sites.get_mut(site) else { continue };
-            entries.has_new_witness |= matches!(key, Key::Forgotten(..));
+            entries.has_new_evidence |= matches!(key, Key::Forgotten(..));
             match (&key, statement) {
-                // A server that was away may hold more than the others, so they do not take over its hold.
+                // After an outage, a server may hold more than is necessary. Other sites must not copy its hold.
                 _ if author != *roster.name() => {}
                 (Key::Held(_, entry), statement) => entries.receive(entry.clone(), statement, now),
                 (Key::Forgotten(_, part), Some(statement)) => {
@@ -224,9 +243,11 @@ impl Facts {
         let mut keys = BTreeSet::new();
         self.sites.retain(|site, entries| {
             let (peer, had_report) = (roster.peers().get(site).filter(|_| self.is_server), entries.has_report());
-            let changes = entries.follow(site, roster, engine, &self.released, now);
+            let is_released =
+                |checksum: &str| self.released.contains(checksum) || pending.is_released(engine, checksum);
+            let changes = entries.update(site, roster, engine.deletion_guard().threshold(), is_released, now);
             self.changed.extend(forgotten_keys(site, entries).filter(|_| changes.forgotten));
-            // A server that was away must not begin a hold that has ended by itself.
+            // Report an expired hold as released, so that a server that returns later does not start it again.
             if let Some(ended) = changes.ended.filter(|_| entries.checksum().is_none()) {
                 self.changed.insert(Key::Released(ended.clone()));
                 self.released.insert(ended);
@@ -238,7 +259,7 @@ impl Facts {
                 keys.insert(key);
             }
             if peer.is_none() || had_report != entries.has_report() {
-                self.claims.touch_all(site);
+                self.claims.mark_all_changed(site);
             }
             peer.is_some()
         });
@@ -246,21 +267,21 @@ impl Facts {
         keys
     }
 
-    /// Adds the unknown lists, the name servers and the holds.
-    fn complete(&self, roster: &Roster, engine: &Engine, remote: &mut Remote) {
-        remote.unknown.extend(roster.missing_links().next().map(|_| ListId::OTHER_SITES));
-        remote.unknown.extend(roster.unreported().next().map(|_| ListId::OTHER_SITES));
+    /// Adds the unknown lists, holds, ignored Nacos groups and name servers to `remote`.
+    fn add_site_state(&self, roster: &Roster, engine: &Engine, remote: &mut Remote) {
+        remote.unknown.extend(roster.missing_links().next().map(|_| UnknownList::OtherSites));
+        remote.unknown.extend(roster.unreported().next().map(|_| UnknownList::OtherSites));
         for (site, entries) in &self.sites {
-            let counts = |list: &&ListId| match &list.scope {
-                Scope::Member(cluster) => self.readers.get(cluster) == Some(site),
-                // No cordon could end the effect of such a list.
+            let is_relevant = |list: &&ListId| match &list.scope {
+                Scope::Member(cluster) => self.selected_sites.get(cluster) == Some(site),
+                // An agent must not cause SERVFAIL with such a list, because no cordon could end that.
                 Scope::Host | Scope::World => !entries.is_agent(),
             };
-            remote.unknown.extend(entries.unknown_lists().filter(counts).cloned());
+            remote.unknown.extend(entries.unknown_lists().filter(is_relevant).cloned().map(UnknownList::One));
             remote.holds.extend(entries.hold(site));
         }
         remote.displaced_registries = self.host_lists.displaced.get(roster.name()).cloned().unwrap_or_default();
-        remote.servers = servers::of_all_sites(roster, engine);
+        remote.servers = name_servers::of_all_sites(roster, engine);
     }
 
     fn current_host_lists(&self, roster: &Roster, engine: &Engine) -> HostLists {
@@ -268,9 +289,9 @@ impl Facts {
         let own = engine.own_lists().iter().take_while(|(list, _)| list.scope == Scope::Host);
         for (list, _) in own.filter(|(_, state)| **state == ListState::Current) {
             lists.sites.insert((list.kind, roster.name().clone()));
-            lists.clusters.extend(self.own.0.keys().map(|cluster| (list.kind, cluster.clone())));
+            lists.clusters.extend(self.own_readings.keys().map(|cluster| (list.kind, cluster.clone())));
         }
-        for (site, peer) in roster.peers().iter().filter(|(_, peer)| readers::is_followed(peer)) {
+        for (site, peer) in roster.peers().iter().filter(|(_, peer)| cluster_selection::is_reporting(peer)) {
             let Some(report) = &peer.report else { continue };
             let of_host = report.lists().take_while(|(list, _)| list.scope == Scope::Host);
             for (list, _) in of_host.filter(|(_, state)| *state == ListState::Current) {
@@ -284,10 +305,12 @@ impl Facts {
         lists
     }
 
-    /// Returns the entries that count for a key: that of its cluster's reader, or for an object in a host, all.
+    /// Returns the entries to use for a key: the selected site's for an object in a member, and otherwise those of all
+    /// sites.
     fn entries_of(&self, key: &ObjectKey) -> Vec<RemoteEntry> {
-        let of_site = |(site, entries): (&SiteName, &Entries)| {
-            if self.host_lists.displaced.get(site).is_some_and(|all| all.iter().any(|one| one.contains(key))) {
+        let entry_at = |(site, entries): (&SiteName, &SiteEntries)| {
+            if self.host_lists.displaced.get(site).is_some_and(|all| all.iter().any(|registry| registry.contains(key)))
+            {
                 return None;
             }
             let mut entry = Arc::clone(entries.get(key)?);
@@ -299,17 +322,17 @@ impl Facts {
             let ages = if entries.is_agent() { self.claims.ages(site, &entry) } else { Vec::new() };
             Some(RemoteEntry { site: site.clone(), entry, ages, is_stale })
         };
-        let Scope::Member(cluster) = &key.scope else { return self.sites.iter().filter_map(of_site).collect() };
-        let reader = self.readers.get(cluster).and_then(|site| self.sites.get_key_value(site));
-        reader.and_then(of_site).into_iter().collect()
+        let Scope::Member(cluster) = &key.scope else { return self.sites.iter().filter_map(entry_at).collect() };
+        let selected_site = self.selected_sites.get(cluster).and_then(|site| self.sites.get_key_value(site));
+        selected_site.and_then(entry_at).into_iter().collect()
     }
 }
 
-fn forgotten_keys(site: &SiteName, entries: &Entries) -> impl Iterator<Item = Key> {
+fn forgotten_keys(site: &SiteName, entries: &SiteEntries) -> impl Iterator<Item = Key> {
     entries.forgotten.keys().map(|part| Key::Forgotten(site.clone(), *part))
 }
 
-/// Shortens a key or a UID for a list in a report.
+/// Hashes a key or a UID, so that a report can list many of them.
 fn hash(value: &impl serde::Serialize) -> u32 {
     stable_hash(&serde_json::to_vec(value).unwrap_or_default())
 }

@@ -1,7 +1,8 @@
-//! Lets a stale reading of a Nacos group give way to a current one of the same group.
+//! Decides when one site's current data of a Nacos group replaces another site's stale data.
 //!
-//! Nacos has no identity, and an address such as `nacos:8848` may mean another server at each site. So only an equal `id`
-//! in the settings makes two registries one.
+//! That is safe only if both read the same Nacos cluster. Nacos has no cluster ID, and an address such as `nacos:8848`
+//! may mean a different server at each site. Two registries are therefore the same only if their settings have the same
+//! `id`.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +13,12 @@ use mcdns_model::{
 
 use crate::Roster;
 
-/// Returns the stale registries of each site of which a server has a current reading.
+/// Returns each site's stale registries for which some server has current data.
 pub(super) fn displaced(roster: &Roster, is_current: impl Fn(&SiteName) -> bool) -> BTreeMap<SiteName, Vec<Registry>> {
-    let current: Vec<_> = of_servers(roster).filter(|(site, _)| is_current(site)).map(|(_, one)| one).collect();
+    let current: Vec<_> =
+        server_registries(roster).filter(|(site, _)| is_current(site)).map(|(_, registry)| registry).collect();
     let mut displaced: BTreeMap<SiteName, Vec<Registry>> = BTreeMap::new();
-    for (site, registry) in all(roster) {
+    for (site, registry) in all_registries(roster) {
         if !is_current(site) && registry.id.is_some() && current.contains(&registry) {
             displaced.entry(site.clone()).or_default().push(registry.clone());
         }
@@ -24,13 +26,15 @@ pub(super) fn displaced(roster: &Roster, is_current: impl Fn(&SiteName) -> bool)
     displaced
 }
 
-/// Returns a warning for each registry that has no `id`, and that may be one with that of another site.
+/// Returns a warning for each registry without an `id` if another site reads a group of the same name.
 pub(super) fn findings(roster: &Roster) -> impl Iterator<Item = Diagnostic> {
     let mut groups: BTreeMap<_, BTreeMap<&SiteName, bool>> = BTreeMap::new();
-    groups.extend(of_servers(roster).map(|(_, one)| ((&one.namespace, &one.prefix), BTreeMap::new())));
-    for (site, one) in all(roster) {
-        if let Some(sites) = groups.get_mut(&(&one.namespace, &one.prefix)) {
-            sites.insert(site, one.id.is_some());
+    groups.extend(
+        server_registries(roster).map(|(_, registry)| ((&registry.namespace, &registry.prefix), BTreeMap::new())),
+    );
+    for (site, registry) in all_registries(roster) {
+        if let Some(sites) = groups.get_mut(&(&registry.namespace, &registry.prefix)) {
+            sites.insert(site, registry.id.is_some());
         }
     }
     groups.into_iter().filter(|(_, sites)| sites.len() > 1).flat_map(|((_, prefix), sites)| {
@@ -46,14 +50,14 @@ pub(super) fn findings(roster: &Roster) -> impl Iterator<Item = Diagnostic> {
     })
 }
 
-fn all(roster: &Roster) -> impl Iterator<Item = (&SiteName, &Registry)> {
-    // Commands and host-only servers have other settings than their site.
+fn all_registries(roster: &Roster) -> impl Iterator<Item = (&SiteName, &Registry)> {
+    // Prefer the report: a command or a host-only server does not run with the settings of its site.
     let own = roster.own_header().map_or(&roster.options().registries, |header| &header.registries);
     let peers = roster.peers().iter().filter_map(|(site, peer)| Some((site, &peer.header()?.registries)));
-    peers.chain([(roster.name(), own)]).flat_map(|(site, all)| all.iter().map(move |one| (site, one)))
+    peers.chain([(roster.name(), own)]).flat_map(|(site, all)| all.iter().map(move |registry| (site, registry)))
 }
 
-fn of_servers(roster: &Roster) -> impl Iterator<Item = (&SiteName, &Registry)> {
+fn server_registries(roster: &Roster) -> impl Iterator<Item = (&SiteName, &Registry)> {
     let servers: Vec<_> = roster.servers().map(|(site, _)| site).chain([roster.name()]).collect();
-    all(roster).filter(move |(site, _)| servers.contains(site))
+    all_registries(roster).filter(move |(site, _)| servers.contains(site))
 }

@@ -1,7 +1,11 @@
-//! Tells a restored cordon annotation from an edited one, without writing to the inventory.
+//! Keeps a restore from undoing a cordon or an uncordon.
 //!
-//! Each site gives the edits of its annotations a version, in the header of its report. A restore gets none, or brings back
-//! an older header. Every server repeats the newest edit that it has seen, which overrides a restored annotation.
+//! A cordon is an annotation on a cluster's inventory entry, so a restore can bring back an old value. This module
+//! decides whether a changed annotation was edited or restored. It stores no version on the entry, because mcdns cannot
+//! write to every inventory.
+//!
+//! Instead, each site versions the edits in the header of its report. A restored annotation gets no new version. Every
+//! server repeats the newest edit that it has seen, and that edit overrides a restored annotation.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,17 +26,17 @@ use mcdns_model::{
 use super::{Operations, Task, replace};
 use crate::{Roster, facts::Facts};
 
-/// The last edit for each cluster of one site.
-pub type Edits = BTreeMap<ClusterName, AnnotationState>;
-/// What a source has read of the inventory entries, by the key in their API server; `None` for one that is gone.
+/// The last edit of the cordon annotation of each cluster at one site.
+pub type CordonEdits = BTreeMap<ClusterName, AnnotationState>;
+/// The observed state of inventory entries, by their key in the API server. `None` means deleted.
 pub type Sightings = BTreeMap<ObjectKey, Option<(Sighting, Evidence)>>;
 
-/// What a source knows about the origin of an annotation's state.
+/// How a source learned the state of an annotation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Evidence {
-    /// Nothing: it comes from a list, or with a new or restored object.
+    /// From a list, or from a new or restored object. This does not show whether it was edited.
     Found,
-    /// Its managed fields show that it was written after a restore had created the object.
+    /// The object's `managedFields` show that the annotation was written after a restore created the object.
     AfterRestore,
     /// A watch has shown the edit.
     Watched,
@@ -40,41 +44,42 @@ pub enum Evidence {
 
 /// The cordon annotations of all sites.
 #[derive(Debug, Default)]
-pub(super) struct Annotations {
+pub(super) struct CordonAnnotations {
     sightings: BTreeMap<ObjectKey, (Sighting, Evidence)>,
     /// The entries that were read since the last comparison.
-    fresh: BTreeSet<ObjectKey>,
-    /// The edits in the report that the host has gone back to, until their entries are read again.
-    backup: Edits,
-    own: Edits,
+    newly_read: BTreeSet<ObjectKey>,
+    /// The edits in the report that a restore brought back. Each stays until its inventory entry is read again.
+    backup: CordonEdits,
+    /// The edits for the header of this site's report.
+    own: CordonEdits,
     /// The newest edit in any report.
     pub(super) newest: BTreeMap<(SiteName, ClusterName), AnnotationState>,
-    /// The edits that a restored annotation contradicts.
-    undone: BTreeMap<(SiteName, ClusterName), AnnotationState>,
-    /// Whether their clusters are cordoned.
+    /// The edits that a restore has reverted.
+    reverted: BTreeMap<(SiteName, ClusterName), AnnotationState>,
+    /// Whether each cluster with a reverted edit should be cordoned.
     pub(super) overrides: BTreeMap<ClusterName, bool>,
     is_dirty: bool,
 }
 
-impl Annotations {
+impl CordonAnnotations {
     pub(super) fn note_sightings(&mut self, sightings: Sightings) {
         self.is_dirty = true;
         for (key, sighting) in sightings {
             if let Some(sighting) = sighting {
-                self.fresh.insert(key.clone());
+                self.newly_read.insert(key.clone());
                 self.sightings.insert(key, sighting);
             } else {
-                self.fresh.remove(&key);
+                self.newly_read.remove(&key);
                 self.sightings.remove(&key);
             }
         }
     }
 
-    pub(super) fn note_rollback(&mut self, backup: Edits) {
+    pub(super) fn note_rollback(&mut self, backup: CordonEdits) {
         (self.backup, self.is_dirty) = (backup, true);
     }
 
-    /// Returns the edits of this site, given its `entries`. A follower always starts from those of its leader.
+    /// Computes this site's edits from its inventory `entries`. A follower always starts from the leader's report.
     fn own_edits(
         &mut self,
         roster: &Roster,
@@ -82,17 +87,17 @@ impl Annotations {
         namespace: &str,
         leads: bool,
         now: Timestamp,
-    ) -> Edits {
-        let (fresh, report) = (take(&mut self.fresh), roster.own_report());
-        let Some(link) = roster.own_link() else { return Edits::new() };
-        // A restored site continues above the sequence of its lost reports, whatever its clock says.
+    ) -> CordonEdits {
+        let (newly_read, report) = (take(&mut self.newly_read), roster.own_report());
+        let Some(link) = roster.own_link() else { return CordonEdits::new() };
+        // Versions exceed the report's sequence number, so they keep rising after a restore even with a wrong clock.
         let sequence = report.and_then(|report| i64::try_from(report.sequence).ok()).unwrap_or_default();
         let listed = report.into_iter().flat_map(|report| report.clusters().map(|(name, _)| name));
         let names: BTreeSet<_> = entries.keys().chain(listed).collect();
-        let mut edits = Edits::new();
+        let mut edits = CordonEdits::new();
         for name in names.into_iter().filter(|name| link.role == SiteRole::Server || link.clusters.contains(*name)) {
             let reported = report.and_then(|report| edit_in(report, name));
-            let last = reported.into_iter().chain(self.own.get(name).filter(|_| leads)).max_by_key(|one| one.version);
+            let last = reported.into_iter().chain(self.own.get(name).filter(|_| leads)).max_by_key(|edit| edit.version);
             let fact = entries.get(name).filter(|entry| entry.origin.is_none()).and_then(|entry| fact_of(entry));
             let sighting = fact.and_then(|fact| {
                 let key =
@@ -104,11 +109,12 @@ impl Annotations {
                 continue;
             };
             let known = last.into_iter().chain(self.newest.get(&(roster.name().clone(), name.clone())));
-            let version = known.map(|one| one.version).fold(sequence, i64::max).saturating_add(1).max(now.0);
-            let mut next = advance(last, seen, *evidence, version);
-            // A resource version can rise across a restore, or fall before an edit. The restored report shows which it was.
-            let before = reported.filter(|one| *evidence != Evidence::Watched && one.seen.cordoned != seen.cordoned);
-            if (before.is_some() || fresh.contains(key))
+            let version = known.map(|edit| edit.version).fold(sequence, i64::max).saturating_add(1).max(now.0);
+            let mut next = next_state(last, seen, *evidence, version);
+            // Resource versions are unreliable around a restore, so compare with the restored report. An annotation
+            // that matches the backup was restored; any other was edited.
+            let before = reported.filter(|edit| *evidence != Evidence::Watched && edit.seen.cordoned != seen.cordoned);
+            if (before.is_some() || newly_read.contains(key))
                 && let Some((before, backup)) = before.zip(self.backup.remove(name))
             {
                 let cordoned = if backup.seen.cordoned == seen.cordoned { before.cordoned } else { seen.cordoned };
@@ -124,16 +130,17 @@ impl Annotations {
 
 impl Operations {
     /// The edits for the header of this site's report.
-    pub fn cordon_edits(&self) -> &Edits {
+    pub fn cordon_edits(&self) -> &CordonEdits {
         &self.annotations.own
     }
 
-    /// Whether [`Self::observe_clusters`] is needed although no report or cluster has changed.
-    pub(crate) fn awaits_clusters(&self) -> bool {
+    /// Whether [`Self::observe_clusters`] must run even if no report or cluster has changed.
+    pub(crate) fn has_annotation_changes(&self) -> bool {
         self.annotations.is_dirty
     }
 
-    /// Compares the annotations of all sites with their edits, as they will be once the engine has these observations.
+    /// Compares the annotations of all sites with their newest edits. It includes `observations`, which the engine does
+    /// not have yet, so that a restored annotation never takes effect.
     pub(crate) fn observe_clusters(
         &mut self,
         roster: &Roster,
@@ -145,12 +152,21 @@ impl Operations {
         let namespace = &engine.options().system_namespace;
         let known = engine.own_readings().into_iter().map(|(name, reading)| {
             let key = ObjectKey::host(ResourceKind::Cluster, namespace, &name);
-            (name, engine.existing_object(&key).filter(|one| one.origin.is_some()).cloned().unwrap_or(reading.object))
+            (
+                name,
+                engine
+                    .existing_object(&key)
+                    .filter(|object| object.origin.is_some())
+                    .cloned()
+                    .unwrap_or(reading.object),
+            )
         });
-        let observed =
-            observations.iter().filter(|one| one.key.kind == ResourceKind::Cluster && one.key.namespace == *namespace);
-        let entries =
-            known.chain(observed.filter_map(|one| Some((one.key.name.clone(), one.object.clone()?)))).collect();
+        let observed = observations.iter().filter(|observation| {
+            observation.key.kind == ResourceKind::Cluster && observation.key.namespace == *namespace
+        });
+        let entries = known
+            .chain(observed.filter_map(|observation| Some((observation.key.name.clone(), observation.object.clone()?))))
+            .collect();
         let edits = self.annotations.own_edits(roster, &entries, namespace, self.leads, now);
         let changed = replace(&mut self.annotations.own, edits);
         if self.leads {
@@ -175,8 +191,8 @@ impl Operations {
         for (site, report) in peer_reports(roster).chain(roster.own_report().map(|report| (roster.name(), &**report))) {
             for (name, edit) in report.clusters().filter_map(|(name, _)| Some((name, edit_in(report, name)?))) {
                 let key = (site.clone(), name.clone());
-                let edit = newer(merged.get(&key), edit);
-                // Most clusters have never been cordoned.
+                let edit = newer_edit(merged.get(&key), edit);
+                // Most clusters have never been cordoned, and need no statement.
                 if edit.cordoned || (edit.version, edit.amendments) != (0, 0) {
                     merged.insert(key, edit);
                 }
@@ -188,54 +204,58 @@ impl Operations {
         self.changed.extend(changed.into_iter().map(|(site, name)| Key::Annotation(site, name)));
     }
 
-    /// Finds the annotations that contradict their newest edit, and what their clusters would be without the restore.
+    /// Finds the annotations that differ from their newest edit, and whether their clusters should be cordoned.
     fn find_restored(&mut self, roster: &Roster, facts: &Facts, entries: &BTreeMap<ClusterName, Arc<Object>>) {
-        let Annotations { own, newest, undone, overrides, .. } = &mut self.annotations;
+        let CordonAnnotations { own, newest, reverted, overrides, .. } = &mut self.annotations;
         let own = entries.iter().map(|(name, entry)| (roster.name(), name, entry, own.get(name)));
         let others = peer_reports(roster).flat_map(|(site, report)| {
             report.clusters().map(move |(name, entry)| (site, name, entry, edit_in(report, name)))
         });
         let mut copies = Vec::new();
-        undone.clear();
+        reverted.clear();
         for (site, name, entry, edit) in own.chain(others).filter(|_| roster.is_server()) {
             let Some(fact) = fact_of(entry) else { continue };
             let key = (site.clone(), name.clone());
             let edit = edit.filter(|edit| edit.seen.cordoned == fact.cordoned && entry.origin.is_none());
-            let edit = edit.map(|edit| newer(newest.get(&key), edit)).filter(|edit| edit.cordoned != fact.cordoned);
+            let edit =
+                edit.map(|edit| newer_edit(newest.get(&key), edit)).filter(|edit| edit.cordoned != fact.cordoned);
             copies.push((site, name, &fact.identity, edit.as_ref().map_or(fact.cordoned, |edit| edit.cordoned)));
-            undone.extend(edit.map(|edit| (key, edit)));
+            reverted.extend(edit.map(|edit| (key, edit)));
         }
         overrides.clear();
-        // As without a restore, the chosen reader and any server that reads the same cluster can cordon it.
-        for (_, name) in undone.keys() {
-            let reader = facts.reader(name).unwrap_or(roster.name());
+        // The usual rule applies: the selected site, or any server that reads the same cluster, can cordon it.
+        for (_, name) in reverted.keys() {
+            let selected_site = facts.selected_site(name).unwrap_or(roster.name());
             let mut copies = copies.iter().filter(|(_, cluster, ..)| *cluster == name);
-            let chosen =
-                copies.clone().find(|(site, ..)| *site == reader).and_then(|(_, _, identity, _)| identity.as_ref());
+            let chosen = copies
+                .clone()
+                .find(|(site, ..)| *site == selected_site)
+                .and_then(|(_, _, identity, _)| identity.as_ref());
             let cordoned = copies.any(|&(site, _, identity, cordoned)| {
                 let is_server = roster.peers().get(site).is_none_or(|peer| peer.link.role == SiteRole::Server);
-                let is_same = identity.as_ref().zip(chosen).is_none_or(|(one, other)| one == other);
-                cordoned && (site == reader || is_server && is_same)
+                let is_same = identity.as_ref().zip(chosen).is_none_or(|(identity, other)| identity == other);
+                cordoned && (site == selected_site || is_server && is_same)
             });
             overrides.insert(name.clone(), cordoned);
         }
     }
 
-    /// Lets the restored annotations of a cluster count if an order asks for their state. Returns whether there were any.
+    /// Accepts a cluster's restored annotations as edits if an order asks for the same state. Returns whether there
+    /// were any.
     pub(super) fn accept_restored(&mut self, cluster: &ClusterName, cordoned: bool) -> bool {
-        let Annotations { newest, undone, is_dirty, .. } = &mut self.annotations;
-        let before = undone.len();
-        for (key, edit) in undone.extract_if(.., |(_, name), edit| name == cluster && edit.cordoned != cordoned) {
+        let CordonAnnotations { newest, reverted, is_dirty, .. } = &mut self.annotations;
+        let before = reverted.len();
+        for (key, edit) in reverted.extract_if(.., |(_, name), edit| name == cluster && edit.cordoned != cordoned) {
             self.changed.insert(Key::Annotation(key.0.clone(), key.1.clone()));
             newest.insert(key, AnnotationState { amendments: edit.amendments.saturating_add(1), cordoned, ..edit });
             (*is_dirty, self.is_dirty) = (true, true);
         }
-        undone.len() < before
+        reverted.len() < before
     }
 
-    /// The writes that undo a restore of this host's KubeFedClusters.
+    /// Returns the writes that correct restored annotations on this host's KubeFedClusters.
     pub(super) fn annotation_tasks(&self, engine: &Engine) -> BTreeMap<ClusterName, Task> {
-        let own = self.annotations.undone.iter().filter(|((site, name), edit)| {
+        let own = self.annotations.reverted.iter().filter(|((site, name), edit)| {
             *site == self.context.own && engine.own_cordon_annotation(name) == Some(!edit.cordoned)
         });
         let tasks = own.map(|((_, name), edit)| {
@@ -247,8 +267,8 @@ impl Operations {
     }
 }
 
-/// Returns the last edit once the entry has been `seen`. A new edit gets this `version`.
-fn advance(last: Option<&AnnotationState>, seen: &Sighting, evidence: Evidence, version: i64) -> AnnotationState {
+/// Returns the state after a new observation of the inventory entry. If that shows an edit, it gets this `version`.
+fn next_state(last: Option<&AnnotationState>, seen: &Sighting, evidence: Evidence, version: i64) -> AnnotationState {
     let mut next = AnnotationState { version, amendments: 0, cordoned: seen.cordoned, seen: seen.clone() };
     let Some(last) = last else {
         return AnnotationState { version: if evidence == Evidence::Found { 0 } else { version }, ..next };
@@ -257,13 +277,13 @@ fn advance(last: Option<&AnnotationState>, seen: &Sighting, evidence: Evidence, 
     let is_edit = match evidence {
         Evidence::Watched => has_changed || is_new,
         Evidence::AfterRestore if seen.created > last.seen.created => true,
-        _ => (has_changed || is_new) && follows(seen, &last.seen),
+        _ => (has_changed || is_new) && follows_without_restore(seen, &last.seen),
     };
     if !is_edit {
         (next.version, next.cordoned) = (last.version, last.cordoned);
     }
     if !is_new {
-        // `kubectl replace` can remove the label and bring it back.
+        // Remember the restore label, because `kubectl replace` can remove it and bring it back.
         next.seen.restore = seen.restore.clone().or_else(|| last.seen.restore.clone());
         next.seen.written = seen.written.filter(|_| has_changed || seen.cordoned).max(last.seen.written);
         if !has_changed {
@@ -273,8 +293,8 @@ fn advance(last: Option<&AnnotationState>, seen: &Sighting, evidence: Evidence, 
     next
 }
 
-/// Whether nothing shows a restore between two sightings.
-fn follows(seen: &Sighting, before: &Sighting) -> bool {
+/// Whether `seen` can follow `before` without a restore in between.
+fn follows_without_restore(seen: &Sighting, before: &Sighting) -> bool {
     let is_earlier_cordon =
         seen.cordoned && seen.created == before.created && seen.written.is_some() && seen.written <= before.written;
     !is_earlier_cordon
@@ -282,14 +302,15 @@ fn follows(seen: &Sighting, before: &Sighting) -> bool {
         && (seen.created, seen.revision) >= (before.created, before.revision)
 }
 
-/// Returns the edit that counts. A site that has lost its report cannot date its annotations, so their entries decide.
-fn newer(known: Option<&AnnotationState>, stated: &AnnotationState) -> AnnotationState {
-    let Some(known) = known else { return stated.clone() };
-    let is_undated = stated.version == 0 && stated.cordoned == stated.seen.cordoned;
-    if is_undated && stated.cordoned != known.cordoned && follows(&stated.seen, &known.seen) {
-        AnnotationState { version: known.version, amendments: known.amendments.saturating_add(1), ..stated.clone() }
+/// Returns the newer of two edits. A site that has lost its report has no versions, so the metadata of the inventory
+/// entry decides in that case.
+fn newer_edit(known: Option<&AnnotationState>, reported: &AnnotationState) -> AnnotationState {
+    let Some(known) = known else { return reported.clone() };
+    let is_unversioned = reported.version == 0 && reported.cordoned == reported.seen.cordoned;
+    if is_unversioned && reported.cordoned != known.cordoned && follows_without_restore(&reported.seen, &known.seen) {
+        AnnotationState { version: known.version, amendments: known.amendments.saturating_add(1), ..reported.clone() }
     } else {
-        known.max(stated).clone()
+        known.max(reported).clone()
     }
 }
 

@@ -1,16 +1,20 @@
-//! Cordons and drains across sites.
+//! Shares cordons and drains between servers.
+//!
+//! An operator may cordon or drain any cluster at any server, even while the site that has the cluster or the Drain is
+//! down. Commands therefore write an *order*, which all servers apply. This module decides which cordons and drain
+//! schedules apply, and which objects the leader must update.
 //!
 //! ```text
-//!   command ─► annotation of the own Site ─► order ─► every server's report ─► engine
+//!   command ─► annotation on a local Site ─► order ─► every server's report ─► engine
 //!                                              └─► the leader that has the object annotates or deletes it
 //!
 //!   one site advances a schedule ─► every server repeats it, with the state of its publishers ─► confirmation
 //! ```
 //!
-//! Every server repeats what it has learnt, so nothing depends on the site where it began.
+//! Every server repeats orders and schedules in its own report, so they survive the loss of the site that issued them.
 
 mod annotations;
-mod deletions;
+mod drain_deletions;
 mod orders;
 mod schedules;
 
@@ -28,34 +32,35 @@ use mcdns_model::{
     },
 };
 
-pub use self::annotations::{Edits, Evidence, Sightings};
-use self::{annotations::Annotations, deletions::Deletions};
-use crate::{Roster, config::SharedConfig};
+pub use self::annotations::{CordonEdits, Evidence, Sightings};
+use self::{annotations::CordonAnnotations, drain_deletions::DrainDeletions};
+use crate::{DrainSchedules, EngineChanges, Roster, config::SharedConfig};
 
 /// An input from this site.
 #[derive(Debug, Clone)]
 pub enum Event {
-    /// The orders in the annotations of the own Site.
+    /// The orders in the annotations of this site's Site object.
     Orders(Orders),
     /// Inventory entries that were listed, created, restored or deleted, or whose annotation has changed.
     Sightings(Sightings),
-    /// The report in the host has gone back to one with these edits.
-    RolledBack(Edits),
-    /// Who writes the zones of this site's publishers.
+    /// A restore has replaced the report in the host with an older one, which has these edits.
+    RolledBack(CordonEdits),
+    /// Which site writes each zone of this site's publishers.
     Publications(Vec<Publication>),
-    /// How far this site's publishers are with a drain.
+    /// The progress of this site's publishers with a drain.
     Deliveries(DrainCheckpoint, Vec<Delivery>),
 }
 
-/// A write to the host that is due at the leader.
+/// A write to the host that the leader must make.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Task {
     /// Sets the cordon annotation of a KubeFedCluster to a reason, or removes it.
     Annotate(ClusterName, Option<String>),
     /// Deletes the Drain with this name and UID.
     DeleteDrain(Arc<str>, Arc<str>),
-    /// Removes the annotation of a reported order from the Site of this name.
-    Clear(SiteName, String),
+    /// Removes an order's annotation once the report has the order. The fields are the Site's name and the annotation
+    /// key.
+    ClearOrder(SiteName, String),
 }
 
 /// The orders, schedules and publishers of all servers.
@@ -63,46 +68,50 @@ pub enum Task {
 pub struct Operations {
     /// The statements in each server's report, including that of this site.
     received: BTreeMap<SiteName, BTreeMap<Key, Statement>>,
-    inbox: Orders,
+    /// The orders in the annotations of this site's Site object.
+    annotated_orders: Orders,
     publications: Option<Vec<Publication>>,
     deliveries: BTreeMap<Arc<str>, (DrainCheckpoint, Vec<Delivery>)>,
-    context: Context,
+    context: SiteContext,
+    /// The newest order on each subject from any server.
     orders: BTreeMap<Subject, Order>,
-    /// The unsettled orders that the annotations agree with.
-    met: BTreeMap<Subject, Order>,
-    annotations: Annotations,
-    deletions: Deletions,
+    /// The pending orders that the cordon annotations already match, as far as this site knows.
+    fulfilled: BTreeMap<Subject, Order>,
+    annotations: CordonAnnotations,
+    deletions: DrainDeletions,
+    /// The schedule of each drain and this site's progress with it, for the report.
     progress: BTreeMap<Arc<str>, Arc<Progress>>,
     tasks: Vec<Task>,
     changed: BTreeSet<Key>,
     is_dirty: bool,
-    /// The host has been listed.
+    /// The initial sync of the host is complete.
     is_synced: bool,
     /// This replica writes the report.
     leads: bool,
-    /// The engine's revision of drains and the leadership at the last review, if nothing else has changed since.
+    /// The engine's revision of drains and the leadership at the last review. `None` forces the next review.
     reviewed: Option<(u64, bool)>,
 }
 
-/// What the roster and the configuration say. It is empty without a link.
+/// The relevant state of the roster and the configuration. It is empty if this site is not linked.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Context {
+struct SiteContext {
     own: SiteName,
     /// All servers, including this one.
     servers: BTreeMap<SiteName, Contact>,
-    /// Those whose newest report is refused.
+    /// The servers whose newest report was refused.
     refused: BTreeSet<SiteName>,
-    /// The site that advances drains.
-    advancer: Option<SiteName>,
+    /// The site that advances drains: the coordinator or, while that does not report, the first reporting server by
+    /// name.
+    scheduling_site: Option<SiteName>,
     /// The UID of each Drain at each site.
     copies: BTreeMap<Arc<str>, BTreeMap<SiteName, Arc<str>>>,
     /// The stamp version of each copy, by UID.
     revisions: BTreeMap<Arc<str>, i64>,
-    /// The Drains whose copy at this site is not the one in force.
+    /// The Drains whose copy at this site is superseded.
     superseded: BTreeSet<Arc<str>>,
 }
 
-impl Context {
+impl SiteContext {
     fn of(roster: &Roster, config: &SharedConfig, namespace: &str) -> Self {
         if !roster.is_linked() {
             return Self::default();
@@ -122,7 +131,7 @@ impl Context {
             }
         }
         let coordinator = roster.coordinator();
-        this.advancer = candidates.into_iter().min_by_key(|name| (Some(*name) != coordinator, *name)).cloned();
+        this.scheduling_site = candidates.into_iter().min_by_key(|name| (Some(*name) != coordinator, *name)).cloned();
         for (name, site, uid, revision) in config.drain_copies(roster.name()) {
             let key = ObjectKey::host(ResourceKind::Drain, namespace, &name);
             if site == this.own && config.superseded(&key).is_some() {
@@ -136,11 +145,11 @@ impl Context {
 }
 
 impl Operations {
-    /// Takes an input from this site.
+    /// Records an input from this site.
     pub fn handle(&mut self, event: Event) {
         self.is_dirty = true;
         match event {
-            Event::Orders(orders) => self.inbox = orders,
+            Event::Orders(orders) => self.annotated_orders = orders,
             Event::Sightings(sightings) => self.annotations.note_sightings(sightings),
             Event::RolledBack(edits) => {
                 self.annotations.note_rollback(edits);
@@ -156,14 +165,14 @@ impl Operations {
         }
     }
 
-    /// Notes whether the host has been listed, and whether this replica leads.
+    /// Records whether the initial sync of the host is complete, and whether this replica is the leader.
     pub(crate) fn set_progress(&mut self, is_synced: bool, leads: bool) {
         self.is_dirty |= self.is_synced != is_synced;
         (self.is_synced, self.leads) = (is_synced, leads);
     }
 
-    /// Takes a change in the report of a server, which may be this one.
-    pub fn receive(&mut self, site: &SiteName, key: &Key, statement: Option<&Statement>) {
+    /// Records a changed statement in the report of a server, which may be this site.
+    pub(crate) fn receive(&mut self, site: &SiteName, key: &Key, statement: Option<&Statement>) {
         self.is_dirty = true;
         let statements = self.received.entry(site.clone()).or_default();
         match statement {
@@ -172,15 +181,21 @@ impl Operations {
         };
     }
 
-    /// Gives the engine the cordons and drains for its next update. Returns whether an update is needed.
-    pub fn resolve(&mut self, roster: &Roster, config: &SharedConfig, engine: &mut Engine) -> bool {
-        let context = Context::of(roster, config, &engine.options().system_namespace);
-        let mut is_changed = false;
+    /// Adds the cordons and drain schedules of all servers to `changes`.
+    pub(crate) fn resolve(
+        &mut self,
+        roster: &Roster,
+        config: &SharedConfig,
+        engine: &Engine,
+        changes: &mut EngineChanges,
+    ) {
+        let context = SiteContext::of(roster, config, &engine.options().system_namespace);
         if std::mem::take(&mut self.is_dirty) || context != self.context {
             (self.context, self.reviewed) = (context, None);
             self.merge_deletions();
             if roster.is_linked() {
                 self.merge_orders();
+                changes.drains = Some(DrainSchedules::Shared(self.shared_drains()));
             } else {
                 let keys: Vec<_> = self.keys().collect();
                 self.changed.extend(keys);
@@ -188,15 +203,15 @@ impl Operations {
                 self.progress.clear();
                 self.tasks.clear();
                 self.deletions.note_loss();
+                changes.drains = Some(DrainSchedules::Local);
             }
-            is_changed = engine.set_shared_drains(roster.is_linked().then(|| self.shared_drains()));
         }
-        engine.set_ordered_cordons(self.ordered_cordons()) || is_changed
+        changes.cordons = Some(self.ordered_cordons());
     }
 
-    /// Updates this site's statements after the engine has applied what [`Self::resolve`] gave it. Returns whether to
-    /// resolve again.
-    pub fn review(&mut self, roster: &Roster, engine: &Engine, leads: bool, now: Timestamp) -> bool {
+    /// Updates this site's statements and tasks once the engine has applied the result of [`Self::resolve`]. Returns
+    /// whether another round is needed.
+    pub(crate) fn review(&mut self, roster: &Roster, engine: &Engine, leads: bool, now: Timestamp) -> bool {
         if !self.is_dirty {
             self.review_deletions(engine, leads, now);
             self.review_orders(roster, engine, leads);
@@ -208,20 +223,20 @@ impl Operations {
         self.is_dirty
     }
 
-    /// The writes that the last review found due.
+    /// The writes that the leader must make, as of the last round.
     pub fn tasks(&self) -> &[Task] {
         &self.tasks
     }
 
     /// The publishers in a server's report.
     pub fn publications(&self, site: &str) -> &[Publication] {
-        match self.stated(site, &Key::Publications) {
+        match self.reported_statement(site, &Key::Publications) {
             Some(Statement::Publications(publications)) => publications,
             _ => &[],
         }
     }
 
-    /// Takes the keys of this site's statements that have changed.
+    /// Returns the keys of this site's statements that have changed since the last call.
     pub fn take_changed(&mut self) -> BTreeSet<Key> {
         std::mem::take(&mut self.changed)
     }
@@ -240,7 +255,7 @@ impl Operations {
         match key {
             Key::Order(subject) => {
                 let order = self.orders.get(subject)?;
-                Some(Statement::Order(order.clone(), self.met.get(subject) == Some(order)))
+                Some(Statement::Order(order.clone(), self.fulfilled.get(subject) == Some(order)))
             }
             Key::Drain(name) => self.progress.get(name).cloned().map(Statement::Drain),
             Key::Annotation(site, cluster) => {
@@ -253,7 +268,8 @@ impl Operations {
         }
     }
 
-    fn stated(&self, site: &str, key: &Key) -> Option<&Statement> {
+    /// Returns a statement in the report of a server.
+    fn reported_statement(&self, site: &str, key: &Key) -> Option<&Statement> {
         self.received.get(site)?.get(key)
     }
 }

@@ -1,8 +1,11 @@
-//! Orders: cordons, uncordons and removals of drains.
+//! Applies the orders that `mcdns cordon`, `uncordon` and `undrain` write.
 //!
-//! An order on a cordon overrides the cluster's annotations until the servers have seen them agree with it. It is then
-//! *settled*, and remains only as a tombstone for older orders. A removal names UIDs and stamp versions, so it hits a
-//! restored drain but no later one.
+//! The object that a command concerns may be at another site. A cordon or uncordon order therefore overrides the
+//! cluster's annotations until the servers report that the annotations match it. The order is then *settled*: the
+//! annotations decide again, and it remains only to override older orders.
+//!
+//! An order to remove a Drain names UIDs and stamp versions. It thus applies to a restored Drain, but not to a new one
+//! with the same name.
 
 use std::{
     cmp::Reverse,
@@ -22,8 +25,8 @@ use mcdns_model::{
 use super::{Operations, Task, replace};
 use crate::Roster;
 
-/// The number of removals that stay after all servers have seen them. A restored site issues older ones again.
-const SPARE_TOMBSTONES: usize = 200;
+/// The number of removal orders that are kept after their Drains are gone. A restored site issues older ones again.
+const KEPT_REMOVAL_ORDERS: usize = 200;
 
 impl Operations {
     /// Returns the order that cordons a cluster with a reason, or uncordons it.
@@ -36,7 +39,7 @@ impl Operations {
         Order { subject, version, reason, is_settled: false }
     }
 
-    /// The reason of a cordon that an order keeps in force.
+    /// Returns the reason of a cordon whose order is not settled yet.
     pub fn cordon_reason(&self, cluster: &str) -> Option<&str> {
         self.orders.get(&Subject::Cordon(cluster.into())).filter(|order| !order.is_settled)?.reason.as_deref()
     }
@@ -64,23 +67,25 @@ impl Operations {
         self.orders.contains_key(&Subject::Removal(uid.clone()))
     }
 
+    /// Returns the UID of each site's copy of a Drain, except those that an order has removed.
     pub(super) fn live_copies(&self, drain: &str) -> BTreeMap<SiteName, Arc<str>> {
         let mut copies = self.context.copies.get(drain).cloned().unwrap_or_default();
         copies.retain(|_, uid| !self.has_removal(uid));
         copies
     }
 
-    /// Keeps the greatest order on each subject, and drops the oldest removals that no report needs.
+    /// Keeps the newest order on each subject, and drops the oldest removal orders whose Drains are gone.
     pub(super) fn merge_orders(&mut self) {
-        let stated = self.received.values().flat_map(BTreeMap::values).filter_map(|statement| match statement {
+        let reported = self.received.values().flat_map(BTreeMap::values).filter_map(|statement| match statement {
             Statement::Order(order, _) => Some(order),
             _ => None,
         });
-        let all: BTreeSet<&Order> = stated.chain(self.inbox.values()).chain(self.orders.values()).collect();
+        let all: BTreeSet<&Order> =
+            reported.chain(self.annotated_orders.values()).chain(self.orders.values()).collect();
         let uids = self.context.copies.values().flat_map(BTreeMap::values);
         let uids: BTreeSet<_> = uids.collect();
         let mut merged: BTreeMap<_, _> = all.into_iter().map(|order| (order.subject.clone(), order.clone())).collect();
-        // A restored copy has a new UID. It must stay removed if its stamp changes.
+        // A restored copy has a new UID. Add an order for that UID, so that it stays removed if its stamp changes.
         for (name, copies) in &self.context.copies {
             for uid in copies.values() {
                 if let Some(order) = merged.get(&Subject::Revision(name.clone(), self.context.revisions[uid])).cloned()
@@ -91,29 +96,31 @@ impl Operations {
             }
         }
         let is_removed = |uid: &Arc<str>| merged.contains_key(&Subject::Removal(uid.clone()));
-        let spare = merged.values().filter(|order| match &order.subject {
+        let unused = merged.values().filter(|order| match &order.subject {
             Subject::Cordon(_) => false,
             Subject::Removal(uid) => !uids.contains(uid),
             Subject::Revision(name, _) => {
                 !self.context.copies.get(name).is_some_and(|all| all.values().any(is_removed))
             }
         });
-        let spare: BTreeSet<_> = spare.map(|order| (Reverse(order.version), order.subject.clone())).collect();
-        for (_, subject) in spare.iter().skip(SPARE_TOMBSTONES) {
+        let unused: BTreeSet<_> = unused.map(|order| (Reverse(order.version), order.subject.clone())).collect();
+        for (_, subject) in unused.iter().skip(KEPT_REMOVAL_ORDERS) {
             merged.remove(subject);
         }
         self.changed.extend(replace(&mut self.orders, merged).into_iter().map(Key::Order));
     }
 
+    /// Returns whether each cluster is cordoned, where an order or a reverted edit overrides its annotation.
     pub(super) fn ordered_cordons(&self) -> BTreeMap<ClusterName, bool> {
         let ordered =
             self.orders.values().filter_map(|order| Some((pending_cluster(order)?.clone(), order.reason.is_some())));
         self.annotations.overrides.clone().into_iter().chain(ordered).collect()
     }
 
-    /// Lets the leader compare the orders with the objects, and settle them.
+    /// At the leader, compares the pending orders with the annotations. Settles those that match everywhere, and plans
+    /// the writes to this host.
     pub(super) fn review_orders(&mut self, roster: &Roster, engine: &Engine, leads: bool) {
-        let mut met = BTreeMap::new();
+        let mut fulfilled = BTreeMap::new();
         let mut tasks = if leads { self.annotation_tasks(engine) } else { BTreeMap::new() };
         let pending = self.orders.values().filter_map(|order| Some((pending_cluster(order)?.clone(), order.clone())));
         for (cluster, order) in pending.filter(|_| leads).collect::<Vec<_>>() {
@@ -123,46 +130,49 @@ impl Operations {
             } else if engine.own_cordon_annotation(&cluster) == Some(!is_cordon) {
                 tasks.insert(cluster.clone(), Task::Annotate(cluster, order.reason));
             } else if engine.has_cordon_annotation(&cluster) == is_cordon {
-                if self.is_met_everywhere(roster, &cluster, &order) {
+                if self.is_fulfilled_everywhere(roster, &cluster, &order) {
                     self.changed.insert(Key::Order(order.subject.clone()));
                     self.orders.insert(order.subject.clone(), Order { is_settled: true, ..order });
                     self.is_dirty = true;
                 } else {
-                    met.insert(order.subject.clone(), order);
+                    fulfilled.insert(order.subject.clone(), order);
                 }
             }
         }
-        self.changed.extend(replace(&mut self.met, met).into_iter().map(Key::Order));
-        self.tasks = tasks.into_values().chain(self.cleanups().filter(|_| leads)).collect();
+        self.changed.extend(replace(&mut self.fulfilled, fulfilled).into_iter().map(Key::Order));
+        self.tasks = tasks.into_values().chain(self.cleanup_tasks().filter(|_| leads)).collect();
     }
 
-    /// A server that does not report counts only if it may have the cluster, whose annotation it must still change.
-    fn is_met_everywhere(&self, roster: &Roster, cluster: &ClusterName, order: &Order) -> bool {
-        let (key, met) = (Key::Order(order.subject.clone()), Statement::Order(order.clone(), true));
-        let is_concerned = |site: &str| {
+    /// Whether all servers report that their annotations match an order. A silent or leaderless server is awaited only
+    /// if it has the cluster, because it must then still change its annotation.
+    fn is_fulfilled_everywhere(&self, roster: &Roster, cluster: &ClusterName, order: &Order) -> bool {
+        let (key, fulfilled) = (Key::Order(order.subject.clone()), Statement::Order(order.clone(), true));
+        let has_cluster = |site: &str| {
             let report = roster.peers().get(site).and_then(|peer| peer.report.as_ref());
             report.is_some_and(|report| report.clusters().any(|(name, _)| name == cluster))
         };
         let mut servers = self.context.servers.iter();
         roster.unreported().next().is_none()
             && servers.all(|(site, contact)| {
-                self.stated(site, &key) == Some(&met) || *contact != Contact::Heard && !is_concerned(site)
+                self.reported_statement(site, &key) == Some(&fulfilled)
+                    || *contact != Contact::Heard && !has_cluster(site)
             })
     }
 
-    /// The removed Drains in this host, and the annotations whose orders this site's report has taken over.
-    fn cleanups(&self) -> impl Iterator<Item = Task> {
+    /// Returns the tasks that delete this host's removed Drains, and the annotations of orders that the report now has.
+    fn cleanup_tasks(&self) -> impl Iterator<Item = Task> {
         let own = &self.context.own;
         let removed = self.context.copies.iter().filter_map(move |(name, copies)| {
             let uid = copies.get(own).filter(|uid| self.has_removal(uid))?;
             Some(Task::DeleteDrain(name.clone(), uid.clone()))
         });
-        let reported =
-            self.inbox.iter().filter(move |(_, order)| match self.stated(own, &Key::Order(order.subject.clone())) {
+        let reported = self.annotated_orders.iter().filter(move |(_, order)| {
+            match self.reported_statement(own, &Key::Order(order.subject.clone())) {
                 Some(Statement::Order(reported, _)) => reported >= *order,
                 _ => !self.orders.contains_key(&order.subject),
-            });
-        removed.chain(reported.map(move |(key, _)| Task::Clear(own.clone(), key.clone())))
+            }
+        });
+        removed.chain(reported.map(move |(key, _)| Task::ClearOrder(own.clone(), key.clone())))
     }
 }
 

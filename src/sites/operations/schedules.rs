@@ -1,4 +1,8 @@
-//! The schedules of drains: which one counts, who advances it, and when all servers have confirmed it.
+//! Gives each drain one schedule at all servers.
+//!
+//! A drain moves traffic in steps, and some steps must wait until all servers and publishers have applied the previous
+//! one. One site advances the schedule, and every server reports its progress. This module decides which schedule
+//! applies, and when a step is confirmed.
 
 use std::{
     cmp::Reverse,
@@ -22,12 +26,13 @@ use super::{Operations, replace};
 const MAX_REVISIONS: usize = 20;
 
 impl Operations {
+    /// Returns the state of each drain for the engine.
     pub(super) fn shared_drains(&self) -> BTreeMap<Arc<str>, SharedDrain> {
-        let stated = self.received.values().flat_map(BTreeMap::keys).filter_map(|key| match key {
+        let reported = self.received.values().flat_map(BTreeMap::keys).filter_map(|key| match key {
             Key::Drain(name) => Some(name),
             _ => None,
         });
-        let names: BTreeSet<_> = stated.chain(self.progress.keys()).chain(self.context.copies.keys()).collect();
+        let names: BTreeSet<_> = reported.chain(self.progress.keys()).chain(self.context.copies.keys()).collect();
         let silent = self.context.servers.iter().filter(|(_, contact)| matches!(contact, Contact::Silent(_)));
         let shared = |name: &Arc<str>| {
             let schedule = self.schedule(name);
@@ -43,6 +48,7 @@ impl Operations {
         names.into_iter().map(|name| (name.clone(), shared(name))).collect()
     }
 
+    /// Updates this site's progress with each drain. The leader also issues the schedules that are due.
     pub(super) fn review_drains(&mut self, engine: &Engine, leads: bool, now: Timestamp) {
         let (mut progress, mut known) = (BTreeMap::new(), std::mem::take(&mut self.deliveries));
         for drain in engine.shared_drains() {
@@ -74,25 +80,27 @@ impl Operations {
     }
 
     fn progress_at(&self, site: &str, name: &Arc<str>) -> Option<&Progress> {
-        let Statement::Drain(progress) = self.stated(site, &Key::Drain(name.clone()))? else { return None };
+        let Statement::Drain(progress) = self.reported_statement(site, &Key::Drain(name.clone()))? else { return None };
         Some(progress)
     }
 
-    /// Returns the schedule in force. If two sites have started a drain separately, the earlier start wins, so that no
-    /// traffic returns.
+    /// Returns the schedule that applies. If two sites have started a drain separately, the earlier start wins, so that
+    /// no traffic returns to the drained cluster.
     fn schedule(&self, name: &Arc<str>) -> Option<&Schedule> {
         let live = self.live_copies(name);
         let is_current = |schedule: &&Schedule| {
             let copies = &schedule.copies;
-            // `unlink` replaces the copy of the site that leaves.
+            // `mcdns unlink` recreates the leaving site's copy at another site, with a new UID.
             let has_moved = live.is_empty() || copies.keys().any(|site| !self.context.servers.contains_key(site));
             let is_restored = live.values().any(|uid| schedule.revisions.contains(&self.context.revisions[uid]));
             copies.iter().any(|(site, uid)| live.get(site) == Some(uid))
                 || (has_moved || is_restored) && !copies.values().any(|uid| self.has_removal(uid))
         };
-        let stated = self.received.keys().filter_map(|site| self.progress_at(site, name));
-        let all = stated.chain(self.progress.get(name).map(|own| &**own)).map(|progress| &progress.schedule);
-        all.filter(is_current).max_by_key(|&one| (one.round, Reverse(one.status.start), one.version, &one.author))
+        let reported = self.received.keys().filter_map(|site| self.progress_at(site, name));
+        let all = reported.chain(self.progress.get(name).map(|own| &**own)).map(|progress| &progress.schedule);
+        all.filter(is_current).max_by_key(|&schedule| {
+            (schedule.round, Reverse(schedule.status.start), schedule.version, &schedule.author)
+        })
     }
 
     /// Returns the schedule that this site's leader issues now, if any.
@@ -103,13 +111,15 @@ impl Operations {
         let status = match drain.status {
             // Only this host has the status, so the drain began before the link.
             Some(status) if current.is_none_or(|current| status.start < current.status.start) => status.clone(),
-            _ if self.context.advancer.as_ref() != Some(&self.context.own) => return None,
+            _ if self.context.scheduling_site.as_ref() != Some(&self.context.own) => return None,
             _ => {
                 let current = current.filter(|current| current.spec == *drain.spec);
                 let confirmation = current.and_then(|current| self.confirmation(drain.name, current).ok());
                 let next = engine.advance_drain(drain.name, confirmation, now)?;
                 let is_known = |current: &Schedule| {
-                    current.copies == copies && current.revisions == revisions && !self.has_rival(drain.name, current)
+                    current.copies == copies
+                        && current.revisions == revisions
+                        && !self.has_version_conflict(drain.name, current)
                 };
                 if Some(&next) == drain.status && current.is_some_and(is_known) {
                     return None;
@@ -128,14 +138,15 @@ impl Operations {
         })
     }
 
-    /// Whether an earlier leader of the author has used the same version for another schedule.
-    fn has_rival(&self, name: &Arc<str>, schedule: &Schedule) -> bool {
-        let mut stated = self.received.keys().filter_map(|site| Some(&self.progress_at(site, name)?.schedule));
-        stated.any(|other| (other.version, &other.author) == (schedule.version, &schedule.author) && other != schedule)
+    /// Whether a report has a different schedule with the same author and version, as after a change of leader.
+    fn has_version_conflict(&self, name: &Arc<str>, schedule: &Schedule) -> bool {
+        let mut reported = self.received.keys().filter_map(|site| Some(&self.progress_at(site, name)?.schedule));
+        reported
+            .any(|other| (other.version, &other.author) == (schedule.version, &schedule.author) && other != schedule)
     }
 
-    /// Confirms a schedule once every server that is not silent answers by it, and all their publishers have it.
-    /// Otherwise returns what is missing. This site also counts by its report, which its other replicas follow.
+    /// Confirms a schedule once every server that is not silent has applied it, and so have their publishers. Otherwise
+    /// returns what is missing. Even this site is judged by its report, because its other replicas follow that.
     fn confirmation(&self, name: &Arc<str>, schedule: &Schedule) -> Result<Confirmation, Vec<String>> {
         let servers = self.context.servers.iter().filter(|(_, contact)| !matches!(contact, Contact::Silent(_)));
         let (mut confirmed, mut awaited, mut fixed_ttl) = (BTreeMap::new(), BTreeSet::new(), 0);
@@ -156,11 +167,13 @@ impl Operations {
             for Delivery { publisher, zone, fixed_ttl: own } in *deliveries {
                 let at_holder = || {
                     let mut publications = self.publications(site).iter();
-                    let holder =
-                        publications.find(|one| one.publisher == *publisher && one.zone == *zone)?.holder.as_ref()?;
-                    // If the holder has another name for the publisher, all those of the zone count.
-                    let of_zone = confirmed.get(holder)?.iter().filter(|one| one.zone == *zone);
-                    of_zone.min_by_key(|one| (one.publisher != *publisher, one.fixed_ttl))?.fixed_ttl
+                    let holder = publications
+                        .find(|publication| publication.publisher == *publisher && publication.zone == *zone)?
+                        .holder
+                        .as_ref()?;
+                    // If the lease holder has another name for the publisher, wait for all its publishers of the zone.
+                    let of_zone = confirmed.get(holder)?.iter().filter(|delivery| delivery.zone == *zone);
+                    of_zone.min_by_key(|delivery| (delivery.publisher != *publisher, delivery.fixed_ttl))?.fixed_ttl
                 };
                 match own.or_else(at_holder) {
                     Some(ttl) => fixed_ttl = ttl.max(fixed_ttl),

@@ -1,4 +1,7 @@
-//! The dynamic records of a zone as one site stores them.
+//! The stored form of a zone's dynamic records.
+//!
+//! A site stores the records as a master file, which operators may edit, and their versions in a separate text. This
+//! module defines that text.
 
 use std::{collections::BTreeMap, fmt, str::FromStr, sync::Arc};
 
@@ -12,8 +15,8 @@ pub struct Document {
     pub records: Arc<DynamicRecords>,
     /// Empty at a site that was never linked.
     pub versions: Arc<Versions>,
-    /// The Unix time of the last update that got no version; 0 if it is unknown.
-    pub updated: u64,
+    /// The Unix time of the last update that was stored without versions, if that is known.
+    pub updated: Option<u64>,
 }
 
 /// The version and origin of each entry, and whether it is present. The text form has these lines, in hexadecimal:
@@ -25,7 +28,7 @@ pub struct Document {
 /// | `+ID VERSION`, `-ID VERSION` | An addition, a deletion. A third field `i` stands for [`Entry::imported`] |
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Versions {
-    /// The entries have no content.
+    /// Each entry without its content, and whether it is present (true) or deleted.
     pub(super) entries: BTreeMap<EntryId, (Entry, bool)>,
     pub(super) progress: Progress,
 }

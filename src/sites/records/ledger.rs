@@ -1,4 +1,11 @@
-//! The dynamic records of one zone as a last-writer-wins set: sites that have merged each other's ledgers agree.
+//! Merges the dynamic records of one zone from several sites.
+//!
+//! Sites accept updates independently, also during a partition. A *ledger* has a version for every addition and
+//! deletion, and the last writer wins. Sites that have merged each other's ledgers have the same records.
+//!
+//! Old deletions are dropped to limit the size. A version vector ([`Progress`]) then distinguishes a deleted record
+//! from one that a site has never seen. Records from before the first link have no version, and are *imported* with
+//! version 0.
 
 use std::{
     cmp::Reverse,
@@ -18,8 +25,12 @@ use crate::{Roster, digests::stable_hash};
 
 /// The size limit of a dynamic RRset in a message, which leaves room for signatures.
 pub const MAX_RRSET: usize = 60_000;
-/// How many deletions stay although all servers have stored them. [`Progress`] stands in for older ones.
+/// The number of deletions that are kept even after all servers have stored them. [`Progress`] covers older ones.
 pub(super) const KEPT_DELETIONS: usize = 2000;
+/// The stored origin of a manual edit that has no version yet.
+const MANUAL_EDIT: Origin = 0;
+/// The stored origin of records that were imported while the site had no link.
+const UNLINKED_IMPORT: Origin = Origin::MAX;
 
 /// The newest known addition or deletion of each entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -28,62 +39,70 @@ pub struct Ledger {
     pub(super) progress: Progress,
 }
 
-/// Identifies the link of the own site. The default stands for none.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+/// Identifies this site's link. Linking the site again gives another value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OwnLink {
+    /// The origin of the records that are imported under this link.
     pub(super) id: Origin,
-    /// The Unix time of the link, or more.
+    /// The epoch of the link, which is at least the Unix time of its creation.
     pub(super) epoch: u64,
 }
 
-/// The last change that one process has made.
+/// The origin and version of the last change that this process made.
 ///
-/// It exists only in memory, so no backup has it. A process continues its origin only in a ledger that has all its earlier
-/// changes. A version therefore never covers one that a restore has lost.
+/// It is never stored, so a restore cannot set it back. If the ledger lacks this change, the ledger was restored, and
+/// the process starts a new origin. The version vector therefore never claims a change that the restore has lost.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Author {
+pub struct LastWrite {
     origin: Origin,
     version: u64,
 }
 
 impl OwnLink {
-    /// The link that the own Site describes.
-    pub fn of(roster: &Roster) -> Self {
+    /// Returns this site's link, or `None` if it is not linked.
+    pub fn of(roster: &Roster) -> Option<Self> {
         let name = u64::from(stable_hash(roster.name().as_bytes())) << 32;
-        roster.own_link().map(|link| Self { id: name ^ link.epoch, epoch: link.epoch }).unwrap_or_default()
+        roster.own_link().map(|link| Self { id: name ^ link.epoch, epoch: link.epoch })
     }
 }
 
 impl Ledger {
-    /// Where the records differ from their versions, someone has edited them, and that is the newer change. Without any
-    /// versions, they are imported under the `link`.
-    pub fn new(document: &Document, link: OwnLink) -> Self {
+    /// Reads a stored document. A difference between its records and its versions is a manual edit, and counts as the
+    /// newer change. If it has no versions at all, its records are imported under `link`.
+    pub fn new(document: &Document, link: Option<OwnLink>) -> Self {
         let Versions { entries: versions, progress } = &*document.versions;
-        // A rebuilt site keeps its link. If it has accepted updates meanwhile, its document is no mere backup.
-        let origin = if document.updated < link.epoch { link.id } else { !link.id };
+        // A document without versions that predates the link may be a backup. One that was updated later comes from a
+        // rebuilt site, which keeps its link. It gets another origin, so that its records are imported as new.
+        let origin = match link {
+            Some(link) if document.updated.unwrap_or_default() < link.epoch => link.id,
+            Some(link) => !link.id,
+            None => UNLINKED_IMPORT,
+        };
         let mut entries: BTreeMap<_, _> = versions.iter().map(|(id, (entry, _))| (*id, entry.clone())).collect();
-        for (id, content) in contents(&document.records) {
+        for (id, content) in split_into_entries(&document.records) {
             let entry = match versions.get(&id) {
                 Some((entry, true)) => entry.clone(),
-                Some((entry, false)) => Entry { version: entry.version.saturating_add(1), origin: 0, ..entry.clone() },
+                Some((entry, false)) => {
+                    Entry { version: entry.version.saturating_add(1), origin: MANUAL_EDIT, ..entry.clone() }
+                }
                 None if document.versions.is_empty() => Entry { origin, imported: true, ..Entry::default() },
-                // Another server may still have a deletion that this one has forgotten.
-                None => Entry { version: progress.horizon.saturating_add(1), ..Entry::default() },
+                // The edit must be newer than any deletion that this server has dropped and another still has.
+                None => Entry { version: progress.horizon.saturating_add(1), origin: MANUAL_EDIT, ..Entry::default() },
             };
             entries.insert(id, Entry { content: Some(content), ..entry });
         }
         Self { entries, progress: progress.clone() }
     }
 
-    /// The ledger with the newer entries of the other servers.
+    /// Returns this ledger merged with those of the other servers.
     #[must_use]
     pub fn merge(&self, others: &[Arc<Self>]) -> Self {
         let all = || std::iter::once(self).chain(others.iter().map(|other| &**other));
         let mut merged = self.clone();
         merged.entries.retain(|id, entry| !self.predates_import(*id, entry, all()));
         for other in others {
-            // An edit spreads once its own site has given it a version.
-            let is_shared = |id, entry: &Entry| entry.origin != 0 && !other.predates_import(id, entry, all());
+            // A manual edit is shared only after its own site has given it a version.
+            let is_shared = |id, entry: &Entry| entry.origin != MANUAL_EDIT && !other.predates_import(id, entry, all());
             for (id, entry) in other.entries.iter().filter(|(id, entry)| is_shared(**id, entry)) {
                 let own = merged.entries.entry(*id).or_insert_with(|| entry.clone());
                 own.imported |= entry.imported;
@@ -93,56 +112,62 @@ impl Ledger {
             }
         }
         for (id, entry) in &mut merged.entries {
-            if all().any(|one| one.has_forgotten(*id, entry)) {
+            if all().any(|ledger| ledger.has_forgotten(*id, entry)) {
                 entry.content = None;
             }
         }
-        merged.delete_excluded();
+        merged.delete_conflicting();
         merged.forget_deletions(others);
-        merged.advance(others);
+        merged.merge_progress(others);
         merged
     }
 
-    /// Notes that updates have led to `records`. Edits get their versions too. `random` is for a new origin.
+    /// Replaces the contents with `records`, and gives all changes and manual edits a new version. `random` becomes the
+    /// origin if a new one is needed.
     ///
-    /// The TXT records that they have `named` get a new version even if they are unchanged here: another site may have
-    /// an older statement about them that has not arrived yet.
+    /// `named` lists the TXT records that the updates mention. They get a new version even if they are unchanged here,
+    /// because an older change from another site may still arrive.
     pub fn update(
         &mut self,
         records: &DynamicRecords,
         named: impl IntoIterator<Item = EntryId>,
         now: Timestamp,
-        author: &mut Author,
+        last_write: &mut LastWrite,
         random: Origin,
     ) {
-        let after: BTreeMap<_, _> = contents(records).collect();
+        let after: BTreeMap<_, _> = split_into_entries(records).collect();
         let before: BTreeSet<EntryId> = self.present().map(|(_, id, _)| id).collect();
         let mut changed = &before ^ &after.keys().copied().collect::<BTreeSet<_>>();
         changed.extend(named);
-        changed.extend(self.entries.iter().filter(|(_, entry)| entry.origin == 0).map(|(id, _)| *id));
+        changed.extend(self.entries.iter().filter(|(_, entry)| entry.origin == MANUAL_EDIT).map(|(id, _)| *id));
         if changed.is_empty() {
             return;
         }
-        let origin =
-            if self.progress.seen.get(&author.origin) == Some(&author.version) { author.origin } else { random };
-        // Whatever the clock says, the change is newer than all that is known about its names, and than the author's last.
+        let origin = if self.progress.seen.get(&last_write.origin) == Some(&last_write.version) {
+            last_write.origin
+        } else {
+            random
+        };
+        // Even with a wrong clock, the version must exceed all known versions at these names, and this process's last.
         let names: BTreeSet<_> = changed.iter().filter_map(|id| Some(&after.get(id)?.name)).collect();
         let related = self.entries.iter().filter(|(id, entry)| {
             changed.contains(*id) || entry.content.as_ref().is_some_and(|content| names.contains(&content.name))
         });
-        let known = related.map(|(_, entry)| entry.version).fold(self.progress.horizon.max(author.version), u64::max);
+        let known =
+            related.map(|(_, entry)| entry.version).fold(self.progress.horizon.max(last_write.version), u64::max);
         let version = known.saturating_add(1).max(u64::try_from(now.0).unwrap_or_default());
         for id in changed {
             let entry = self.entries.entry(id).or_default();
             *entry = Entry { version, origin, imported: entry.imported, content: after.get(&id).cloned() };
         }
         self.progress.seen.insert(origin, version);
-        *author = Author { origin, version };
+        *last_write = LastWrite { origin, version };
     }
 
-    /// Those of the records for which it has no entry. After a merge, these are the ones that only a backup had.
+    /// Returns those of `records` that have no entry in this ledger. After a merge, they are the ones that only a
+    /// backup had.
     pub fn omitted(&self, records: &DynamicRecords) -> DynamicRecords {
-        let omitted = contents(records).filter(|(id, _)| !self.entries.contains_key(id));
+        let omitted = split_into_entries(records).filter(|(id, _)| !self.entries.contains_key(id));
         let entries = omitted.map(|(id, content)| (id, Entry { content: Some(content), ..Entry::default() }));
         Self { entries: entries.collect(), ..Self::default() }.records()
     }
@@ -166,21 +191,24 @@ impl Ledger {
         records
     }
 
-    /// The form in which it is stored.
-    pub fn document(&self, link: OwnLink) -> Document {
+    /// Returns the stored form.
+    pub fn document(&self, link: Option<OwnLink>) -> Document {
         let entries =
             self.entries.iter().map(|(id, entry)| (*id, (Entry { content: None, ..*entry }, entry.content.is_some())));
         let mut versions = Versions { entries: entries.collect(), progress: self.progress.clone() };
-        if link != OwnLink::default() {
+        if let Some(link) = link {
             versions.progress.link = link.id;
         }
-        Document { records: Arc::new(self.records()), versions: Arc::new(versions), updated: 0 }
+        Document { records: Arc::new(self.records()), versions: Arc::new(versions), updated: None }
     }
 
-    /// True if this ledger has the entry from a backup, and its site had deleted it by the time of the link.
+    /// Whether this ledger has the entry only from a backup: a server that has the complete import lacks it, so it was
+    /// deleted before the link.
     fn predates_import<'a>(&self, id: EntryId, entry: &Entry, mut all: impl Iterator<Item = &'a Self>) -> bool {
-        let has_import = |one: &Self| one.progress.imported.contains(&entry.origin);
-        entry.version == 0 && !has_import(self) && all.any(|one| has_import(one) && !one.entries.contains_key(&id))
+        let has_import = |ledger: &Self| ledger.progress.imported.contains(&entry.origin);
+        entry.version == 0
+            && !has_import(self)
+            && all.any(|ledger| has_import(ledger) && !ledger.entries.contains_key(&id))
     }
 
     fn has_seen(&self, entry: &Entry) -> bool {
@@ -192,10 +220,10 @@ impl Ledger {
         entry.version <= self.progress.horizon && self.has_seen(entry) && !self.entries.contains_key(&id)
     }
 
-    /// Notes that this ledger has all that the others have seen.
+    /// Merges the other servers' version vectors into this one.
     ///
-    /// The own import may be from a backup, so it counts as complete only once another server says so.
-    fn advance(&mut self, others: &[Arc<Self>]) {
+    /// This site's import may come from a backup, so it counts as complete only once another server reports it as such.
+    fn merge_progress(&mut self, others: &[Arc<Self>]) {
         let Progress { imported, horizon, seen, .. } = &mut self.progress;
         for other in others.iter().map(|other| &other.progress) {
             *horizon = other.horizon.max(*horizon);
@@ -217,11 +245,11 @@ impl Ledger {
         present
     }
 
-    /// Deletes what cannot exist beside newer entries: a second RRset of a type, a CNAME and other data, and the TXT
+    /// Deletes the entries that conflict with newer ones: a second RRset of a type, a CNAME beside other data, and TXT
     /// records beyond the size limit.
-    fn delete_excluded(&mut self) {
+    fn delete_conflicting(&mut self) {
         let mut sizes: BTreeMap<&OwnerName, BTreeMap<RecordType, usize>> = BTreeMap::new();
-        let mut excluded = Vec::new();
+        let mut conflicting = Vec::new();
         for (_, id, Content { name, rrset }) in self.newest_first() {
             let sizes = sizes.entry(name).or_default();
             let size = sizes.get(&rrset.record_type).unwrap_or(&0) + encoded_length(rrset);
@@ -234,10 +262,10 @@ impl Ledger {
             if fits {
                 sizes.insert(rrset.record_type, size);
             } else {
-                excluded.push((id, Entry { content: None, ..self.entries[&id] }));
+                conflicting.push((id, Entry { content: None, ..self.entries[&id] }));
             }
         }
-        self.entries.extend(excluded);
+        self.entries.extend(conflicting);
     }
 
     /// Drops the oldest deletions that all other servers have stored.
@@ -257,12 +285,13 @@ impl Ledger {
     }
 }
 
-/// Of equal versions, a deletion wins, and then the lower TTL.
+/// Orders the changes of one entry; the greatest wins. For equal versions, a deletion wins, and then the lower TTL.
 fn rank(entry: &Entry) -> (u64, Reverse<Option<Ttl>>, Origin) {
     (entry.version, Reverse(entry.content.as_ref().map(|content| content.rrset.ttl)), entry.origin)
 }
 
-fn contents(records: &DynamicRecords) -> impl Iterator<Item = (EntryId, Arc<Content>)> {
+/// Splits records into entries: one for each TXT record, and one for each RRset of another type.
+fn split_into_entries(records: &DynamicRecords) -> impl Iterator<Item = (EntryId, Arc<Content>)> {
     let rrsets = records.iter().flat_map(|(name, rrsets)| rrsets.iter().map(move |rrset| (name, rrset)));
     rrsets.flat_map(|(name, rrset)| {
         let size = if rrset.record_type == RecordType::TXT { 1 } else { usize::MAX };

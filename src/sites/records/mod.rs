@@ -1,8 +1,8 @@
-//! The dynamic records of all server sites.
+//! Shares dynamic records (RFC 2136) and the state of DNSSEC keys between server sites.
 //!
-//! Every replica serves the merge of its site's [`Document`] and the other servers' reports. The leader also stores that
-//! merge, and reports what is stored. So a report acknowledges a deletion, and no record depends on the site that
-//! accepted it.
+//! Any server may accept an update, and all must serve it. Every replica therefore serves its site's [`Document`]
+//! merged with the other servers' reports. The leader also stores the result, and reports only what is stored. A report
+//! thus acknowledges each change, and a record survives the loss of the site that accepted it.
 
 mod document;
 mod ledger;
@@ -26,11 +26,11 @@ use mcdns_model::{
 };
 
 pub use document::{Document, Versions};
-pub use ledger::{Author, Ledger, MAX_RRSET, OwnLink};
+pub use ledger::{LastWrite, Ledger, MAX_RRSET, OwnLink};
 
 use crate::Roster;
 
-/// What this site has stored for the zone with this apex.
+/// A change in this site's dynamic records or DNSSEC keys. The name is the apex of the zone.
 #[derive(Debug, Clone)]
 pub enum Event {
     /// The zone accepts updates, and the engine starts with these records.
@@ -39,7 +39,7 @@ pub enum Event {
     Stored(OwnerName, Document),
     /// Whether the site has DNSSEC keys; `None` if it never had any.
     Keys(OwnerName, Option<KeyState>),
-    /// The keys and their marker were read.
+    /// The site has read its keys, and which keys it has replaced.
     KeyHistory(OwnerName, Arc<KeyHistory>),
     /// Whether this process has compared its keys with those of the other servers.
     KeysCompared(OwnerName, bool),
@@ -53,11 +53,12 @@ pub struct SharedRecords {
     key_histories: BTreeMap<OwnerName, Arc<KeyHistory>>,
     keys_compared: BTreeMap<OwnerName, bool>,
     peer_key_histories: BTreeMap<(SiteName, OwnerName), Arc<KeyHistory>>,
-    /// Of each server that accepts updates of the zone.
+    /// For each zone, the ledgers of the other servers that accept updates to it.
     peer_ledgers: BTreeMap<OwnerName, BTreeMap<SiteName, Arc<Ledger>>>,
     peer_key_states: BTreeMap<(SiteName, OwnerName), KeyState>,
+    /// The invalid records of other servers, which are ignored and get a finding.
     invalid: BTreeMap<(SiteName, Key), Arc<Content>>,
-    link: OwnLink,
+    link: Option<OwnLink>,
     /// The zones that must be merged again.
     outdated: BTreeSet<OwnerName>,
     changed: BTreeSet<Key>,
@@ -67,13 +68,14 @@ pub struct SharedRecords {
 #[derive(Debug, Default)]
 struct Zone {
     document: Document,
-    /// Empty unless the site is linked.
+    /// The stored ledger, for this site's report. It is empty unless the site is linked.
     reported: Ledger,
+    /// The merged records that the engine has.
     served: Arc<DynamicRecords>,
 }
 
 impl SharedRecords {
-    /// Notes what this site has stored.
+    /// Records a change at this site.
     pub fn handle(&mut self, event: Event) {
         match event {
             Event::Opened(apex, document) => {
@@ -102,14 +104,14 @@ impl SharedRecords {
         self.keys_compared.values().any(|is_compared| !is_compared) && roster.servers().next().is_some()
     }
 
-    /// Notes a changed statement of another server.
+    /// Records a changed statement of another server.
     pub fn receive(&mut self, site: &SiteName, key: &Key, statement: Option<&Statement>) {
         match key {
             Key::Keys(apex) => {
                 let state = if let Some(Statement::Keys(state)) = statement { Some(*state) } else { None };
                 set(&mut self.peer_key_states, (Arc::clone(site), apex.clone()), state);
             }
-            // A history stays true while a new leader of that site has not read its keys.
+            // Keep a history that disappears: a new leader of that site omits it until it has read its keys.
             Key::KeyHistory(apex) => {
                 if let Some(Statement::KeyHistory(history)) = statement {
                     self.peer_key_histories.insert((Arc::clone(site), apex.clone()), Arc::clone(history));
@@ -117,37 +119,39 @@ impl SharedRecords {
             }
             Key::Entry(apex, id) => {
                 let entry = if let Some(Statement::Entry(entry)) = statement { Some(entry) } else { None };
-                let invalid = entry.and_then(|entry| entry.content.clone()).filter(|one| !is_valid(one, apex, *id));
-                set(&mut self.peer_ledger(site, apex).entries, *id, entry.filter(|_| invalid.is_none()).cloned());
+                let invalid =
+                    entry.and_then(|entry| entry.content.clone()).filter(|content| !is_valid(content, apex, *id));
+                set(&mut self.peer_ledger_mut(site, apex).entries, *id, entry.filter(|_| invalid.is_none()).cloned());
                 set(&mut self.invalid, (Arc::clone(site), key.clone()), invalid);
             }
             Key::Progress(apex) => {
-                let ledger = self.peer_ledger(site, apex);
+                let ledger = self.peer_ledger_mut(site, apex);
                 if let Some(Statement::Progress(progress)) = statement {
                     ledger.progress.clone_from(progress);
                 } else {
-                    // Keys are withdrawn in their order, so this follows the entries.
+                    // Statements are removed in key order, so the entries of this ledger are already gone.
                     self.peer_ledgers.entry(apex.clone()).or_default().remove(site);
                 }
             }
         }
     }
 
-    fn peer_ledger(&mut self, site: &SiteName, apex: &OwnerName) -> &mut Ledger {
+    /// Returns another server's ledger for a change, and marks the zone for a new merge.
+    fn peer_ledger_mut(&mut self, site: &SiteName, apex: &OwnerName) -> &mut Ledger {
         self.outdated.insert(apex.clone());
         Arc::make_mut(self.peer_ledgers.entry(apex.clone()).or_default().entry(Arc::clone(site)).or_default())
     }
 
-    /// Returns the records of each zone in which they have changed.
+    /// Merges the outdated zones, and returns all records of each zone that has changed.
     pub fn resolve(&mut self, roster: &Roster) -> Vec<(OwnerName, Arc<DynamicRecords>)> {
         self.merge(OwnLink::of(roster))
     }
 
     fn is_linked(&self) -> bool {
-        self.link != OwnLink::default()
+        self.link.is_some()
     }
 
-    fn merge(&mut self, link: OwnLink) -> Vec<(OwnerName, Arc<DynamicRecords>)> {
+    fn merge(&mut self, link: Option<OwnLink>) -> Vec<(OwnerName, Arc<DynamicRecords>)> {
         if std::mem::replace(&mut self.link, link) != link {
             self.outdated.extend(self.zones.keys().cloned());
             let keys: Vec<_> = self.zone_keys().collect();
@@ -177,8 +181,8 @@ impl SharedRecords {
         results
     }
 
-    /// What the other servers have stored for a zone. The progress of one with an invalid record would cover that record,
-    /// and is left out.
+    /// Returns the other servers' ledgers of a zone. If a server has an invalid record, its version vector is omitted,
+    /// because merging it would mark the ignored record as seen.
     pub fn peer_ledgers(&self, apex: &OwnerName) -> Vec<Arc<Ledger>> {
         let usable = |(site, ledger): (&SiteName, &Arc<Ledger>)| {
             let key = |id| (Arc::clone(site), Key::Entry(apex.clone(), id));
@@ -200,12 +204,12 @@ impl SharedRecords {
         self.peer_key_states.get(&(Arc::clone(site), apex.clone())).copied()
     }
 
-    /// The keys of the own statements that have changed since the last call.
+    /// Returns the keys of this site's statements that have changed since the last call.
     pub fn take_changed(&mut self) -> BTreeSet<Key> {
         std::mem::take(&mut self.changed)
     }
 
-    /// The keys of all own statements.
+    /// Returns the keys of all statements of this site.
     pub fn keys(&self) -> impl Iterator<Item = Key> {
         let zones = self.zones.iter();
         let entries =
@@ -219,7 +223,7 @@ impl SharedRecords {
             .chain(self.key_histories.keys().cloned().map(Key::KeyHistory))
     }
 
-    /// The own statement with this key.
+    /// Returns a statement for this site's report.
     pub fn statement(&self, key: &Key) -> Option<Statement> {
         match key {
             _ if !self.is_linked() => None,
@@ -242,11 +246,11 @@ impl SharedRecords {
     }
 }
 
-/// False for what an update could not have added. Once stored, it would make the whole document unreadable.
+/// Whether a dynamic update could have added this entry. Storing any other would make the whole document unreadable.
 fn is_valid(content: &Content, apex: &OwnerName, id: EntryId) -> bool {
     let Content { name, rrset } = content;
     let record_type = rrset.record_type;
-    let most = if matches!(record_type, RecordType::TXT | RecordType::CNAME) { 1 } else { usize::MAX };
+    let max_records = if matches!(record_type, RecordType::TXT | RecordType::CNAME) { 1 } else { usize::MAX };
     let is_readable = |data: &[u8]| {
         let read = parse_rdata_text(record_type, &display_rdata(record_type, data), &OwnerName::root());
         read.is_ok_and(|read| *read == *data)
@@ -255,8 +259,8 @@ fn is_valid(content: &Content, apex: &OwnerName, id: EntryId) -> bool {
         && name.is_at_or_below(apex)
         && why_not_updatable(record_type).is_none()
         && i32::try_from(rrset.ttl).is_ok()
-        && (1..=most).contains(&rrset.data().len())
-        && rrset.data().is_sorted_by(|one, next| one < next)
+        && (1..=max_records).contains(&rrset.data().len())
+        && rrset.data().is_sorted_by(|data, next| data < next)
         && encoded_length(rrset) <= MAX_RRSET
         && rrset.data().iter().all(|data| is_readable(data))
 }

@@ -26,7 +26,8 @@ fn content(line: &str) -> Content {
 
 fn ledger(lines: &[&str]) -> Ledger {
     let contents = lines.iter().map(|line| content(line));
-    let entries = contents.map(|one| (one.id(), Entry { content: Some(Arc::new(one)), ..Entry::default() }));
+    let entries =
+        contents.map(|content| (content.id(), Entry { content: Some(Arc::new(content)), ..Entry::default() }));
     Ledger { entries: entries.collect(), ..Ledger::default() }
 }
 
@@ -36,8 +37,8 @@ fn unversioned(lines: &[&str]) -> Document {
 
 #[derive(Default)]
 struct Site {
-    link: OwnLink,
-    author: Author,
+    link: Option<OwnLink>,
+    last_write: LastWrite,
     /// The last random number.
     random: u64,
     shared: SharedRecords,
@@ -46,7 +47,7 @@ struct Site {
     served: Arc<DynamicRecords>,
     report: BTreeMap<Key, Statement>,
     /// The keys of all statements that it has ever made.
-    stated: BTreeSet<Key>,
+    reported_keys: BTreeSet<Key>,
 }
 
 impl Site {
@@ -56,7 +57,7 @@ impl Site {
         }
         for key in self.shared.take_changed() {
             set(&mut self.report, key.clone(), self.shared.statement(&key));
-            self.stated.insert(key);
+            self.reported_keys.insert(key);
         }
         assert!(self.shared.keys().eq(self.report.keys().cloned()));
     }
@@ -72,7 +73,7 @@ impl Site {
         Ledger::new(&self.document, self.link).merge(&self.shared.peer_ledgers(&apex()))
     }
 
-    /// Adds a record in place of those that it excludes, or deletes it.
+    /// Adds a record, replacing those that conflict with it, or deletes it.
     fn update(&mut self, line: &str, adds: bool, now: i64) {
         let content = content(line);
         let (mut wanted, id) = (self.merged(), content.id());
@@ -87,22 +88,23 @@ impl Site {
     }
 
     /// Deletes so many other values that all earlier deletions may be forgotten.
-    fn churn(&mut self, now: i64) {
+    fn delete_many(&mut self, now: i64) {
         self.write(None, (0..).take(KEPT_DELETIONS + 10), now);
         self.write(None, [], now);
     }
 
-    /// Stores the merge, with other records if there are any.
+    /// Stores the merged ledger, after replacing its contents with `records` if they are given.
     fn write(&mut self, records: Option<&DynamicRecords>, named: impl IntoIterator<Item = EntryId>, now: i64) {
         let mut merged = self.merged();
         self.random += 1;
-        merged.update(records.unwrap_or(&merged.records()), named, Timestamp(now), &mut self.author, self.random);
+        merged.update(records.unwrap_or(&merged.records()), named, Timestamp(now), &mut self.last_write, self.random);
         self.store(merged.document(self.link));
     }
 
     /// Starts from a backup, without the reports of the others.
     fn restore(&mut self, backup: Document) {
-        *self = Self { link: self.link, random: self.random, stated: self.stated.clone(), ..Self::default() };
+        *self =
+            Self { link: self.link, random: self.random, reported_keys: self.reported_keys.clone(), ..Self::default() };
         self.store(backup);
     }
 
@@ -118,7 +120,7 @@ impl World {
     /// The first site has these records from before the link.
     fn new(lines: &[&str]) -> Self {
         let mut sites =
-            [1, 2, 3].map(|id| Site { link: OwnLink { id, epoch: EPOCH }, random: id << 32, ..Site::default() });
+            [1, 2, 3].map(|id| Site { link: Some(OwnLink { id, epoch: EPOCH }), random: id << 32, ..Site::default() });
         for (site, lines) in sites.iter_mut().zip([lines, &[], &[]]) {
             site.store(unversioned(lines));
         }
@@ -127,13 +129,13 @@ impl World {
 
     fn deliver(&mut self, from: usize, to: usize) {
         let Ok([sender, receiver]) = self.0.get_disjoint_mut([from, to]) else { return };
-        for key in &sender.stated {
+        for key in &sender.reported_keys {
             receiver.shared.receive(&from.to_string().into(), key, sender.report.get(key));
         }
         receiver.resolve();
     }
 
-    /// The leader stores the merge; true if that is a change.
+    /// Stores the merged ledger, as the leader does. Returns whether the document has changed.
     fn persist(&mut self, site: usize) -> bool {
         let before = self.0[site].document.clone();
         self.0[site].write(None, [], 0);
@@ -172,7 +174,7 @@ fn the_id_of_an_entry_is_stable() {
 }
 
 #[test]
-fn challenges_unite_and_any_site_deletes_either_whatever_its_clock_says() {
+fn txt_values_merge_and_any_site_can_delete_them_despite_clock_skew() {
     let mut world = World::new(&["old 60 A 192.0.2.1"]);
     world.0[0].update("a 60 TXT one", true, 1000);
     world.0[1].update("a 90 TXT two", true, 1001);
@@ -224,7 +226,7 @@ fn records_are_served_before_they_are_stored_and_outlive_the_link() {
     world.0[0].report.clear();
     world.deliver(0, 1);
     let site = &mut world.0[1];
-    assert!(site.serves("a 60 TXT one") && site.shared.merge(OwnLink::default()).is_empty());
+    assert!(site.serves("a 60 TXT one") && site.shared.merge(None).is_empty());
     assert_eq!(site.shared.keys().count(), 0);
 }
 
@@ -234,7 +236,7 @@ fn an_old_deletion_is_kept_until_the_last_server_has_it() {
     world.settle(SITES);
     world.0[2].update("a 60 TXT one", true, 1);
     world.0[0].update("a 60 TXT one", false, 2);
-    world.0[0].churn(3);
+    world.0[0].delete_many(3);
     world.settle(SITES - 1);
     assert_eq!(world.0[0].document.versions.entries.len(), KEPT_DELETIONS + 11);
     world.assert_settles_at(&[]);
@@ -255,7 +257,7 @@ fn a_restore_revives_no_record_whose_deletion_is_forgotten() {
         for line in deleted {
             world.0[0].update(line, false, 30);
         }
-        world.0[0].churn(40);
+        world.0[0].delete_many(40);
         world.settle(2);
         assert!(!world.0[0].report.contains_key(&Key::Entry(apex(), content(deleted[1]).id())));
         for backup in [backup, unlinked] {
@@ -283,7 +285,7 @@ fn an_old_record_that_a_site_has_not_seen_does_not_count_as_deleted() {
     world.settle(SITES);
     world.0[2].update(lines[2], true, 1);
     world.0[0].restore(backup);
-    world.0[0].churn(30);
+    world.0[0].delete_many(30);
     world.assert_settles_at(&lines[..3]);
     let edited = Document { records: Arc::new(ledger(&lines).records()), ..world.0[1].document.clone() };
     world.0[1].store(edited);
@@ -291,7 +293,7 @@ fn an_old_record_that_a_site_has_not_seen_does_not_count_as_deleted() {
 }
 
 #[test]
-fn a_restored_author_does_not_cover_the_record_that_only_an_unheard_site_has() {
+fn a_record_lost_in_a_restore_returns_from_a_disconnected_site() {
     for restarts in [true, false] {
         let lines = ["a 60 TXT backup", "a 60 TXT later"];
         let mut world = World::new(&[]);
@@ -306,7 +308,7 @@ fn a_restored_author_does_not_cover_the_record_that_only_an_unheard_site_has() {
         } else {
             world.0[0].store(backup);
         }
-        world.0[0].churn(30);
+        world.0[0].delete_many(30);
         world.settle(2);
         assert_eq!(world.0[1].document.versions.progress.horizon, 30);
         world.assert_settles_at(&lines);
@@ -318,7 +320,8 @@ fn a_backup_from_before_the_link_revives_and_loses_nothing() {
     for lines in [&["a 60 TXT both", "a 60 TXT later"][..], &[]] {
         let mut world = World::new(lines);
         world.settle(SITES);
-        world.0[0].restore(Document { updated: EPOCH - 1, ..unversioned(&["a 60 TXT both", "b 60 A 192.0.2.1"]) });
+        world.0[0]
+            .restore(Document { updated: Some(EPOCH - 1), ..unversioned(&["a 60 TXT both", "b 60 A 192.0.2.1"]) });
         for _ in 0..2 {
             world.deliver(0, 1);
             assert!(!world.0[1].serves("b 60 A 192.0.2.1"));
@@ -332,17 +335,17 @@ fn a_backup_from_before_the_link_revives_and_loses_nothing() {
 }
 
 #[test]
-fn the_records_of_sites_that_ran_alone_unite() {
+fn records_of_formerly_standalone_sites_are_merged() {
     let lines = ["a 60 TXT first", "a 60 TXT second", "a 60 TXT rebuilt"];
     let mut world = World::new(&lines[..1]);
     world.0[1].store(unversioned(&lines[1..2]));
     world.assert_settles_at(&lines[..2]);
-    world.0[0].restore(Document { updated: EPOCH + 1, ..unversioned(&lines[2..]) });
+    world.0[0].restore(Document { updated: Some(EPOCH + 1), ..unversioned(&lines[2..]) });
     world.assert_settles_at(&lines);
 }
 
 #[test]
-fn imported_and_edited_records_stay_deleted_however_many_follow() {
+fn imported_and_edited_records_stay_deleted_after_many_more_deletions() {
     let lines: Vec<_> = (0..5010).map(|number| format!("a{number} 60 TXT x")).collect();
     let many = unversioned(&lines.iter().map(String::as_str).collect::<Vec<_>>());
     for is_edit in [false, true] {
@@ -399,14 +402,12 @@ fn an_invalid_record_gets_a_finding_and_affects_no_other() {
 }
 
 #[test]
-fn an_unlinked_site_states_nothing() {
+fn an_unlinked_site_reports_no_records() {
     let mut shared = SharedRecords::default();
     shared.handle(Event::Opened(apex(), unversioned(&["a 60 TXT one"])));
     shared.handle(Event::Keys(apex(), Some(KeyState::Held)));
-    assert!(
-        shared.merge(OwnLink::default()).is_empty() && shared.take_changed().is_empty() && shared.keys().count() == 0
-    );
-    assert_eq!((shared.merge(OwnLink { id: 1, epoch: EPOCH }).len(), shared.take_changed().len()), (0, 3));
+    assert!(shared.merge(None).is_empty() && shared.take_changed().is_empty() && shared.keys().count() == 0);
+    assert_eq!((shared.merge(Some(OwnLink { id: 1, epoch: EPOCH })).len(), shared.take_changed().len()), (0, 3));
 }
 
 #[derive(Debug, Clone)]
@@ -415,7 +416,7 @@ enum Step {
     Challenge(u8, u8, bool),
     /// Changes another name at any time.
     Other(&'static str, bool, i64),
-    Hear(usize),
+    ReceiveReport(usize),
     Persist,
     /// Goes back to a backup, after all changes have reached the others.
     Restore(Index),
@@ -427,7 +428,7 @@ fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         5 => (0..3_u8, 0..3_u8, any::<bool>()).prop_map(|(value, ttl, adds)| Step::Challenge(value, ttl, adds)),
         5 => (other, any::<bool>(), 0..9_i64).prop_map(|(line, adds, now)| Step::Other(line, adds, now)),
-        6 => (0..SITES).prop_map(Step::Hear),
+        6 => (0..SITES).prop_map(Step::ReceiveReport),
         3 => Just(Step::Persist),
         1 => any::<Index>().prop_map(Step::Restore),
     ]
@@ -449,7 +450,7 @@ proptest! {
                     newest.insert(format!("a 0 TXT {value}"), adds);
                 }
                 Step::Other(line, adds, now) => world.0[site].update(line, adds, now),
-                Step::Hear(from) => world.deliver(from, site),
+                Step::ReceiveReport(from) => world.deliver(from, site),
                 Step::Persist => _ = world.persist(site),
                 Step::Restore(index) => {
                     world.settle(SITES);

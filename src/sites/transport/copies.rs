@@ -1,4 +1,7 @@
-//! Chooses the newest acceptable copy of one site's report, and completes it from the other copies.
+//! Selects the version of one site's report that this replica uses.
+//!
+//! Every server stores a copy of the report, and a copy can be outdated or damaged. The newest valid copy wins. If its
+//! author was restored from a backup, entries that the author has lost are added from older copies.
 
 use std::{cmp::Reverse, collections::BTreeMap, mem::take, sync::Arc};
 
@@ -8,39 +11,40 @@ use mcdns_report::{COPY_NAME, ENTRIES_PER_SHARD, Encoded, Objects, Reader, Versi
 
 use crate::{SiteEvent, facts::admit};
 
-/// The copies of one report in one epoch.
+/// The copies of one site's report at all servers, within one epoch.
 #[derive(Debug)]
-pub(super) struct Copies {
+pub(super) struct ReportCopies {
     author: SiteName,
     link: Link,
     /// The sequence number and contents of the copy at each server.
     by_server: BTreeMap<SiteName, (u64, Result<Encoded, String>)>,
-    accepted: Accepted,
+    accepted: AcceptedCopy,
     refusal: Option<String>,
+    /// A copy or the link has changed since the last selection.
     is_changed: bool,
-    /// The accepted version must be checked against new permissions.
+    /// The Site object has changed, so the accepted version must be checked against its limits again.
     is_link_changed: bool,
 }
 
-/// This replica's own copy. Its slots do not depend on which server a version came from.
+/// The accepted version, kept as a separate copy so that its object names do not depend on the server that supplied it.
 #[derive(Debug, Clone)]
-struct Accepted {
+struct AcceptedCopy {
     objects: Objects,
     reader: Reader,
 }
 
-impl Accepted {
+impl AcceptedCopy {
     fn new(objects: Objects) -> Self {
         Self { objects, reader: Reader::new(COPY_NAME) }
     }
 }
 
-impl Copies {
+impl ReportCopies {
     pub(super) fn new(author: &SiteName, link: &Link, saved: Objects) -> Self {
-        let mut accepted = Accepted::new(saved);
+        let mut accepted = AcceptedCopy::new(saved);
         let version = accepted.reader.read(&accepted.objects).ok().flatten();
         if version.and_then(|version| Some(version.report.site.as_ref()?.epoch)) != Some(link.epoch) {
-            accepted = Accepted::new(Objects::new());
+            accepted = AcceptedCopy::new(Objects::new());
         }
         Self {
             author: author.clone(),
@@ -57,7 +61,7 @@ impl Copies {
         self.link.epoch
     }
 
-    pub(super) fn is_of_server(&self) -> bool {
+    pub(super) fn author_is_server(&self) -> bool {
         self.link.role == SiteRole::Server
     }
 
@@ -66,6 +70,7 @@ impl Copies {
         self.accepted.reader.latest().map(|report| report.sequence)
     }
 
+    /// Updates the author's link, and drops the copies at servers that are no longer linked.
     pub(super) fn set_link(&mut self, link: &Link, links: &Links) {
         let servers = self.by_server.len();
         self.by_server.retain(|server, _| links.contains_key(server));
@@ -75,6 +80,7 @@ impl Copies {
         self.link.clone_from(link);
     }
 
+    /// Replaces the copy at one server. A copy from another epoch is ignored; a damaged one is kept as an error.
     pub(super) fn set(&mut self, server: &SiteName, objects: &Objects, name: &str) {
         self.is_changed = true;
         self.by_server.remove(server);
@@ -85,31 +91,34 @@ impl Copies {
         }
     }
 
-    /// Accepts the newest copy that can be accepted, and refuses any that is newer than that.
-    pub(super) fn choose(&mut self, events: &mut Vec<SiteEvent>) {
+    /// Accepts the newest valid copy. If a newer copy is invalid, it also emits a refusal.
+    pub(super) fn select_newest(&mut self, events: &mut Vec<SiteEvent>) {
         if !take(&mut self.is_changed) {
             return;
         }
         let mut copies: Vec<_> = self.by_server.iter().collect();
         copies.sort_by_key(|(_, (sequence, _))| Reverse(*sequence));
-        let (mut version, mut failure, mut is_intact) = (None, None, false);
+        let (mut version, mut failure, mut has_valid_copy) = (None, None, false);
         for (server, (sequence, copy)) in copies {
             let result = match copy {
-                Ok(copy) if Some(*sequence) > self.sequence() => self.accept(copy, self.accepted.clone()),
+                Ok(copy) if Some(*sequence) > self.sequence() => self.validate(copy, self.accepted.clone()),
                 Ok(_) => {
-                    is_intact |= Some(*sequence) == self.sequence();
+                    has_valid_copy |= Some(*sequence) == self.sequence();
                     continue;
                 }
-                Err(why) => Err(why.clone()),
+                Err(reason) => Err(reason.clone()),
             };
             match result {
-                Ok((accepted, new)) => (self.accepted, version, is_intact) = (accepted, Some(new), true),
-                Err(why) => failure = failure.or_else(|| Some((*sequence, format!("{why} (the copy at {server})")))),
+                Ok((accepted, new)) => (self.accepted, version, has_valid_copy) = (accepted, Some(new), true),
+                Err(reason) => {
+                    failure = failure.or_else(|| Some((*sequence, format!("{reason} (the copy at {server})"))))
+                }
             }
         }
-        self.complete(&mut version);
-        let failure = failure.filter(|(sequence, _)| !is_intact || Some(*sequence) > self.sequence());
-        let mut refusal = failure.map(|(_, why)| why);
+        self.add_lost_entries(&mut version);
+        // An invalid copy is harmless if another server has a valid one that is at least as new.
+        let failure = failure.filter(|(sequence, _)| !has_valid_copy || Some(*sequence) > self.sequence());
+        let mut refusal = failure.map(|(_, reason)| reason);
         if (take(&mut self.is_link_changed) || self.refusal.is_some())
             && version.is_none()
             && refusal.is_none()
@@ -120,19 +129,19 @@ impl Copies {
         }
         let new_refusal = refusal.clone().filter(|_| version.is_some() || refusal != self.refusal);
         events.extend(version.map(|version| SiteEvent::Report(self.author.clone(), version)));
-        events.extend(new_refusal.map(|why| SiteEvent::Refused(self.author.clone(), why)));
+        events.extend(new_refusal.map(|reason| SiteEvent::Refused(self.author.clone(), reason)));
         self.refusal = refusal;
     }
 
-    /// Adds the entries that a restored author has forgotten, and that are still in a copy with a lower number.
-    fn complete(&mut self, version: &mut Option<Version>) {
+    /// Adds the entries that a restored author has lost, from copies with a lower sequence number.
+    fn add_lost_entries(&mut self, version: &mut Option<Version>) {
         for copy in self.by_server.values().filter_map(|(_, copy)| copy.as_ref().ok()) {
             if let Some(latest) = self.accepted.reader.latest()
                 && copy.sequence() < latest.sequence
                 && copy.has_newer_lists(latest)
                 && admit(&self.link, latest).is_ok()
-                && let Ok((_, skipped)) = self.accept(copy, Accepted::new(Objects::new()))
-                && let Some(Version { report, objects }) = self.accepted.reader.complete(&skipped.report)
+                && let Ok((_, older)) = self.validate(copy, AcceptedCopy::new(Objects::new()))
+                && let Some(Version { report, objects }) = self.accepted.reader.complete(&older.report)
             {
                 let earlier = version.take().into_iter().flat_map(|version| version.objects);
                 *version = Some(Version { report, objects: earlier.chain(objects).collect() });
@@ -140,12 +149,12 @@ impl Copies {
         }
     }
 
-    /// Checks a copy, and advances `next` to it. A refused one leaves no trace.
-    fn accept(&self, copy: &Encoded, mut next: Accepted) -> Result<(Accepted, Version), String> {
+    /// Validates a copy, and returns `next` with that copy applied. A refused copy changes nothing.
+    fn validate(&self, copy: &Encoded, mut next: AcceptedCopy) -> Result<(AcceptedCopy, Version), String> {
         if copy.header().is_none_or(|header| header.name != self.author) {
             return Err("it has the name of another site".to_owned());
         }
-        let shards = if self.is_of_server() { SERVER_SHARDS } else { AGENT_SHARDS };
+        let shards = if self.author_is_server() { SERVER_SHARDS } else { AGENT_SHARDS };
         if copy.shard_count() > shards {
             return Err(format!("it has more than {shards} shards"));
         }

@@ -1,8 +1,11 @@
-//! Decides from a site's Leases whether it is heard, leaderless or silent.
+//! Decides from a site's heartbeats whether it is running, has no leader, or is silent.
 //!
-//! Time runs on the monotonic clock. A renewal may already be old when it is first seen, after a start or a reconnect, so
-//! it is dated by the time at which its API server stored it. But it is never older than the sighting of the previous
-//! renewal, so no wrong clock can silence a site that goes on renewing.
+//! Every replica renews its site's heartbeat Lease, and the leader also confirms there that the report is current. A
+//! site is *silent* without renewals, and *leaderless* without confirmations.
+//!
+//! Timeouts use the monotonic clock. After a start or a reconnect, a renewal may already be old when it arrives, so its
+//! age comes from the API server's timestamp. However, it never counts as older than the arrival of the previous
+//! renewal. A wrong clock therefore cannot make a running site look silent.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -13,76 +16,80 @@ use mcdns_model::{
 
 use super::{Heartbeat, SILENCE};
 
-/// Renewals that arrive within this many milliseconds may be the backlog of a watch, and say nothing about each other.
-const BACKLOG: i64 = 1000;
-/// The milliseconds in which a running site renews its Lease at least once after such a backlog.
-const PROBATION: i64 = 12_000;
+/// Renewals that arrive closer together than this may be the backlog of a watch, so their arrival does not date them.
+const BACKLOG_MILLIS: i64 = 1000;
+/// How long a new replica waits for a renewal from a site whose status is Ready. It exceeds one heartbeat period.
+const FIRST_RENEWAL_WAIT_MILLIS: i64 = 12_000;
 
-/// Both clocks, in milliseconds.
+/// One instant on the wall clock and on the monotonic clock, in milliseconds.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Moment {
+pub(super) struct Clocks {
     wall: i64,
     monotonic: i64,
 }
 
-/// What is known of one site's heartbeats. All times are monotonic, and negative before the start.
+/// The heartbeats of one site. Times are monotonic milliseconds, and negative if they precede the start of the process.
 #[derive(Debug, Default)]
 pub(super) struct Liveness {
     /// The last renewal and the last confirmation of the report at each server.
-    sightings: BTreeMap<SiteName, [Sighting; 2]>,
-    /// For each server, a confirmed sequence number that has not been accepted yet, and its time.
-    awaited: BTreeMap<SiteName, (u64, i64)>,
+    timestamps: BTreeMap<SiteName, [LeaseTimestamp; 2]>,
+    /// The confirmation at each server whose report this replica has not accepted yet: its sequence number and time.
+    pending_confirmations: BTreeMap<SiteName, (u64, i64)>,
+    /// The time of the newest renewal at any server.
     renewed: Option<i64>,
+    /// The time of the newest confirmation of an accepted report.
     reported: Option<i64>,
-    /// Stands in for either of them until it is known.
+    /// The first call of [`Liveness::update`]. Timeouts start here until a renewal or confirmation is known.
     first_update: Option<i64>,
-    /// The site was last known to report, so the age of its Lease alone proves nothing.
-    pub(super) is_vouched_for: bool,
+    /// The Site object has the status Ready, so an old timestamp in the Lease does not prove an outage.
+    pub(super) has_ready_status: bool,
     contact: Option<Contact>,
 }
 
-/// A time in a Lease, and when it was first seen.
+/// The last value of a timestamp in a Lease, and the monotonic time at which it arrived.
 #[derive(Debug, Default)]
-struct Sighting(Option<(Timestamp, i64)>);
+struct LeaseTimestamp(Option<(Timestamp, i64)>);
 
-impl Moment {
+impl Clocks {
     pub(super) fn new(now: Timestamp, elapsed: Duration) -> Self {
         Self { wall: now.0, monotonic: millis(elapsed) }
     }
 }
 
-impl Sighting {
-    /// Returns when a value of this apparent age was written, unless it has been seen before.
-    fn date(&mut self, value: Timestamp, age: i64, now: i64) -> Option<i64> {
+impl LeaseTimestamp {
+    /// Records a value that appears to be `age` old, and estimates when it was written. Returns `None` if it is
+    /// unchanged.
+    fn observe(&mut self, value: Timestamp, age: i64, now: i64) -> Option<i64> {
         if self.0.is_some_and(|(known, _)| known == value) {
             return None;
         }
-        let earliest = self.0.replace((value, now)).map(|(_, at)| at).filter(|at| now - at >= BACKLOG);
+        let earliest = self.0.replace((value, now)).map(|(_, at)| at).filter(|at| now - at >= BACKLOG_MILLIS);
         Some(now.saturating_sub(age)).max(earliest)
     }
 }
 
 impl Liveness {
-    pub(super) fn observe(&mut self, server: &SiteName, heartbeat: Heartbeat, now: Moment) {
+    pub(super) fn observe(&mut self, server: &SiteName, heartbeat: Heartbeat, now: Clocks) {
         let Heartbeat { renewed, reported, stored, .. } = heartbeat;
-        let [renewal, confirmation] = self.sightings.entry(server.clone()).or_default();
+        let [renewal, confirmation] = self.timestamps.entry(server.clone()).or_default();
         let age = now.wall.saturating_sub(stored.unwrap_or(renewed).0).max(0);
-        self.renewed = self.renewed.max(renewal.date(renewed, age, now.monotonic));
+        self.renewed = self.renewed.max(renewal.observe(renewed, age, now.monotonic));
         let Some((sequence, time)) = reported else { return };
         let age = age.saturating_add(renewed.0.saturating_sub(time.0).max(0));
-        self.awaited.extend(confirmation.date(time, age, now.monotonic).map(|at| (server.clone(), (sequence, at))));
+        self.pending_confirmations
+            .extend(confirmation.observe(time, age, now.monotonic).map(|at| (server.clone(), (sequence, at))));
     }
 
-    /// Restarts the time limit of a site that was heard until this replica was cut off.
-    pub(super) fn extend(&mut self, now: Moment) {
+    /// Restarts the timeouts of a site that was running when this replica lost its watches.
+    pub(super) fn restart_timeouts(&mut self, now: Clocks) {
         if self.contact == Some(Contact::Heard) {
             (self.renewed, self.reported) = (Some(now.monotonic), Some(now.monotonic));
         }
     }
 
-    /// Returns the contact if it has changed. `accepted` is the sequence number of the report in use.
-    pub(super) fn update(&mut self, accepted: Option<u64>, now: Moment) -> Option<Contact> {
-        let confirmed = self.awaited.extract_if(.., |_, (sequence, _)| Some(*sequence) <= accepted);
+    /// Returns the site's state if it has changed. `accepted` is the sequence number of the report in use.
+    pub(super) fn update(&mut self, accepted: Option<u64>, now: Clocks) -> Option<Contact> {
+        let confirmed = self.pending_confirmations.extract_if(.., |_, (sequence, _)| Some(*sequence) <= accepted);
         self.reported = self.reported.max(confirmed.map(|(_, (_, at))| at).max());
         let first = *self.first_update.get_or_insert(now.monotonic);
         let overdue = |at: Option<i64>| now.monotonic.saturating_sub(at.unwrap_or(first)) - millis(SILENCE);
@@ -99,7 +106,7 @@ impl Liveness {
         } else {
             self.reported.map(|_| Contact::Heard)?
         };
-        if contact != Contact::Heard && self.is_on_probation(now.monotonic) {
+        if contact != Contact::Heard && self.is_in_initial_wait(now.monotonic) {
             return None;
         }
         (self.contact.replace(contact) != Some(contact)).then_some(contact)
@@ -109,13 +116,13 @@ impl Liveness {
         matches!(self.contact, Some(Contact::Silent(_)))
     }
 
-    /// Whether only the next renewal, or its absence, can tell the contact.
-    pub(super) fn is_in_doubt(&self, elapsed: Duration) -> bool {
-        self.contact.is_none() && self.renewed.is_some() && self.is_on_probation(millis(elapsed))
+    /// Whether the site's state stays undecided until the next renewal arrives or fails to arrive.
+    pub(super) fn awaits_renewal(&self, elapsed: Duration) -> bool {
+        self.contact.is_none() && self.renewed.is_some() && self.is_in_initial_wait(millis(elapsed))
     }
 
-    fn is_on_probation(&self, now: i64) -> bool {
-        self.is_vouched_for && self.first_update.is_some_and(|first| now - first < PROBATION)
+    fn is_in_initial_wait(&self, now: i64) -> bool {
+        self.has_ready_status && self.first_update.is_some_and(|first| now - first < FIRST_RENEWAL_WAIT_MILLIS)
     }
 }
 

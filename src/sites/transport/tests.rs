@@ -53,7 +53,7 @@ fn at(second: i64) -> Timestamp {
 
 /// A renewal by the leader, who confirms version 5.
 fn heartbeat(time: Timestamp) -> Heartbeat {
-    Heartbeat { epoch: 1, renewed: time, reported: Some((5, time)), stored: None, seen: Seen::default() }
+    Heartbeat { epoch: 1, renewed: time, reported: Some((5, time)), stored: None, seen: None }
 }
 
 impl Replica {
@@ -69,7 +69,7 @@ impl Replica {
         (at(1000 + i64::from(self.second)), Duration::from_secs(self.second.into()))
     }
 
-    /// Describes the news of `factory`.
+    /// Polls, and returns the events about `factory` as text.
     fn poll(&mut self) -> Vec<String> {
         let (now, elapsed) = self.clocks();
         let describe = |event| match event {
@@ -77,7 +77,7 @@ impl Replica {
                 self.saved.extend(version.objects);
                 Some(format!("report {}", version.report.sequence))
             }
-            SiteEvent::Refused(_, why) => Some(format!("refused: {why}")),
+            SiteEvent::Refused(_, reason) => Some(format!("refused: {reason}")),
             SiteEvent::Contact(site, contact) if &*site == "factory" => Some(match contact {
                 Contact::Heard => "heard".to_owned(),
                 Contact::Leaderless(since) => format!("leaderless {}", since.0 / 1000),
@@ -93,29 +93,29 @@ impl Replica {
         self.poll()
     }
 
-    fn see(&mut self, author: &str, heartbeat: Heartbeat) {
+    fn receive_heartbeat(&mut self, author: &str, heartbeat: Heartbeat) {
         let (now, elapsed) = self.clocks();
         self.collector.set_heartbeat(&"ohio".into(), &author.into(), heartbeat, now, elapsed);
     }
 
-    /// Runs while the own Lease is renewed. `lease` gives that of `factory` at a time.
+    /// Advances time while `ohio` renews its Lease. `lease` returns the Lease of `factory` at a given time.
     fn run(&mut self, seconds: u32, lease: impl Fn(Timestamp) -> Heartbeat) -> Vec<String> {
-        let mut news = Vec::new();
+        let mut events = Vec::new();
         for _ in 0..seconds {
             if self.second.is_multiple_of(10) {
                 let (now, _) = self.clocks();
-                self.see("ohio", heartbeat(now));
-                self.see("factory", lease(now));
+                self.receive_heartbeat("ohio", heartbeat(now));
+                self.receive_heartbeat("factory", lease(now));
             }
-            news.extend(self.poll());
+            events.extend(self.poll());
             self.second += 1;
         }
-        news
+        events
     }
 }
 
 #[test]
-fn the_newest_copy_counts_also_after_a_restart() {
+fn the_newest_copy_is_used_even_after_a_restart() {
     let mut replica = Replica::start(Objects::new());
     assert_eq!(replica.read("ohio", &report(1, 5, "c1")), ["report 5"]);
     assert_eq!(replica.read("tokyo", &report(1, 7, "c1")), ["report 7"]);
@@ -146,7 +146,7 @@ fn a_refused_copy_changes_nothing_and_a_good_one_ends_the_refusal() {
     };
     let mut large = planner("factory", 1);
     (0..16_001).for_each(|number| set_cluster(&mut large, &format!("c{number}"), "eu"));
-    for (objects, why) in [
+    for (objects, reason) in [
         (with_shard("%".to_owned()), "damaged"),
         (with_shard("A".repeat(1 << 20)), "larger than 768 KiB"),
         (written(&mut large, 9), "more than 16 shards"),
@@ -155,8 +155,11 @@ fn a_refused_copy_changes_nothing_and_a_good_one_ends_the_refusal() {
         (report(1, 9, "c2"), "c2"),
     ] {
         let mut replica = Replica::start(report(1, 5, "c1"));
-        let news = replica.read("ohio", &objects);
-        assert!(matches!(&news[..], [one] if one.starts_with("refused") && one.contains(why)), "{why}: {news:?}");
+        let events = replica.read("ohio", &objects);
+        assert!(
+            matches!(&events[..], [event] if event.starts_with("refused") && event.contains(reason)),
+            "{reason}: {events:?}"
+        );
         assert!(replica.read("ohio", &objects).is_empty());
         assert_eq!(replica.read("ohio", &report(1, 5, "c1")), ["report 5"]);
         assert_eq!(replica.read("ohio", &report(1, 6, "c1")), ["report 6"]);
@@ -175,7 +178,7 @@ fn a_refused_report_is_accepted_once_its_site_permits_it() {
 }
 
 #[test]
-fn a_copy_is_complete_wherever_its_writer_stops_and_whatever_it_skips() {
+fn a_copy_stays_readable_after_interrupted_writes_and_skipped_versions() {
     let (mut planner, mut original) = (planner("factory", 1), Objects::new());
     let mut versions = Vec::new();
     for sequence in 1..=5 {
@@ -206,7 +209,7 @@ fn a_site_is_silent_since_the_same_time_for_an_old_replica_and_a_new_one() {
 }
 
 #[test]
-fn wrong_clocks_neither_silence_a_site_nor_keep_it_heard() {
+fn clock_skew_does_not_affect_liveness() {
     for skew in [-3_600_000, 3_600_000] {
         let skewed = |now: Timestamp| heartbeat(Timestamp(now.0 + skew));
         let mut replica = Replica::start(report(1, 5, "c1"));
@@ -221,7 +224,7 @@ fn the_backlog_of_a_watch_does_not_revive_a_site() {
     let mut replica = Replica::start(report(1, 5, "c1"));
     assert_eq!(replica.run(200, |_| heartbeat(at(1000))), ["heard", "silent 1030"]);
     for second in [1010, 1020, 1030] {
-        replica.see("factory", heartbeat(at(second)));
+        replica.receive_heartbeat("factory", heartbeat(at(second)));
         assert!(replica.poll().is_empty());
     }
 }
@@ -236,7 +239,7 @@ fn a_site_is_leaderless_until_its_current_report_is_accepted() {
 }
 
 #[test]
-fn a_replica_that_hears_nobody_calls_nobody_silent() {
+fn an_isolated_replica_declares_no_site_silent() {
     let mut replica = Replica::start(report(1, 5, "c1"));
     assert_eq!(replica.run(1, heartbeat), ["heard"]);
     replica.second = 500;
@@ -248,7 +251,7 @@ fn a_replica_that_hears_nobody_calls_nobody_silent() {
 fn a_new_replica_waits_for_one_renewal_before_it_contradicts_the_status() {
     let start = || {
         let mut replica = Replica::start(report(1, 5, "c1"));
-        replica.collector.vouch_for("factory");
+        replica.collector.note_ready_status("factory");
         replica
     };
     for skew in [0, 25_000, 3_600_000] {
@@ -257,9 +260,9 @@ fn a_new_replica_waits_for_one_renewal_before_it_contradicts_the_status() {
     for (last, contact) in [(1010, "heard"), (400, "silent 430")] {
         let mut replica = start();
         assert!(replica.run(10, |_| heartbeat(at(400))).is_empty());
-        assert!(replica.collector.is_in_doubt(replica.clocks().1));
+        assert!(replica.collector.awaits_renewal(replica.clocks().1));
         assert_eq!(replica.run(3, |_| heartbeat(at(last))), [contact]);
-        assert!(!replica.collector.is_in_doubt(replica.clocks().1));
+        assert!(!replica.collector.awaits_renewal(replica.clocks().1));
     }
 }
 

@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_runtime::{
     SourceId, error_chain,
-    internal::{Change, Source, SourceEvent, SourceStatus},
+    internal::{Change, Gap, Source, SourceEvent, SourceStatus},
     receive,
 };
 use tokio::sync::mpsc;
@@ -74,7 +74,7 @@ fn event(batch: FileBatch) -> SourceEvent {
     let status = SourceStatus {
         lost: batch.lost,
         stale,
-        unknown: batch.unread,
+        gaps: batch.unread.into_iter().map(Gap::File).collect(),
         findings: batch.findings,
         ..SourceStatus::default()
     };

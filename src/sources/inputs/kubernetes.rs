@@ -8,7 +8,7 @@ use mcdns_config::Settings;
 use mcdns_model::{ClusterName, ResourceKind};
 use mcdns_runtime::{
     InitialSync, Published, SourceId, changed,
-    internal::{Change, Source, SourceEvent, SourceStatus},
+    internal::{Change, Gap, Source, SourceEvent, SourceStatus},
     receive,
 };
 use mcdns_sites::{SiteEvent, operations::Event};
@@ -233,9 +233,9 @@ impl KubernetesSource {
         let domains = report.host.kinds.iter().find(|kind| kind.name == ResourceKind::Domain.as_str());
         let zones = self.has_first_batch && domains.is_some_and(|domains| domains.synced || domains.missing);
         let sync = Some(InitialSync { zones, names: self.knows_names });
-        let unread = self.unread.iter().flatten().map(|name| format!("member {name}")).collect();
+        let gaps = self.unread.iter().flatten().map(|name| Gap::Upstream(format!("member {name}"))).collect();
         let (lost, findings) = (report.host.is_lost(), self.handle.findings());
-        let mut status = SourceStatus { sync, lost, stale, unread, findings, ..SourceStatus::default() };
+        let mut status = SourceStatus { sync, lost, stale, gaps, findings };
         self.sites.iter().for_each(|sites| sites.amend(&mut status));
         status
     }

@@ -11,7 +11,7 @@ use mcdns_model::{
 };
 use mcdns_runtime::{
     InitialSync, SourceId,
-    internal::{Change, Source, SourceEvent, SourceStatus},
+    internal::{Change, Gap, Source, SourceEvent, SourceStatus},
     receive,
 };
 use tokio::{
@@ -89,7 +89,7 @@ impl NacosSource {
         let status = SourceStatus {
             sync: (!self.entries.is_empty()).then_some(InitialSync { zones: true, names }),
             stale: failing.map(|entry| format!("{} cannot be read", entry.name)).collect(),
-            unread: entries().filter(|entry| !entry.is_known).map(|entry| entry.name.clone()).collect(),
+            gaps: entries().filter(|entry| !entry.is_known).map(|entry| Gap::Upstream(entry.name.clone())).collect(),
             ..SourceStatus::with_findings(entries().flat_map(|entry| entry.findings.iter().cloned()))
         };
         let list = ListId { scope: Scope::Host, kind: ResourceKind::NacosService };

@@ -15,7 +15,7 @@ use mcdns_engine::{Options, StaticZone, ZoneOptions};
 use mcdns_model::check::Diagnostic;
 use mcdns_runtime::{
     SourceId,
-    internal::{Change, OpenState, Source, SourceEvent, SourceStatus},
+    internal::{Change, Gap, OpenState, Source, SourceEvent, SourceStatus},
 };
 
 use super::{OpenError, hosts_file};
@@ -104,8 +104,7 @@ impl StaticRecords {
         let mut status = SourceStatus::with_findings(self.diagnostics());
         for (apex, _) in self.files.zones.iter().filter(|(_, file)| file.zone.is_none()) {
             status.stale.push(format!("the master file of {apex} has never been read; queries for its names fail"));
-            status.unknown.push(format!("the master file of {apex}"));
-            status.unknown_zones.push(apex.clone());
+            status.gaps.push(Gap::Zone(apex.clone(), format!("the master file of {apex}")));
         }
         status
     }

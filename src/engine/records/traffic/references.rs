@@ -56,7 +56,7 @@ impl Engine {
             }
             if let Some(selector) = &tier.cluster_selector
                 && !clusters.values().any(|state| selector.matches(&state.fact().labels))
-                && !self.unknown_lists().any(|list| list.kind.inventory().is_some())
+                && !self.unknown_lists().any(mcdns_model::report::UnknownList::is_inventory)
             {
                 let finding = Diagnostic::new(Reason::NoMatchingCluster, "the selector matches no cluster");
                 report("UnknownCluster", finding.field(field("clusterSelector")), &|| self.selector_help(selector));

@@ -1,4 +1,4 @@
-//! Linked sites of one replica each, which exchange their reports.
+//! A test fixture: two servers and an agent, with one replica each, that exchange their reports.
 
 mod tests;
 
@@ -40,9 +40,9 @@ struct Site {
 struct World {
     sites: Vec<Site>,
     links: Links,
-    /// A site that reads no report.
-    away: Option<usize>,
-    /// The `id` of the Nacos of each site's next Pod.
+    /// A site that receives no reports, as during an outage.
+    disconnected: Option<usize>,
+    /// The Nacos `id` that each site uses after its next restart.
     nacos: [Option<&'static str>; 3],
     now: Timestamp,
 }
@@ -89,7 +89,7 @@ fn backend(cluster: &str, address: u8, ready: bool) -> Vec<Observation> {
 }
 
 fn deleted(observations: Vec<Observation>) -> Vec<Observation> {
-    observations.into_iter().map(|one| Observation { object: None, ..one }).collect()
+    observations.into_iter().map(|observation| Observation { object: None, ..observation }).collect()
 }
 
 fn name(service: &str) -> OwnerName {
@@ -128,10 +128,11 @@ impl Site {
         }
     }
 
-    /// Gives the planner only what the commit names, as the writer does.
+    /// Processes an input. Like the real report writer, it updates only the keys that the commit names.
     fn process(&mut self, input: Input, now: Timestamp) {
         let commit = self.state.process(input, now);
         assert!(!commit.failed);
+        assert_eq!(self.state.sites().unsettled_inputs(), 0);
         let (engine, sites) = (self.state.engine(), self.state.sites());
         self.planner.set_lists(engine.discovery_domain().clone(), self.state.lists().clone());
         self.planner.set_dates(self.state.report_dates());
@@ -153,7 +154,7 @@ impl World {
     fn unlinked() -> Self {
         let now = Timestamp(1_000_000);
         let sites = (0..3).map(|index| Site::new(index, Objects::new(), None, now)).collect();
-        let mut this = Self { sites, links: Links::new(), away: None, nacos: [None; 3], now };
+        let mut this = Self { sites, links: Links::new(), disconnected: None, nacos: [None; 3], now };
         let domain = Resource::Domain(DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() }.into());
         let record =
             Resource::ServiceRecord(ServiceRecordFact { domain_ref: "galactic".into(), ..Default::default() }.into());
@@ -189,25 +190,25 @@ impl World {
             self.links.insert(name.into(), link);
         }
         for site in 0..3 {
-            self.tell(site, SiteEvent::Links(self.links.clone()));
+            self.send(site, SiteEvent::Links(self.links.clone()));
         }
         self.settle();
     }
 
     fn start(&mut self, site: usize, objects: Vec<Observation>) {
         let mut changes = vec![Change::Site(SiteEvent::Links(self.links.clone()))];
-        changes.extend(self.news(site));
+        changes.extend(self.new_reports(site));
         self.sites[site].process(Input::Source(event(changes, false)), self.now);
         self.observe(site, objects);
         self.sites[site].process(Input::Role(Role { leads: true, may_publish: true }), self.now);
     }
 
-    /// Replaces the Pod of a site with one that has no state, and finds the objects that are `kept`.
+    /// Replaces a site's Pod with one that has no saved state. The new Pod finds only the objects that are `kept`.
     fn restart(&mut self, site: usize, kept: impl Fn(&ObjectKey) -> bool) {
         let new = Site::new(site, self.sites[site].report.clone(), self.nacos[site], self.now);
         let old = std::mem::replace(&mut self.sites[site], new);
         self.sites[site].lists = old.lists;
-        self.start(site, old.objects.into_values().filter(|one| kept(&one.key)).collect());
+        self.start(site, old.objects.into_values().filter(|observation| kept(&observation.key)).collect());
     }
 
     fn join(&mut self, site: usize, name: &str, identity: &str, address: u8) {
@@ -230,18 +231,19 @@ impl World {
 
     fn observe(&mut self, site: usize, observations: Vec<Observation>) {
         let site = &mut self.sites[site];
-        site.objects.extend(observations.iter().map(|one| (one.key.clone(), one.clone())));
+        site.objects.extend(observations.iter().map(|observation| (observation.key.clone(), observation.clone())));
         let changes = vec![Change::Lists(site.lists.clone()), Change::Objects(observations, None)];
         site.process(Input::Source(event(changes, true)), self.now);
     }
 
-    fn tell(&mut self, site: usize, news: SiteEvent) {
-        self.sites[site].process(Input::Source(event(vec![Change::Site(news)], true)), self.now);
+    fn send(&mut self, site: usize, site_event: SiteEvent) {
+        self.sites[site].process(Input::Source(event(vec![Change::Site(site_event)], true)), self.now);
     }
 
-    fn news(&mut self, site: usize) -> Vec<Change> {
+    /// Returns the report versions that a site has not read yet.
+    fn new_reports(&mut self, site: usize) -> Vec<Change> {
         let authors = (0..3).filter(|author| *author == site || site != AGENT && !self.links.is_empty());
-        let changes = authors.filter(|_| self.away != Some(site)).filter_map(|author| {
+        let changes = authors.filter(|_| self.disconnected != Some(site)).filter_map(|author| {
             let objects = self.sites[author].report.clone();
             let version = self.sites[site].readers[author].read(&objects).ok()??;
             Some(if author == site {
@@ -264,8 +266,8 @@ impl World {
                 site.report.extend(objects);
             }
             for site in 0..3 {
-                let news = self.news(site);
-                self.sites[site].process(Input::Source(event(news, true)), self.now);
+                let new_reports = self.new_reports(site);
+                self.sites[site].process(Input::Source(event(new_reports, true)), self.now);
             }
             is_idle
         });
@@ -294,7 +296,7 @@ impl World {
 
     /// Asserts the addresses of the discovered name and of the record object at some sites.
     #[track_caller]
-    fn expect(&mut self, sites: &[usize], addresses: &[u8]) {
+    fn assert_addresses(&mut self, sites: &[usize], addresses: &[u8]) {
         self.settle();
         for (site, service) in sites.iter().flat_map(|site| [(*site, "web"), (*site, "api")]) {
             assert_eq!(self.addresses(site, &name(service)), addresses, "{service} at {}", NAMES[site]);

@@ -27,31 +27,31 @@ fn keys(report: &SiteReport) -> Vec<String> {
 fn links_make_a_server_wait_until_it_has_compared_its_keys() {
     let compared = |is_done| SiteEvent::Records(mcdns_sites::records::Event::KeysCompared(name("zone"), is_done));
     let mut world = World::unlinked();
-    world.tell(OHIO, compared(false));
+    world.send(OHIO, compared(false));
     assert_eq!(world.sites[OHIO].state.unready_reason(), None);
     world.link();
     assert!(world.sites[OHIO].state.unready_reason().is_some_and(|reason| reason.contains("DNSSEC")));
-    world.tell(OHIO, compared(true));
+    world.send(OHIO, compared(true));
     assert_eq!(world.sites[OHIO].state.unready_reason(), None);
 }
 
 #[test]
 fn servers_answer_with_the_clusters_of_all_sites_and_report_only_their_own() {
     let mut world = World::unlinked();
-    world.expect(&[OHIO], &[1]);
+    world.assert_addresses(&[OHIO], &[1]);
     assert_eq!(keys(&world.report(OHIO).report).len(), 2, "a cluster and its discovered Service");
     world.link();
-    world.expect(SERVERS, &[1, 2, 3]);
+    world.assert_addresses(SERVERS, &[1, 2, 3]);
     assert!(keys(&world.report(OHIO).report).iter().all(|key| key.ends_with("ohio")));
     for service in ["web", "api"] {
         let clusters = world.sites[OHIO].state.engine().explain(&name(service)).record.unwrap().clusters;
-        let sites: Vec<_> = clusters.iter().map(|one| one.reason.split("reported by site ").nth(1)).collect();
+        let sites: Vec<_> = clusters.iter().map(|cluster| cluster.reason.split("reported by site ").nth(1)).collect();
         assert_eq!(sites, [Some("factory"), None, Some("tokyo")]);
     }
     world.observe(AGENT, [backend("factory", 3, false), deleted(service("factory", "shop", "web", 3))].concat());
-    world.expect(SERVERS, &[1, 2]);
-    world.tell(OHIO, SiteEvent::Links(Links::new()));
-    world.expect(&[OHIO], &[1]);
+    world.assert_addresses(SERVERS, &[1, 2]);
+    world.send(OHIO, SiteEvent::Links(Links::new()));
+    world.assert_addresses(&[OHIO], &[1]);
     assert_eq!(keys(&world.report(OHIO).report).len(), 2);
 }
 
@@ -91,13 +91,13 @@ fn an_ingress_and_the_networks_of_nodes_reach_other_sites() {
 fn the_clusters_of_a_silent_or_leaderless_site_get_the_grace_period() {
     for lost in [Contact::Silent, Contact::Leaderless] {
         let mut world = World::new();
-        world.tell(OHIO, SiteEvent::Contact("tokyo".into(), lost(world.now.plus_seconds(-20))));
+        world.send(OHIO, SiteEvent::Contact("tokyo".into(), lost(world.now.plus_seconds(-20))));
         world.wait(39);
-        world.expect(&[OHIO], &[1, 2, 3]);
+        world.assert_addresses(&[OHIO], &[1, 2, 3]);
         world.wait(1);
-        world.expect(&[OHIO], &[1, 3]);
-        world.tell(OHIO, SiteEvent::Contact("tokyo".into(), Contact::Heard));
-        world.expect(&[OHIO], &[1, 2, 3]);
+        world.assert_addresses(&[OHIO], &[1, 3]);
+        world.send(OHIO, SiteEvent::Contact("tokyo".into(), Contact::Heard));
+        world.assert_addresses(&[OHIO], &[1, 2, 3]);
     }
 }
 
@@ -105,18 +105,18 @@ fn the_clusters_of_a_silent_or_leaderless_site_get_the_grace_period() {
 fn a_cluster_with_two_names_counts_once_and_outlives_a_reader() {
     let mut world = World::new();
     world.join(TOKYO, "columbus", "ohio", 11);
-    world.expect(SERVERS, &[1, 2, 3]);
+    world.assert_addresses(SERVERS, &[1, 2, 3]);
     assert!(world.has_finding(TOKYO, Reason::ClusterNamesDiffer));
     world.set_lists(OHIO, "ohio", ListState::Stale);
     world.observe(OHIO, Vec::new());
-    world.expect(SERVERS, &[2, 3, 11]);
+    world.assert_addresses(SERVERS, &[2, 3, 11]);
 }
 
 #[test]
 fn different_clusters_of_one_name_are_not_mixed() {
     let mut world = World::new();
     world.join(TOKYO, "ohio", "another", 11);
-    world.expect(SERVERS, &[1, 2, 3]);
+    world.assert_addresses(SERVERS, &[1, 2, 3]);
     assert!(world.has_finding(OHIO, Reason::ClusterNameTaken));
 }
 
@@ -125,9 +125,9 @@ fn a_site_prefers_its_own_reading_but_obeys_the_cordon_of_any_reader() {
     let mut world = World::new();
     world.join(OHIO, "tokyo", "tokyo", 2);
     world.set_address(TOKYO, "tokyo", 12);
-    world.expect(&[TOKYO], &[1, 3, 12]);
+    world.assert_addresses(&[TOKYO], &[1, 3, 12]);
     world.observe(TOKYO, vec![cluster("tokyo", "tokyo", true)]);
-    world.expect(SERVERS, &[1, 3]);
+    world.assert_addresses(SERVERS, &[1, 3]);
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn a_new_pod_keeps_reporting_a_member_that_it_cannot_read() {
     world.restart(TOKYO, |key| key.scope == Scope::Host);
     world.settle();
     world.restart(OHIO, |_| true);
-    world.expect(SERVERS, &[1, 2, 3]);
+    world.assert_addresses(SERVERS, &[1, 2, 3]);
 }
 
 #[test]
@@ -153,10 +153,10 @@ fn a_missing_report_or_list_leaves_names_unknown_and_unpublished() {
     assert_eq!(waits(&world), (true, [true; 2]));
     world.set_lists(TOKYO, "tokyo", ListState::Unread);
     world.restart(TOKYO, |key| key.scope == Scope::Host);
-    world.expect(&[OHIO], &[1, 3]);
+    world.assert_addresses(&[OHIO], &[1, 3]);
     assert_eq!(waits(&world), (true, [true; 2]));
     world.join(TOKYO, "tokyo", "tokyo", 2);
-    world.expect(SERVERS, &[1, 2, 3]);
+    world.assert_addresses(SERVERS, &[1, 2, 3]);
     assert_eq!(waits(&world), (false, [false; 2]));
 }
 
@@ -166,7 +166,7 @@ fn an_agent_leaves_out_what_its_site_does_not_list() {
     world.join(AGENT, "ohio", "ohio", 11);
     world.observe(AGENT, service("factory", "bank", "web", 12));
     world.set_address(AGENT, "factory", 13);
-    world.expect(SERVERS, &[1, 2, 13]);
+    world.assert_addresses(SERVERS, &[1, 2, 13]);
     assert!(world.has_finding(AGENT, Reason::OutsideSite));
 }
 
@@ -183,19 +183,19 @@ fn a_server_says_that_a_mistyped_limit_excludes_an_agent() {
         let limit = if typo == "shpo" { link.namespaces.as_mut().unwrap() } else { &mut link.clusters };
         *limit = [typo.into()].into();
         for site in [AGENT, OHIO, TOKYO] {
-            world.tell(site, SiteEvent::Links(world.links.clone()));
+            world.send(site, SiteEvent::Links(world.links.clone()));
         }
-        world.expect(SERVERS, &[1, 2]);
+        world.assert_addresses(SERVERS, &[1, 2]);
         assert!(world.has_finding(OHIO, Reason::OutsideSite));
         assert!(hints(&world, "web").contains(typo) && hints(&world, "missing").contains(typo));
     }
 }
 
 #[test]
-fn a_report_beyond_the_site_of_an_agent_is_refused() {
+fn a_report_that_exceeds_the_limits_of_an_agent_is_refused() {
     let world = World::new();
-    let (link, honest) = (&world.links["factory"], world.report(AGENT).report);
-    assert_eq!(admit(link, &honest), Ok(()));
+    let (link, valid) = (&world.links["factory"], world.report(AGENT).report);
+    assert_eq!(admit(link, &valid), Ok(()));
     let exporter = |namespace: &str, name: &str, cluster: &str, ttl| {
         let export = Export { ttl, ..Export::new(SourceKind::Labels, cluster.into(), Vec::new()) };
         Entry::Exporter(Exporter { exports: vec![(workload(namespace, name), export)], ..Exporter::default() })
@@ -210,10 +210,10 @@ fn a_report_beyond_the_site_of_an_agent_is_refused() {
     ];
     for (member, entry, words) in cases {
         let key = ObjectKey::member(&member.into(), ResourceKind::DiscoveredService, "shop", "web");
-        let report = SiteReport { shards: vec![Arc::new([(key, entry.into())].into())], ..(*honest).clone() };
+        let report = SiteReport { shards: vec![Arc::new([(key, entry.into())].into())], ..(*valid).clone() };
         assert!(admit(link, &report).unwrap_err().contains(words), "{words}");
     }
-    let report = SiteReport { statements: world.report(OHIO).report.statements.clone(), ..(*honest).clone() };
+    let report = SiteReport { statements: world.report(OHIO).report.statements.clone(), ..(*valid).clone() };
     assert!(admit(link, &report).unwrap_err().contains("only a server"));
 }
 
@@ -221,11 +221,11 @@ fn a_report_beyond_the_site_of_an_agent_is_refused() {
 fn the_uid_that_an_agent_reports_displaces_no_cluster() {
     let mut world = World::new();
     world.links.get_mut("factory").unwrap().namespaces = None;
-    world.tell(OHIO, SiteEvent::Links(world.links.clone()));
+    world.send(OHIO, SiteEvent::Links(world.links.clone()));
     world.observe(AGENT, vec![cluster("factory", "ohio", false)]);
     world.set_lists(OHIO, "ohio", ListState::Stale);
     world.observe(OHIO, Vec::new());
-    world.expect(&[OHIO], &[1, 2, 3]);
+    world.assert_addresses(&[OHIO], &[1, 2, 3]);
 }
 
 #[test]
@@ -245,8 +245,8 @@ fn the_claim_of_an_agent_is_as_old_as_its_first_sighting_also_for_new_pods() {
     }
 }
 
-/// Returns a world in which the agent has these further Services.
-fn with_many() -> (World, Vec<Observation>) {
+/// Returns a world in which the agent has twelve more Services, and those Services.
+fn with_many_services() -> (World, Vec<Observation>) {
     let mut world = World::new();
     let many: Vec<_> = (0..12).flat_map(|number| service("factory", "shop", &format!("s{number}"), 9)).collect();
     world.observe(AGENT, many.clone());
@@ -267,8 +267,8 @@ fn release(world: &mut World, site: usize) {
 
 #[test]
 fn the_loss_of_a_rebuilt_site_is_held_across_new_pods_until_any_server_releases_it() {
-    let (mut world, many) = with_many();
-    // A release counts once.
+    let (mut world, many) = with_many_services();
+    // A checksum can be released only once, so the second loss is held again.
     for _ in 0..2 {
         world.restart(AGENT, |key| !key.name.starts_with('s'));
         world.settle();
@@ -286,15 +286,15 @@ fn the_loss_of_a_rebuilt_site_is_held_across_new_pods_until_any_server_releases_
 }
 
 #[test]
-fn the_rest_of_a_hold_goes_a_minute_after_the_last_return() {
-    let (mut world, _) = with_many();
+fn a_hold_expires_a_minute_after_the_last_entry_returns() {
+    let (mut world, _) = with_many_services();
     world.sites[AGENT].lists = Lists::default();
     world.restart(AGENT, |_| false);
     world.wait(1);
     world.wait(3600);
-    world.expect(SERVERS, &[1, 2]);
+    world.assert_addresses(SERVERS, &[1, 2]);
     world.join(AGENT, "factory", "rebuilt", 13);
-    world.expect(SERVERS, &[1, 2, 13]);
+    world.assert_addresses(SERVERS, &[1, 2, 13]);
     world.wait(59);
     assert_eq!(serves(&mut world, "s0"), [true; 2]);
     world.wait(1);
@@ -303,7 +303,7 @@ fn the_rest_of_a_hold_goes_a_minute_after_the_last_return() {
 
 #[test]
 fn a_loss_that_its_own_site_has_released_is_not_held_again() {
-    let (mut world, many) = with_many();
+    let (mut world, many) = with_many_services();
     world.observe(AGENT, deleted(many));
     assert_eq!(serves(&mut world, "s0"), [true; 2]);
     release(&mut world, AGENT);
@@ -319,11 +319,11 @@ fn the_first_site_keeps_ns1_and_another_inherits_it() {
     };
     assert_eq!([servers(&world, OHIO), servers(&world, TOKYO)], [[Some(1), None, Some(2), None]; 2]);
     world.links.remove("ohio");
-    world.tell(TOKYO, SiteEvent::Links(world.links.clone()));
+    world.send(TOKYO, SiteEvent::Links(world.links.clone()));
     assert_eq!(servers(&world, TOKYO), [Some(2), None, Some(2), None]);
 }
 
-/// Has a site read the Nacos service `cart` with this instance, or its deletion.
+/// Makes a site observe the Nacos service `cart` with this instance, or its deletion.
 fn register(world: &mut World, site: usize, address: Option<u8>, state: ListState) {
     let instance = address.map(|last| NacosInstance {
         address: [192, 0, 2, last].into(),
@@ -351,7 +351,7 @@ fn with_nacos(nacos: [Option<&'static str>; 3]) -> World {
 
 #[test]
 fn the_instances_in_the_separate_nacos_of_a_silent_site_stay() {
-    // The current reading of an agent displaces none.
+    // Current data from an agent never replaces another site's stale data.
     for ids in [[None; 3], [Some("a"), Some("b"), Some("b")]] {
         let mut world = with_nacos(ids);
         assert_eq!(world.has_finding(OHIO, Reason::NacosIdMissing), ids[0].is_none());
@@ -359,7 +359,7 @@ fn the_instances_in_the_separate_nacos_of_a_silent_site_stay() {
         register(&mut world, TOKYO, Some(21), ListState::Current);
         register(&mut world, OHIO, Some(21), ListState::Current);
         register(&mut world, TOKYO, Some(22), ListState::Current);
-        world.tell(OHIO, SiteEvent::Contact("tokyo".into(), Contact::Silent(world.now)));
+        world.send(OHIO, SiteEvent::Contact("tokyo".into(), Contact::Silent(world.now)));
         assert_eq!(world.addresses(OHIO, &name("cart")), [21, 22]);
         register(&mut world, OHIO, None, ListState::Current);
         assert_eq!(world.addresses(OHIO, &name("cart")), [22]);
@@ -367,12 +367,12 @@ fn the_instances_in_the_separate_nacos_of_a_silent_site_stay() {
 }
 
 #[test]
-fn a_stale_reading_of_a_shared_nacos_gives_way_also_for_new_pods() {
+fn stale_data_of_a_shared_nacos_is_ignored_even_by_new_pods() {
     let mut world = with_nacos([Some("main"); 3]);
     register(&mut world, TOKYO, Some(21), ListState::Current);
     register(&mut world, OHIO, None, ListState::Current);
     for _ in 0..2 {
-        world.tell(OHIO, SiteEvent::Contact("tokyo".into(), Contact::Silent(world.now)));
+        world.send(OHIO, SiteEvent::Contact("tokyo".into(), Contact::Silent(world.now)));
         assert_eq!(serves(&mut world, "cart"), [false, true]);
         world.restart(OHIO, |_| true);
     }
@@ -384,23 +384,23 @@ fn a_stale_reading_of_a_shared_nacos_gives_way_also_for_new_pods() {
 
 #[test]
 fn a_returning_server_holds_nothing_that_was_deleted_over_time() {
-    let (mut world, many) = with_many();
-    world.away = Some(OHIO);
+    let (mut world, many) = with_many_services();
+    world.disconnected = Some(OHIO);
     for service in many.chunks(2) {
         world.observe(AGENT, deleted(service.to_vec()));
         world.wait(60);
         world.restart(AGENT, |_| true);
     }
     assert_eq!(serves(&mut world, "s0"), [true, false]);
-    world.away = None;
+    world.disconnected = None;
     assert_eq!(serves(&mut world, "s0"), [false; 2]);
 }
 
 #[test]
 fn a_returning_server_holds_a_loss_without_the_deletions_before_it() {
-    for (forgets_report, hears_witness) in [(false, true), (true, true), (true, false)] {
-        let (mut world, many) = with_many();
-        world.away = Some(OHIO);
+    for (forgets_report, reads_other_server) in [(false, true), (true, true), (true, false)] {
+        let (mut world, many) = with_many_services();
+        world.disconnected = Some(OHIO);
         world.observe(AGENT, deleted(many[..2].to_vec()));
         world.settle();
         world.sites[AGENT].report.retain(|_, _| !forgets_report);
@@ -408,11 +408,11 @@ fn a_returning_server_holds_a_loss_without_the_deletions_before_it() {
             world.restart(site, |key| !key.name.starts_with('s'));
             world.settle();
         }
-        if !hears_witness {
-            world.tell(OHIO, SiteEvent::Report("factory".into(), world.report(AGENT)));
+        if !reads_other_server {
+            world.send(OHIO, SiteEvent::Report("factory".into(), world.report(AGENT)));
             assert_eq!(serves(&mut world, "s0"), [true, false]);
         }
-        world.away = None;
+        world.disconnected = None;
         for _ in 0..2 {
             assert_eq!(serves(&mut world, "s0"), [false; 2]);
             world.wait(3600);
@@ -424,8 +424,8 @@ fn a_returning_server_holds_a_loss_without_the_deletions_before_it() {
 
 #[test]
 fn later_changes_at_a_restored_site_do_not_hide_its_loss() {
-    let (mut world, _) = with_many();
-    world.away = Some(OHIO);
+    let (mut world, _) = with_many_services();
+    world.disconnected = Some(OHIO);
     world.sites[AGENT].report = World::new().sites[AGENT].report.clone();
     world.restart(AGENT, |key| !key.name.starts_with('s'));
     for number in 0..20 {
@@ -433,7 +433,7 @@ fn later_changes_at_a_restored_site_do_not_hide_its_loss() {
         world.observe(AGENT, service("factory", "shop", &format!("t{}", number + 5), 9));
         world.observe(AGENT, deleted(service("factory", "shop", &format!("t{number}"), 9)));
     }
-    world.away = None;
+    world.disconnected = None;
     assert_eq!(serves(&mut world, "s0"), [true; 2]);
 }
 
@@ -451,12 +451,12 @@ fn count_records(world: &mut World) -> [usize; 2] {
         .map(|site| world.sites[site].state.engine().record_ids().filter(|id| id.workload().is_none()).count() - 1)
 }
 
-/// Returns a world in which ohio has missed that tokyo deleted the first of 24 records one by one.
+/// Returns a world in which tokyo has deleted some of its 24 records one by one, while ohio received no reports.
 fn with_missed_deletions(deletions: u8) -> World {
     let mut world = World::new();
     world.observe(TOKYO, records(0..24));
     assert_eq!(count_records(&mut world), [24; 2]);
-    world.away = Some(OHIO);
+    world.disconnected = Some(OHIO);
     for record in records(0..deletions) {
         world.observe(TOKYO, deleted(vec![record]));
         world.wait(60);
@@ -474,7 +474,7 @@ fn a_returning_server_holds_only_the_records_that_were_lost() {
             world.restart(TOKYO, |key| !key.name.starts_with('r'));
         }
         world.wait(60);
-        world.away = None;
+        world.disconnected = None;
         assert_eq!(count_records(&mut world), expected);
     }
 }
@@ -487,19 +487,19 @@ fn a_returning_server_waits_for_deletions_that_settle_at_their_site() {
         world.settle();
         world.observe(TOKYO, deleted(records(20..deleted_until)));
         world.settle();
-        world.away = None;
+        world.disconnected = None;
         assert_eq!(count_records(&mut world), expected);
     }
 }
 
 #[test]
-fn the_deletion_of_a_record_does_not_excuse_the_loss_of_its_successor() {
+fn the_loss_of_recreated_records_is_held_despite_their_earlier_deletion() {
     let mut world = with_missed_deletions(24);
     world.observe(TOKYO, records(0..24));
     world.settle();
     world.restart(TOKYO, |key| !key.name.starts_with('r'));
     world.settle();
-    world.away = None;
+    world.disconnected = None;
     assert_eq!(count_records(&mut world), [24, 0]);
 }
 
@@ -511,11 +511,11 @@ fn one_release_ends_the_holds_of_servers_that_know_different_records() {
         world.settle();
         world.observe(TOKYO, deleted(records(20..32)));
         world.wait(60);
-        world.away.take_if(|_| returns_first);
+        world.disconnected.take_if(|_| returns_first);
         assert_eq!(count_records(&mut world), [if returns_first { 4 } else { 24 }, 12]);
         release(&mut world, site);
         world.settle();
-        world.away = None;
+        world.disconnected = None;
         assert_eq!(count_records(&mut world), [0; 2]);
     }
 }
@@ -529,36 +529,36 @@ fn a_hold_loses_the_records_whose_deletion_turns_out_to_be_final() {
     for shard in &mut Arc::make_mut(&mut version.report).statements {
         Arc::make_mut(shard).retain(|key, _| !matches!(key, mcdns_model::site::StatementKey::Fact(_)));
     }
-    world.tell(OHIO, SiteEvent::Report("tokyo".into(), version));
+    world.send(OHIO, SiteEvent::Report("tokyo".into(), version));
     assert_eq!(count_records(&mut world), [24, 12]);
-    world.away = None;
+    world.disconnected = None;
     assert_eq!(count_records(&mut world), [12; 2]);
     assert_eq!(world.sites[OHIO].state.holds(), world.sites[TOKYO].state.holds());
 }
 
 #[test]
 fn a_returning_server_does_not_begin_a_hold_that_has_ended() {
-    let (mut world, many) = with_many();
-    world.away = Some(OHIO);
+    let (mut world, many) = with_many_services();
+    world.disconnected = Some(OHIO);
     world.restart(AGENT, |key| !key.name.starts_with('s'));
     world.settle();
     world.observe(AGENT, many[..2].to_vec());
     world.settle();
     world.wait(60);
     assert_eq!(serves(&mut world, "s1"), [true, false]);
-    world.away = None;
+    world.disconnected = None;
     assert_eq!(serves(&mut world, "s1"), [false; 2]);
 }
 
 #[test]
 fn a_server_that_missed_versions_has_the_same_checksum_and_obeys_an_earlier_release() {
     for returns_first in [true, false] {
-        let (mut world, many) = with_many();
-        world.away = Some(OHIO);
+        let (mut world, many) = with_many_services();
+        world.disconnected = Some(OHIO);
         world.observe(AGENT, deleted(many[..2].to_vec()));
         world.settle();
         world.restart(AGENT, |key| !key.name.starts_with('s'));
-        world.away.take_if(|_| returns_first);
+        world.disconnected.take_if(|_| returns_first);
         assert_eq!(serves(&mut world, "s1"), [true; 2]);
         if returns_first {
             let [ohio, tokyo] = [OHIO, TOKYO].map(|site| world.sites[site].state.holds().remove(0).checksum);
@@ -566,7 +566,7 @@ fn a_server_that_missed_versions_has_the_same_checksum_and_obeys_an_earlier_rele
         }
         release(&mut world, TOKYO);
         world.settle();
-        world.away = None;
+        world.disconnected = None;
         assert_eq!(serves(&mut world, "s1"), [false; 2]);
     }
 }
@@ -574,7 +574,7 @@ fn a_server_that_missed_versions_has_the_same_checksum_and_obeys_an_earlier_rele
 #[test]
 fn a_loss_is_held_if_the_report_was_lost_or_restored_with_the_objects() {
     for backup in [Objects::new(), World::new().sites[AGENT].report.clone()] {
-        let (mut world, _) = with_many();
+        let (mut world, _) = with_many_services();
         world.sites[AGENT].report = backup;
         world.restart(AGENT, |key| !key.name.starts_with('s'));
         assert_eq!(serves(&mut world, "s0"), [true; 2]);
@@ -613,7 +613,7 @@ proptest! {
             if restarted < 3 {
                 world.restart(restarted, |_| true);
             }
-            world.expect(SERVERS, &[2, 3, address]);
+            world.assert_addresses(SERVERS, &[2, 3, address]);
         }
     }
 }
@@ -624,24 +624,24 @@ fn a_site_that_is_restored_without_its_member_brings_back_no_old_address() {
     let backup = world.sites[TOKYO].report.clone();
     world.wait(60);
     world.set_address(TOKYO, "tokyo", 12);
-    world.expect(SERVERS, &[1, 3, 12]);
+    world.assert_addresses(SERVERS, &[1, 3, 12]);
     let encoded = |world: &World| mcdns_report::Encoded::read(&world.sites[TOKYO].report, "mcdns").unwrap();
     let copy = Objects::from_iter(encoded(&world).plan_copy(&Objects::new()).unwrap());
 
     world.sites[TOKYO].report = backup;
     world.set_lists(TOKYO, "tokyo", ListState::Unread);
     world.restart(TOKYO, |key| key.scope == Scope::Host);
-    world.expect(&[TOKYO], &[1, 2, 3]);
-    world.expect(&[OHIO], &[1, 3, 12]);
+    world.assert_addresses(&[TOKYO], &[1, 2, 3]);
+    world.assert_addresses(&[OHIO], &[1, 3, 12]);
 
     let version = Version { report: encoded(&world).merged_with_copy(&copy).unwrap(), objects: Vec::new() };
     world.sites[TOKYO].process(Input::Source(event(vec![Change::Report(version)], true)), world.now);
-    world.expect(SERVERS, &[1, 3, 12]);
+    world.assert_addresses(SERVERS, &[1, 3, 12]);
     assert!(encoded(&world).merged_with_copy(&copy).is_none());
     world.restart(OHIO, |_| true);
-    world.expect(SERVERS, &[1, 3, 12]);
+    world.assert_addresses(SERVERS, &[1, 3, 12]);
     world.join(TOKYO, "tokyo", "tokyo", 2);
-    world.expect(SERVERS, &[1, 2, 3]);
+    world.assert_addresses(SERVERS, &[1, 2, 3]);
 }
 
 #[test]

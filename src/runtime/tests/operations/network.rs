@@ -257,7 +257,7 @@ impl Site {
             match task {
                 Task::Annotate(_, reason) => self.annotate(reason.is_some()),
                 Task::DeleteDrain(name, _) => self.store(&system(ResourceKind::Drain, name), None),
-                Task::Clear(_, key) => {
+                Task::ClearOrder(_, key) => {
                     self.annotations.remove(key);
                     self.submit(&[]);
                 }

@@ -22,12 +22,12 @@ use mcdns_publish::{PublishedZone, lease::ZoneLease};
 use mcdns_report::{COPY_NAME, Encoded, Objects, Planner, Reader, Version};
 use mcdns_runtime::{
     Role, SourceId, State,
-    internal::{Change, Input, LINKED_SITES, Setup, SourceEvent, saved_report, saved_sites, site_view},
+    internal::{Change, Gap, Input, Setup, SourceEvent, saved_report, saved_sites, site_view},
 };
 use mcdns_serve::SnapshotStore;
 use mcdns_sites::{
     SiteEvent,
-    transport::{Collector, Heartbeat, Seen},
+    transport::{Collector, Heartbeat, ReceivedVersion},
 };
 use mcdns_state::{HistoryLimits, StateDirectory};
 use tokio::sync::watch;
@@ -139,7 +139,7 @@ impl Process {
     pub(super) fn read(&mut self, world: &World) {
         let (site, events) = (self.site, self.read_sites(world));
         self.events.extend(events);
-        if !self.state.has_read_links() && self.collector.is_in_doubt(world.elapsed) {
+        if !self.state.has_read_links() && self.collector.awaits_renewal(world.elapsed) {
             return self.process(Input::Tick, world);
         }
         let mut changes: Vec<_> = self.events.drain(..).map(Change::Site).collect();
@@ -147,7 +147,7 @@ impl Process {
         changes.extend(own.inspect(|own| self.collector.note_own_report(&own.report)).map(Change::Report));
         changes.extend(self.read_objects(world));
         let mut event = event(changes, true, false);
-        event.status.as_mut().unwrap().unknown.extend(self.collector.server_ahead().map(|_| LINKED_SITES.to_owned()));
+        event.status.as_mut().unwrap().gaps.extend(self.collector.server_ahead().map(|_| Gap::Sites));
         self.process(Input::Source(event), world);
         self.probe(world);
         self.process(Input::Role(Role { leads: !self.is_host_only, may_publish: true }), world);
@@ -176,7 +176,7 @@ impl Process {
         if before.as_ref() != Some(links) {
             self.collector.set_links(SITES[self.site], links);
             for name in world.hosts[self.site].ready.iter().filter(|_| before.is_none()) {
-                self.collector.vouch_for(name);
+                self.collector.note_ready_status(name);
             }
             self.copies.clear();
             self.planner.take_if(|_| before.is_none_or(|before| before.is_empty() != links.is_empty()));
@@ -263,7 +263,7 @@ impl Process {
         for server in world.servers_of(site) {
             let (stored, reported) = (Some(world.now(server)), Some((version.sequence(), renewed)));
             let peer = self.state.sites().roster.peers().get(SITES[server]);
-            let seen = peer.and_then(|peer| peer.report.as_deref()).map(Seen::of).unwrap_or_default();
+            let seen = peer.and_then(|peer| peer.report.as_deref()).map(ReceivedVersion::of);
             let host = &mut world.hosts[server];
             if host.heartbeats[site].and_then(|last| last.reported).is_none_or(|(at, _)| at != version.sequence()) {
                 if let Some(report) = version.merged_with_copy(&host.reports[site]) {

@@ -28,7 +28,7 @@ use mcdns_model::{
     site::{Links, SiteName, SiteRole},
 };
 use mcdns_report::Objects;
-use mcdns_runtime::internal::{LINKED_SITES, SourceStatus};
+use mcdns_runtime::internal::{Gap, SourceStatus};
 use mcdns_sites::{SiteEvent, transport::Collector};
 use tokio::{
     sync::{Notify, watch},
@@ -219,7 +219,7 @@ impl SiteReader {
         status.findings.extend(self.findings.iter().cloned());
         let is_unread = self.listed_at.is_some() || self.directory.is_none() && self.was_linked();
         if !self.awaits_host && is_unread || self.server_ahead.is_some() {
-            status.unknown.push(LINKED_SITES.to_owned());
+            status.gaps.push(Gap::Sites);
         }
     }
 
@@ -243,7 +243,7 @@ impl SiteReader {
         if is_tried {
             let elapsed = self.started.elapsed();
             self.events.extend(self.collector.poll(now(), elapsed));
-            self.listed_at.take_if(|_| !self.collector.is_in_doubt(elapsed));
+            self.listed_at.take_if(|_| !self.collector.awaits_renewal(elapsed));
         }
     }
 
@@ -262,7 +262,7 @@ impl SiteReader {
             self.listed_at = Some(Instant::now());
             for (name, site) in &directory.sites {
                 if site.status.conditions.iter().any(|one| one.kind == "Ready" && one.status == "True") {
-                    self.collector.vouch_for(name);
+                    self.collector.note_ready_status(name);
                 }
             }
         }

@@ -21,7 +21,7 @@ use mcdns_model::{
 use mcdns_report::{COPY_NAME, Objects};
 use mcdns_sites::{
     SiteEvent, operations,
-    transport::{Collector, Heartbeat, Seen},
+    transport::{Collector, Heartbeat, ReceivedVersion},
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -222,9 +222,9 @@ pub(super) fn parse_heartbeat(lease: &Value) -> Option<Heartbeat> {
         renewed: time(&lease["spec"]["renewTime"])?,
         reported: number(heartbeat::REPORT_SEQUENCE).zip(time(&annotations[heartbeat::REPORT_TIME])),
         stored: ours.filter_map(|one| time(&one["time"])).max(),
-        seen: Seen {
-            sequence: number(heartbeat::SEEN_SEQUENCE).unwrap_or_default(),
+        seen: number(heartbeat::SEEN_SEQUENCE).filter(|sequence| *sequence > 0).map(|sequence| ReceivedVersion {
+            sequence,
             keeps_entries: annotations[heartbeat::KEEPS_ENTRIES] == "true",
-        },
+        }),
     })
 }

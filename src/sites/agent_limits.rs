@@ -1,6 +1,7 @@
-//! Compares the clusters and namespaces that an agent's Site lists with its report.
+//! Detects mistakes in the limits of an agent.
 //!
-//! An agent says nothing about what its Site excludes, so a server sees a typo only as a name that matches nothing.
+//! An agent's Site object lists the clusters and namespaces that it may report, and the agent omits everything else. A
+//! server can therefore notice a typo only because a listed name matches nothing in the report.
 
 use std::{collections::BTreeSet, sync::Arc};
 

@@ -1,7 +1,8 @@
-//! Keeps deleted Drains from returning with a restore.
+//! Keeps a restore from bringing back a deleted Drain, which would move traffic again.
 //!
-//! One tombstone covers all Drains that a host has had under one name, so servers can keep it until that site is unlinked.
-//! The site itself recognises a copy that it covers, and issues the order that removes it.
+//! When a Drain is deleted, the leader writes a tombstone. One tombstone covers all earlier Drains of that name in that
+//! host, so servers can afford to keep it until the site is unlinked. If a site finds a local Drain that a tombstone
+//! covers, it issues an order to remove it.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,17 +17,18 @@ use mcdns_model::{
 
 use super::{Operations, replace};
 
-/// The seconds until a missing Drain counts as deleted. If it was lost with its namespace or host, the Sites go meanwhile.
-const DELAY: i64 = 10;
+/// How long a Drain must be missing to count as deleted. If it was lost with its namespace or host, the Site objects
+/// disappear within this time too, and no tombstone is written.
+const TOMBSTONE_DELAY_SECONDS: i64 = 10;
 
-/// The Drains that the hosts of all servers have had.
+/// This host's Drains, and the tombstones of all servers.
 #[derive(Debug, Default)]
-pub(super) struct Deletions {
+pub(super) struct DrainDeletions {
     local: BTreeMap<Arc<str>, LocalDrain>,
     /// The last copy of each Drain in this host, until it has a tombstone.
     last: BTreeMap<Arc<str>, LastCopy>,
-    /// The own report has been searched for Drains that were deleted before this process began.
-    has_searched: bool,
+    /// This site's report has been searched for Drains that were deleted before this process started.
+    has_checked_report: bool,
     pub(super) tombstones: BTreeMap<(SiteName, Arc<str>), Deletion>,
 }
 
@@ -39,36 +41,38 @@ struct LocalDrain {
 
 #[derive(Debug)]
 struct LastCopy {
-    /// `None` if this process has never seen it. It may then be merely invalid, and an edit must bring it back.
+    /// `None` if this process has never seen the Drain. It may exist but be invalid, so no order may remove it.
     uid: Option<Arc<str>>,
     tombstone: Deletion,
-    /// Set at the leader while it is missing.
+    /// When the leader writes the tombstone. It is set only while the Drain is missing.
     due: Option<Timestamp>,
 }
 
-impl Deletions {
-    /// Notes that the missing Drains were lost rather than deleted.
+impl DrainDeletions {
+    /// Records that the missing Drains were lost, so that they get no tombstones.
     pub(super) fn note_loss(&mut self) {
         self.last.clear();
-        self.has_searched = true;
+        self.has_checked_report = true;
     }
 }
 
 impl Operations {
-    /// Reads the Drains of this host, before the copies in force replace them.
+    /// Records this host's Drains. Call it before the winning copies replace them in `observations`.
     pub(crate) fn observe_drains(&mut self, namespace: &str, observations: &[Observation]) {
         let is_drain = |key: &ObjectKey| key.kind == ResourceKind::Drain && key.is_shared(namespace);
-        for Observation { key, object } in observations.iter().filter(|one| is_drain(&one.key)) {
+        for Observation { key, object } in observations.iter().filter(|observation| is_drain(&observation.key)) {
             let before = self.deletions.local.remove(&key.name);
-            let Some((uid, object)) = object.as_ref().and_then(|one| Some((one.uid.clone()?, one))) else { continue };
+            let Some((uid, object)) = object.as_ref().and_then(|object| Some((object.uid.clone()?, object))) else {
+                continue;
+            };
             let is_restored = before.is_some_and(|before| before.is_restored && before.uid == uid)
-                || observations.iter().filter_map(Observation::restored).any(|one| one.uid == object.uid);
+                || observations.iter().filter_map(Observation::restored).any(|restored| restored.uid == object.uid);
             self.deletions.local.insert(key.name.clone(), LocalDrain { uid, created: object.created, is_restored });
             self.is_dirty = true;
         }
     }
 
-    /// When [`Self::review`] is needed at the latest.
+    /// The next time at which a tombstone is due.
     pub fn next_deadline(&self) -> Option<Timestamp> {
         self.deletions.last.values().filter_map(|copy| copy.due).min()
     }
@@ -77,9 +81,9 @@ impl Operations {
     pub(super) fn merge_deletions(&mut self) {
         let mut merged = self.deletions.tombstones.clone();
         for entry in self.received.values().flatten() {
-            if let (Key::Deletion(site, name), Statement::Deletion(stated)) = entry {
-                let known = merged.entry((site.clone(), name.clone())).or_insert(*stated);
-                *known = (*known).max(*stated);
+            if let (Key::Deletion(site, name), Statement::Deletion(reported)) = entry {
+                let known = merged.entry((site.clone(), name.clone())).or_insert(*reported);
+                *known = (*known).max(*reported);
             }
         }
         merged.retain(|(site, _), _| self.context.servers.contains_key(site));
@@ -90,15 +94,17 @@ impl Operations {
                 LastCopy { uid: Some(uid.clone()), tombstone: Deletion { created: *created, version }, due: None };
             self.deletions.last.insert(name.clone(), copy);
             let tombstone = merged.get_mut(&(self.context.own.clone(), name.clone()));
-            // Saved state has the creation time of the oldest copy at any site.
-            let Some(tombstone) = tombstone.filter(|one| version <= one.version && (*is_restored || self.is_synced))
+            // Wait for the initial sync, because saved state has the creation time of the oldest copy at any site.
+            let Some(tombstone) =
+                tombstone.filter(|tombstone| version <= tombstone.version && (*is_restored || self.is_synced))
             else {
                 continue;
             };
             if *is_restored || *created <= tombstone.created {
                 covered.push((uid.clone(), tombstone.version));
             } else {
-                // It was created anew with an old stamp, as `unlink` does. A restore must be able to bring it back.
+                // The Drain was recreated with an old stamp, as `mcdns unlink` does. Lower the tombstone, so that it
+                // does not cover a later restore of this Drain.
                 *tombstone =
                     Deletion { created: created.map(|at| Timestamp(at.0 - 1)), version: version.saturating_sub(1) };
             }
@@ -106,14 +112,15 @@ impl Operations {
         let changed = replace(&mut self.deletions.tombstones, merged);
         self.changed.extend(changed.into_iter().map(|(site, name)| Key::Deletion(site, name)));
         for (uid, version) in covered {
-            self.remove_copy(uid, version);
+            self.order_removal(uid, version);
         }
     }
 
-    /// Lets the leader write the tombstones that are due.
+    /// Writes the tombstones that are due, if this replica is the leader.
     pub(super) fn review_deletions(&mut self, engine: &Engine, leads: bool, now: Timestamp) {
-        let (own, Deletions { local, last, has_searched, tombstones }) = (&self.context.own, &mut self.deletions);
-        if self.is_synced && !std::mem::replace(has_searched, true) {
+        let (own, DrainDeletions { local, last, has_checked_report, tombstones }) =
+            (&self.context.own, &mut self.deletions);
+        if self.is_synced && !std::mem::replace(has_checked_report, true) {
             for entry in self.received.get(own).into_iter().flatten() {
                 if let (Key::Drain(name), Statement::Drain(progress)) = entry
                     && progress.schedule.copies.contains_key(own)
@@ -127,14 +134,14 @@ impl Operations {
         let mut deleted = Vec::new();
         last.retain(|name, copy| {
             let key = (own.clone(), name.clone());
-            // Saved state keeps a Drain that cannot be read, and a file hides one.
+            // A Drain is not missing if it is unreadable and kept from saved state, or if a file overrides it.
             let kept =
                 engine.existing_object(&ObjectKey::host(ResourceKind::Drain, &engine.options().system_namespace, name));
             let is_missing = !local.contains_key(name) && kept.is_none_or(|object| object.is_remote());
             let known = tombstones.get(&key).copied();
-            let counts =
+            let may_be_deleted =
                 is_missing && leads && self.is_synced && !engine.awaits_restore() && !engine.has_pending_deletions();
-            copy.due = counts.then(|| copy.due.unwrap_or_else(|| now.plus_seconds(DELAY)));
+            copy.due = may_be_deleted.then(|| copy.due.unwrap_or_else(|| now.plus_seconds(TOMBSTONE_DELAY_SECONDS)));
             if copy.due.is_none_or(|due| due > now) {
                 return !is_missing || known < Some(copy.tombstone);
             }
@@ -146,15 +153,15 @@ impl Operations {
         });
         for (key, uid) in deleted {
             self.changed.insert(key);
-            // The other servers can apply this without the restored site's help.
+            // With this order, the other servers ignore a restored Drain without waiting for the restored site.
             if let Some(uid) = uid {
-                self.remove_copy(uid, now.0);
+                self.order_removal(uid, now.0);
             }
             self.is_dirty = true;
         }
     }
 
-    fn remove_copy(&mut self, uid: Arc<str>, version: i64) {
+    fn order_removal(&mut self, uid: Arc<str>, version: i64) {
         if !self.has_removal(&uid) {
             let subject = Subject::Removal(uid);
             self.changed.insert(Key::Order(subject.clone()));

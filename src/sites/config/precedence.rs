@@ -1,4 +1,9 @@
-//! Which copy of an object is in force: the most recently changed valid one that has not lost.
+//! The rule for copies of an object that differ: the most recently changed valid copy wins.
+//!
+//! A copy that loses gets a *tombstone* in every server's report. It then stays superseded until someone edits it, even
+//! if the winner is deleted. The exception is a restore that undoes the winning edit.
+//!
+//! `mcdns unlink` uses the same rule to find the copies and tombstones that only the leaving site has.
 
 use std::{
     cmp::Reverse,
@@ -19,15 +24,15 @@ use mcdns_model::{
 /// The copies of one object.
 pub(super) type Copies = BTreeMap<SiteName, SiteCopy>;
 
-/// What each server states about one object.
+/// Each server's statement about one object.
 pub(super) type Statements = BTreeMap<SiteName, Arc<ObjectStatement>>;
 
-/// A copy that is not in force.
+/// A superseded copy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Conflict {
     /// The site of the copy.
     pub site: SiteName,
-    /// The site of the copy that is in force, or was.
+    /// The site of the winning copy, which may have been deleted since.
     pub winner: SiteName,
     cause: Cause,
 }
@@ -73,34 +78,36 @@ impl fmt::Display for Conflict {
     }
 }
 
-/// The last version that has lost at each site.
+/// The newest superseded version at each site.
 pub(super) type Tombstones = BTreeMap<SiteName, Stamp>;
 
-fn order(stamp: &Stamp) -> (i64, &Arc<str>) {
+fn stamp_order(stamp: &Stamp) -> (i64, &Arc<str>) {
     (stamp.version, &stamp.hash)
 }
 
-/// Unites tombstones. All servers must choose the same, or they would keep rewriting their reports.
-pub(super) fn tombstones<'a>(statements: impl Iterator<Item = &'a Arc<ObjectStatement>>) -> Tombstones {
+/// Merges the tombstones of several statements. All servers must get the same result, or they would keep rewriting
+/// their reports.
+pub(super) fn merge_tombstones<'a>(statements: impl Iterator<Item = &'a Arc<ObjectStatement>>) -> Tombstones {
     let mut all: Vec<_> = statements.flat_map(|statement| &statement.defeats).collect();
-    all.sort_by_key(|&(_, stamp)| (order(stamp), &stamp.lost_to));
+    all.sort_by_key(|&(_, stamp)| (stamp_order(stamp), &stamp.lost_to));
     all.into_iter().map(|(site, stamp)| (site.clone(), stamp.clone())).collect()
 }
 
-/// Marks each copy as lost that is no newer than the tombstone of its site, as one from a backup is. A newer copy
-/// replaces the tombstone if it has lost too, and else ends it.
-pub(super) fn apply_defeats(copies: &mut Copies, defeats: &mut Tombstones) {
+/// Marks a copy as superseded if it is not newer than its site's tombstone, as after a restore. A newer copy removes
+/// the tombstone, or replaces it if that copy is superseded too.
+pub(super) fn apply_tombstones(copies: &mut Copies, tombstones: &mut Tombstones) {
     for (site, SiteCopy { stamp, .. }) in copies {
-        if let Some(defeat) = defeats.get(site).filter(|defeat| order(stamp) <= order(defeat)) {
-            stamp.lost_to = stamp.lost_to.take().max(defeat.lost_to.clone());
+        if let Some(tombstone) = tombstones.get(site).filter(|tombstone| stamp_order(stamp) <= stamp_order(tombstone)) {
+            stamp.lost_to = stamp.lost_to.take().max(tombstone.lost_to.clone());
         } else {
-            super::set(defeats, site, stamp.lost_to.is_some().then(|| stamp.clone()));
+            super::set(tombstones, site, stamp.lost_to.is_some().then(|| stamp.clone()));
         }
     }
 }
 
-/// Adds tombstones for the valid copies that differ from the winner, unless an earlier loss stands.
-pub(super) fn add_defeats(copies: &Copies, (site, winner): (&SiteName, &SiteCopy), defeats: &mut Tombstones) {
+/// Adds tombstones for the valid copies that differ from the winner. An existing tombstone changes only if a restore
+/// has undone its winner.
+pub(super) fn add_tombstones(copies: &Copies, (site, winner): (&SiteName, &SiteCopy), tombstones: &mut Tombstones) {
     let losers = copies.iter().filter(|(_, copy)| copy.stamp.hash != winner.stamp.hash && copy.content.is_valid());
     for (loser, SiteCopy { stamp, .. }) in losers {
         let round = match &stamp.lost_to {
@@ -109,15 +116,16 @@ pub(super) fn add_defeats(copies: &Copies, (site, winner): (&SiteName, &SiteCopy
             Some(_) => continue,
         };
         let lost_to = Some(Winner { round, gone: None, version: winner.stamp.version, site: site.clone() });
-        defeats.entry(loser.clone()).or_insert_with(|| stamp.clone()).lost_to = lost_to;
+        tombstones.entry(loser.clone()).or_insert_with(|| stamp.clone()).lost_to = lost_to;
     }
 }
 
-/// Voids the losses to a server in `read`, whose report is complete, that has no copy and reports no deletion.
+/// Treats a winner as undone if its server is in `read` (has a complete report), but reports neither a copy nor a
+/// deletion.
 ///
-/// That server was restored and has not learnt of the loss yet, or its copy is still on the way. The result must not be
-/// stored, because a deletion may be on the way too.
-pub(super) fn presume_undone(mut copies: Copies, read: &BTreeSet<SiteName>) -> Copies {
+/// Either that server was restored and has not seen the tombstone yet, or its copy has not arrived here. The result
+/// must not be stored, because a deletion may still arrive too.
+pub(super) fn assume_missing_winners_undone(mut copies: Copies, read: &BTreeSet<SiteName>) -> Copies {
     let absent: Vec<_> = read.iter().filter(|site| !copies.contains_key(*site)).collect();
     let winners = copies.values_mut().filter_map(|copy| copy.stamp.lost_to.as_mut());
     for winner in winners.filter(|winner| absent.contains(&&winner.site)) {
@@ -126,7 +134,7 @@ pub(super) fn presume_undone(mut copies: Copies, read: &BTreeSet<SiteName>) -> C
     copies
 }
 
-/// Returns the copy in force. An invalid one wins only if no other can, so that the engine reports its mistake.
+/// Returns the copy that applies. An invalid copy wins only if no other can, so that the engine reports its error.
 pub(super) fn winner(copies: &Copies) -> Option<(&SiteName, &SiteCopy)> {
     // A restore has undone the winning edit if its site is back at an older version.
     let is_undone = |edit: &Winner| {
@@ -138,7 +146,7 @@ pub(super) fn winner(copies: &Copies) -> Option<(&SiteName, &SiteCopy)> {
         .max_by_key(|&(site, copy)| (copy.content.is_valid(), copy.stamp.version, &copy.stamp.hash, Reverse(site)))
 }
 
-/// Returns the copies whose spec is not in force.
+/// Returns the copies whose spec does not apply.
 pub(super) fn conflicts(copies: &Copies) -> Vec<Conflict> {
     let winner = winner(copies);
     let conflicts = copies.iter().filter_map(|(site, copy)| {
@@ -152,14 +160,14 @@ pub(super) fn conflicts(copies: &Copies) -> Vec<Conflict> {
     conflicts.collect()
 }
 
-/// Returns the objects that would go out of force without a site, given the reports of all servers.
+/// Returns the winning copies that only the `leaving` site has, given the reports of all servers.
 pub fn sole_copies(leaving: &str, reports: &BTreeMap<SiteName, Arc<SiteReport>>) -> Vec<SiteCopy> {
     let read = reports.iter().filter(|(_, report)| report.site.as_ref().is_some_and(|header| header.is_complete));
     let read = read.map(|(site, _)| site.clone()).collect();
     by_object(reports).values().filter_map(|statements| sole_copy(leaving, statements, &read)).collect()
 }
 
-/// Returns the objects with a loss that would be forgotten without a site, given the reports of all servers.
+/// Returns the objects with a tombstone that only the `leaving` site has, given the reports of all servers.
 pub fn sole_tombstones(leaving: &str, reports: &BTreeMap<SiteName, Arc<SiteReport>>) -> Vec<ObjectKey> {
     let objects = by_object(reports).into_iter();
     objects.filter(|(_, statements)| has_sole_tombstone(leaving, statements)).map(|(key, _)| key.clone()).collect()
@@ -180,26 +188,27 @@ fn by_object(reports: &BTreeMap<SiteName, Arc<SiteReport>>) -> BTreeMap<&ObjectK
 }
 
 pub(super) fn has_sole_tombstone(leaving: &str, statements: &Statements) -> bool {
-    let mut defeats = tombstones(statements.values());
-    apply_defeats(&mut stated_copies(statements), &mut defeats);
-    let kept = tombstones(statements.iter().filter(|(site, _)| &***site != leaving).map(|(_, statement)| statement));
-    defeats.iter().any(|(site, defeat)| kept.get(site).map(order) < Some(order(defeat)))
+    let mut tombstones = merge_tombstones(statements.values());
+    apply_tombstones(&mut reported_copies(statements), &mut tombstones);
+    let kept =
+        merge_tombstones(statements.iter().filter(|(site, _)| &***site != leaving).map(|(_, statement)| statement));
+    tombstones.iter().any(|(site, tombstone)| kept.get(site).map(stamp_order) < Some(stamp_order(tombstone)))
 }
 
 pub(super) fn sole_copy(leaving: &str, statements: &Statements, read: &BTreeSet<SiteName>) -> Option<SiteCopy> {
-    let mut copies = stated_copies(statements);
-    let mut defeats = tombstones(statements.values());
-    apply_defeats(&mut copies, &mut defeats);
-    let mut before = winner(&presume_undone(copies.clone(), read))?.1.clone();
+    let mut copies = reported_copies(statements);
+    let mut tombstones = merge_tombstones(statements.values());
+    apply_tombstones(&mut copies, &mut tombstones);
+    let mut before = winner(&assume_missing_winners_undone(copies.clone(), read))?.1.clone();
     copies.remove(leaving);
     let stays = winner(&copies).is_some_and(|(_, after)| after.stamp.hash == before.stamp.hash);
-    // No tombstone may cover it at its new site.
-    let versions = defeats.values().map(|defeat| defeat.version.saturating_add(1));
+    // The version must exceed all tombstones, so that the copy also wins at its new site.
+    let versions = tombstones.values().map(|tombstone| tombstone.version.saturating_add(1));
     before.stamp.version = versions.fold(before.stamp.version, i64::max);
     before.stamp.lost_to = None;
     (!stays).then_some(before)
 }
 
-pub(super) fn stated_copies(statements: &Statements) -> Copies {
+pub(super) fn reported_copies(statements: &Statements) -> Copies {
     statements.iter().filter_map(|(site, statement)| Some((site.clone(), statement.copy.clone()?))).collect()
 }

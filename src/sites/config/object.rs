@@ -1,4 +1,8 @@
-//! Everything that is known about one configuration object, and what follows from it.
+//! Merges the copies of one configuration object.
+//!
+//! Kubernetes has no version that is comparable across clusters, so each copy has a *stamp*: a version tied to the hash
+//! of its spec. This module decides the stamp of the local copy. An edit gets a new version, whereas a restored copy
+//! keeps its old one. It then selects the winner with [`precedence`], and builds the object for the engine.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -13,21 +17,22 @@ use mcdns_model::{
 };
 
 use super::{
-    Context,
-    rule::{self, Conflict, Copies, Tombstones},
+    SiteContext,
+    precedence::{self, Conflict, Copies, Tombstones},
 };
 
-/// The inputs for one object, and this site's statement about it.
+/// The known copies of one object, and this site's statement about it.
 #[derive(Debug, Default)]
-pub(super) struct Entry {
+pub(super) struct SharedObject {
     /// The copy in this host, or in a file.
     pub(super) local: Option<Arc<Object>>,
     /// The rules of a local Domain.
     pub(super) rules: Option<Arc<DomainRules>>,
-    /// What the reports say, including that of this site.
+    /// The statement in each server's report, including this site's.
     pub(super) reported: BTreeMap<SiteName, Arc<ObjectStatement>>,
+    /// The statement for this site's next report.
     pub(super) statement: Arc<ObjectStatement>,
-    /// An annotation that fits the spec only because an edit has undone an earlier one.
+    /// A stamp annotation to ignore. Its hash matches only because a later edit went back to the same spec.
     outdated: Option<Stamp>,
     is_loaded: bool,
 }
@@ -35,27 +40,28 @@ pub(super) struct Entry {
 /// How the local copy has changed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum LocalChange {
-    /// Not at all, or at an unknown time.
+    /// It is unchanged, or changed at an unknown time.
     #[default]
-    Undated,
+    Unobserved,
     /// It was created or edited just now.
     Edited,
-    /// It was edited just now, and has kept its annotation.
+    /// It was edited just now, and still has the stamp annotation from before the edit.
     EditedInPlace,
     /// It comes from a backup.
     Restored,
 }
 
-/// What follows from an [`Entry`].
+/// The result of [`SharedObject::decide`].
 pub(super) struct Decision {
-    pub(super) in_force: Option<Content>,
+    /// The object that the engine gets, or `None` if no copy applies.
+    pub(super) effective: Option<Content>,
     pub(super) conflicts: Vec<Conflict>,
-    /// The annotation that the local copy lacks.
+    /// The stamp annotation that the leader must write to the local copy.
     pub(super) due: Option<Stamp>,
 }
 
-impl Entry {
-    /// Starts from the local copy that the engine has, as after a restart or a new link.
+impl SharedObject {
+    /// On first use, takes the local copy from the engine. The engine already has it after a restart or a new link.
     pub(super) fn load(&mut self, key: &ObjectKey, engine: &Engine) {
         if std::mem::replace(&mut self.is_loaded, true) {
             return;
@@ -68,27 +74,27 @@ impl Entry {
         };
     }
 
-    /// Replaces the local copy.
+    /// Replaces the local copy, and classifies the change.
     pub(super) fn observe(&mut self, object: Option<Arc<Object>>, is_restored: bool) -> LocalChange {
-        // A source may repeat an object that it has recovered from the state directory.
+        // A source may repeat a merged object from the state directory. Extract the local copy from it, if it has one.
         let object = object.filter(|object| !object.is_remote()).map(|object| {
             let displaced = object.sharing.as_ref().and_then(|sharing| sharing.displaced.as_ref());
             displaced.map_or(&object, |local| &local.object).clone()
         });
         let before = std::mem::replace(&mut self.local, object);
-        let Some(after) = &mut self.local else { return LocalChange::Undated };
+        let Some(after) = &mut self.local else { return LocalChange::Unobserved };
         match before {
-            Some(before) if before.origin.is_some() || after.origin.is_some() => LocalChange::Undated,
+            Some(before) if before.origin.is_some() || after.origin.is_some() => LocalChange::Unobserved,
             // The webhook reports what it has written, without metadata.
             Some(before) if after.uid.is_none() => {
                 *after = before.with_resource(after.resource.clone()).into();
                 LocalChange::EditedInPlace
             }
             Some(before) if before.uid == after.uid => {
-                // The API server starts no new generation for an annotation.
+                // Views are set by an annotation, and editing an annotation does not increase the generation.
                 let has_new_views = after.object_generation == before.object_generation && after.views != before.views;
                 if after.object_generation <= before.object_generation && !has_new_views {
-                    LocalChange::Undated
+                    LocalChange::Unobserved
                 } else if after.stamp() == before.stamp() {
                     LocalChange::EditedInPlace
                 } else {
@@ -100,12 +106,12 @@ impl Entry {
         }
     }
 
-    /// Chooses the copy in force, and updates [`Entry::statement`].
+    /// Selects the copy that applies, and updates [`SharedObject::statement`].
     pub(super) fn decide(
         &mut self,
         key: &ObjectKey,
         mut change: LocalChange,
-        context: &Context,
+        context: &SiteContext,
         engine: &Engine,
         now: Timestamp,
     ) -> Decision {
@@ -113,24 +119,31 @@ impl Entry {
         let local = self.local.clone().map(|object| Content { key: key.clone(), object, rules: self.rules.clone() });
         // Only the leader remembers tombstones, because those of a follower would never reach a report.
         let statements = context.leads.then_some(&self.statement).into_iter().chain(self.reported.values());
-        let mut defeats = rule::tombstones(statements);
+        let mut tombstones = precedence::merge_tombstones(statements);
+        // An object from a file overrides all copies, but only at this server.
         if local.as_ref().is_some_and(|local| local.object.origin.is_some()) {
-            rule::apply_defeats(&mut rule::stated_copies(&self.reported), &mut defeats);
-            self.statement = if links.shares { ObjectStatement { copy: None, defeats }.into() } else { Arc::default() };
-            return Decision { in_force: local, conflicts: Vec::new(), due: None };
+            precedence::apply_tombstones(&mut precedence::reported_copies(&self.reported), &mut tombstones);
+            self.statement = if links.is_server {
+                ObjectStatement { copy: None, defeats: tombstones }.into()
+            } else {
+                Arc::default()
+            };
+            return Decision { effective: local, conflicts: Vec::new(), due: None };
         }
-        let mut copies = if links.shares { rule::stated_copies(&self.reported) } else { Copies::new() };
+        let mut copies = if links.is_server { precedence::reported_copies(&self.reported) } else { Copies::new() };
         let reported = copies.remove(&links.name).filter(|copy| self.is_local(&copy.content.object));
         if let Some((site, saved)) = saved_copy(key, engine).filter(|(site, _)| links.is_unread(site)) {
             copies.entry(site).or_insert(saved);
         }
-        let aged = current.filter(|one| self.is_local(one) || one.is_remote() && local.is_some());
+        // All copies get the creation time of the oldest, so that a contested name has the same owner at every site.
+        let in_engine = current.filter(|object| self.is_local(object) || object.is_remote() && local.is_some());
         let objects = copies.values().chain(&reported).map(|copy| &copy.content.object);
-        let created = objects.chain(&self.local).chain(aged).filter_map(|object| object.created).min();
+        let created = objects.chain(&self.local).chain(in_engine).filter_map(|object| object.created).min();
 
+        // Find the local copy's stamp. It is provisional until the annotation or the report has it.
         let mut is_provisional = false;
         let own = local.as_ref().map(|local| {
-            if change == LocalChange::Undated && engine.is_restored(key, &local.object) {
+            if change == LocalChange::Unobserved && engine.is_restored(key, &local.object) {
                 change = LocalChange::Restored;
             }
             let content = self.spec_of(local, reported.as_ref()).created_at(created);
@@ -156,7 +169,7 @@ impl Entry {
             let stamp = stored.or_else(|| previous.clone().filter(|stamp| stamp.hash == hash)).unwrap_or_else(|| {
                 let version = if is_edit {
                     let seen = copies.values().map(|copy| &copy.stamp).chain(&previous).chain(local.object.stamp());
-                    seen.chain(defeats.values()).map(Stamp::next_version).fold(now.0, i64::max)
+                    seen.chain(tombstones.values()).map(Stamp::next_version).fold(now.0, i64::max)
                 } else {
                     let yields = if context.has_reported { change == LocalChange::Restored } else { links.has_joined };
                     estimate_version(&local.object, earlier, yields, now)
@@ -167,42 +180,44 @@ impl Entry {
         });
         copies.extend(own.clone().map(|copy| (links.name.clone(), copy)));
 
-        self.note_departure(context, &mut defeats);
-        rule::apply_defeats(&mut copies, &mut defeats);
-        let marked = copies.get(&links.name).map(|copy| &copy.stamp).filter(|stamp| stamp.lost_to.is_some());
-        let winner = rule::winner(&copies);
-        // A loss is final, so it must not rest on a version that a new leader would not know.
+        self.record_missing_winner(context, &mut tombstones);
+        precedence::apply_tombstones(&mut copies, &mut tombstones);
+        let superseded = copies.get(&links.name).map(|copy| &copy.stamp).filter(|stamp| stamp.lost_to.is_some());
+        let winner = precedence::winner(&copies);
+        // Tombstones outlive this process, so they wait until the winner's version is stored for the next leader.
         if let Some(winner) = winner.filter(|(site, _)| !is_provisional || **site != links.name) {
-            rule::add_defeats(&copies, winner, &mut defeats);
+            precedence::add_tombstones(&copies, winner, &mut tombstones);
         }
 
         let is_own = |copy: &SiteCopy| own.as_ref().is_some_and(|own| own.stamp.hash == copy.stamp.hash);
-        let wanted = own.as_ref().filter(|_| links.shares).map(|own| match winner {
-            // Equal copies get one version, so that any of them can be deleted.
-            Some((_, winner)) if is_own(winner) && (winner.stamp.version > own.stamp.version || marked.is_some()) => {
-                // A restore can put a spec back in force that has lost here. No tombstone may then cover this copy,
-                // but it must lose again if the winner returns.
-                let lost =
-                    marked.into_iter().chain(defeats.get(&links.name)).map(|stamp| stamp.version.saturating_add(1));
-                Stamp { version: lost.fold(winner.stamp.version, i64::max), lost_to: None, ..winner.stamp.clone() }
-            }
-            _ => marked.or(defeats.get(&links.name)).unwrap_or(&own.stamp).clone(),
+        let wanted = own.as_ref().filter(|_| links.is_server).map(|own| {
+            desired_stamp(&own.stamp, winner.map(|(_, copy)| &copy.stamp), superseded, tombstones.get(&links.name))
         });
-        let due = wanted.filter(|wanted| self.local.as_ref().and_then(|one| one.stamp()) != Some(wanted));
-        let copies = rule::presume_undone(copies, &links.read);
-        let in_force = rule::winner(&copies)
-            .map(|(site, copy)| in_force(copy, (!is_own(copy)).then_some(site), local).created_at(created));
-        self.statement = if links.shares { ObjectStatement { copy: own, defeats }.into() } else { Arc::default() };
-        Decision { in_force, conflicts: rule::conflicts(&copies), due }
+        let due = wanted.filter(|wanted| self.local.as_ref().and_then(|object| object.stamp()) != Some(wanted));
+        let copies = precedence::assume_missing_winners_undone(copies, &links.read);
+        let effective = precedence::winner(&copies)
+            .map(|(site, copy)| effective_content(copy, (!is_own(copy)).then_some(site), local).created_at(created));
+        self.statement =
+            if links.is_server { ObjectStatement { copy: own, defeats: tombstones }.into() } else { Arc::default() };
+        Decision { effective, conflicts: precedence::conflicts(&copies), due }
     }
 
-    /// Says in the tombstones why this site no longer has the copy that others have lost to.
-    fn note_departure(&self, Context { links, is_synced, leads, forgotten, .. }: &Context, defeats: &mut Tombstones) {
-        let had_copy =
-            self.reported.get(&links.name).into_iter().chain([&self.statement]).any(|one| one.copy.is_some());
-        let winners = defeats.values_mut().filter_map(|stamp| stamp.lost_to.as_mut());
+    /// If this site had the winning copy and no longer does, records in the tombstones whether it was deleted or undone
+    /// by a restore.
+    fn record_missing_winner(
+        &self,
+        SiteContext { links, is_synced, leads, undone_versions, .. }: &SiteContext,
+        tombstones: &mut Tombstones,
+    ) {
+        let had_copy = self
+            .reported
+            .get(&links.name)
+            .into_iter()
+            .chain([&self.statement])
+            .any(|statement| statement.copy.is_some());
+        let winners = tombstones.values_mut().filter_map(|stamp| stamp.lost_to.as_mut());
         for winner in winners.filter(|winner| winner.site == links.name && self.local.is_none()) {
-            if forgotten.contains(&winner.version) {
+            if undone_versions.as_ref().is_some_and(|versions| versions.contains(&winner.version)) {
                 winner.gone = Some(Departure::Undone);
             } else if had_copy {
                 winner.gone.get_or_insert(Departure::Deleted);
@@ -212,6 +227,7 @@ impl Entry {
         }
     }
 
+    /// Whether an object has the UID of the local copy.
     fn is_local(&self, object: &Object) -> bool {
         self.local.as_ref().is_some_and(|local| local.uid == object.uid)
     }
@@ -221,7 +237,7 @@ impl Entry {
         self.statement.copy.as_ref().filter(|copy| self.is_local(&copy.content.object))
     }
 
-    /// Returns the spec that the local copy stands for. An invalid Domain keeps its last valid one.
+    /// Returns the effective spec of the local copy. An invalid Domain keeps its last valid spec.
     fn spec_of(&self, local: &Content, reported: Option<&SiteCopy>) -> Content {
         let spec = local.normalized();
         if spec.key.kind != ResourceKind::Domain || spec.is_valid() {
@@ -242,7 +258,22 @@ impl Entry {
     }
 }
 
-/// Returns the copy of another site that is in force. It stands in for an unread report.
+/// Returns the stamp that the local copy's annotation should have. `superseded` is set if the copy has lost, and
+/// names the winner.
+fn desired_stamp(own: &Stamp, winner: Option<&Stamp>, superseded: Option<&Stamp>, tombstone: Option<&Stamp>) -> Stamp {
+    match winner {
+        // Equal copies get one version, so that any of them can be deleted.
+        Some(winner) if winner.hash == own.hash && (winner.version > own.version || superseded.is_some()) => {
+            // A restore can make a spec win that was superseded here. This copy's version must then exceed its
+            // tombstone, but only just, so that it loses again if the former winner returns.
+            let lost = superseded.into_iter().chain(tombstone).map(|stamp| stamp.version.saturating_add(1));
+            Stamp { version: lost.fold(winner.version, i64::max), lost_to: None, ..winner.clone() }
+        }
+        _ => superseded.or(tombstone).unwrap_or(own).clone(),
+    }
+}
+
+/// Returns the copy of another site that the engine has. It is used while that site's report is missing or incomplete.
 fn saved_copy(key: &ObjectKey, engine: &Engine) -> Option<(SiteName, SiteCopy)> {
     let object = engine.existing_object(key)?;
     let (site, stamp) = (object.site()?.clone(), object.stamp()?.clone());
@@ -250,19 +281,21 @@ fn saved_copy(key: &ObjectKey, engine: &Engine) -> Option<(SiteName, SiteCopy)> 
     Some((site, SiteCopy { content: content.normalized(), stamp }))
 }
 
-/// Dates a change that no server has seen happen. Taking the current time would let an old spec win.
+/// Estimates the version of a change that no server has observed. The current time would let an old spec win. An
+/// unstamped copy that `yields` loses to the existing copies.
 fn estimate_version(local: &Object, earlier: Option<&SiteCopy>, yields: bool, now: Timestamp) -> i64 {
     let edited = local.sharing.as_ref().and_then(|sharing| sharing.edited);
     match earlier.map(|copy| &copy.stamp).into_iter().chain(local.stamp()).map(Stamp::next_version).max() {
         Some(next) => edited.map_or(next, |edited| edited.0.max(next)),
-        // The copy of a site that joins later yields to this one in turn.
+        // The negative time also makes the copy of a site that joins later lose to this one.
         None if yields => -now.0,
         None => local.created.map_or(0, |created| created.0),
     }
 }
 
-/// Returns the winning spec as the engine gets it: with the identity of the local copy, which carries its status.
-fn in_force(winner: &SiteCopy, site: Option<&SiteName>, local: Option<Content>) -> Content {
+/// Builds the object for the engine: the winner's spec with the UID and generation of the local copy, which receives
+/// the status. `site` is `None` if the local copy has the winning spec.
+fn effective_content(winner: &SiteCopy, site: Option<&SiteName>, local: Option<Content>) -> Content {
     let (mut object, mut rules) = (winner.content.object.spec(), winner.content.rules.clone());
     if let Some(local) = &local {
         if site.is_none() && local.is_valid() == winner.content.is_valid() {

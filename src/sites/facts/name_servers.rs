@@ -1,4 +1,7 @@
-//! The name servers of all sites. The first site keeps `ns1`, so that linking changes no record that exists.
+//! Assigns name server names to the server sites.
+//!
+//! Every server site is a name server of all zones. The first site keeps `ns1`, so that linking changes no existing
+//! record. Each other site gets `ns-SITE`.
 
 use std::collections::BTreeMap;
 
@@ -7,14 +10,15 @@ use mcdns_model::site::{SiteName, facts::NameServers};
 
 use crate::Roster;
 
-/// Returns what this site states about its name server.
-pub fn name_servers(roster: &Roster, engine: &Engine) -> NameServers {
+/// Returns this site's name server addresses for the header of its report.
+pub fn own_name_servers(roster: &Roster, engine: &Engine) -> NameServers {
     NameServers { addresses: engine.options().advertise.clone(), has_joined: roster.options().join }
 }
 
 pub(super) fn of_all_sites(roster: &Roster, engine: &Engine) -> SiteServers {
-    // Commands and host-only servers have other settings than their site.
-    let own = roster.own_header().map_or_else(|| name_servers(roster, engine), |header| header.name_servers.clone());
+    // Prefer the report: a command or a host-only server does not run with the settings of its site.
+    let own =
+        roster.own_header().map_or_else(|| own_name_servers(roster, engine), |header| header.name_servers.clone());
     let keeps_setting = !own.has_joined && !engine.options().advertise.is_empty();
     let peers = roster.servers().filter_map(|(site, peer)| Some((site, &peer.header()?.name_servers)));
     let mut all: BTreeMap<&SiteName, &NameServers> = peers.chain([(roster.name(), &own)]).collect();

@@ -1,4 +1,8 @@
-//! Routes events to the parts of this crate, and runs the parts around each step of the engine.
+//! The entry point of the crate: passes each event to the module that handles it, and runs the modules in order.
+//!
+//! The runtime gives events to [`Sites::handle`]. It calls [`Sites::resolve`] before a step of the engine and
+//! [`Sites::review`] after it, and repeats both while [`Sites::needs_round`] is true. The leader then writes the
+//! statements that [`Sites::take_changed`] names to this site's report.
 
 use std::{collections::BTreeMap, mem::take, ops::Range, sync::Arc};
 
@@ -12,27 +16,27 @@ use mcdns_model::{
 use mcdns_report::{COPY_NAME, Objects, Reader, Version};
 
 use crate::{
-    Digests, Roster, SavedRoster,
+    Digests, EngineChanges, Roster, SavedRoster,
     config::{ReportedStatus, SharedConfig},
     facts::{self, Facts},
     findings,
     operations::{self, Operations},
     records::{self, SharedRecords},
-    statements::Received,
+    statements::ReceivedStatements,
 };
 
-/// An input about sites.
+/// A change that concerns linked sites.
 #[derive(Debug, Clone)]
 pub enum SiteEvent {
-    /// The name of the own site, for a process whose settings have none.
+    /// The name of this site, for a process whose settings do not include it.
     Name(SiteName),
-    /// All Sites in the host.
+    /// All Site objects in the host.
     Links(Links),
-    /// An admitted report of another site. It ends a refusal.
+    /// A report of another site that has passed validation. It clears an earlier [`SiteEvent::Refused`].
     Report(SiteName, Version),
-    /// Why the newest report of a site is refused.
+    /// The newest report of a site was refused, for this reason.
     Refused(SiteName, String),
-    /// A site is heard again, or no longer.
+    /// The heartbeats of a site have stopped or resumed.
     Contact(SiteName, Contact),
     /// The host was restored, and has lost the changes of this period.
     RolledBack(Range<Timestamp>),
@@ -42,7 +46,7 @@ pub enum SiteEvent {
     Records(records::Event),
 }
 
-/// Everything that one replica knows of all sites.
+/// One replica's state of all linked sites.
 #[derive(Debug, Default)]
 pub struct Sites {
     /// The links and the reports.
@@ -51,68 +55,53 @@ pub struct Sites {
     pub facts: Facts,
     /// The copies of configuration objects.
     pub config: SharedConfig,
-    /// The serials and verdicts of the objects that have no copy in this host.
+    /// The SOA serials and health verdicts of objects that have no copy in this host.
     pub status: ReportedStatus,
     /// Cordons and drains.
     pub operations: Operations,
     /// Dynamic records.
     pub records: SharedRecords,
-    /// What the publishing leases record of each server's configuration.
+    /// The digests of each server's configuration, for publishing leases.
     pub digests: Digests,
-    received: BTreeMap<SiteName, Received>,
-    /// The roster or the own lists have changed since the last [`Sites::resolve`].
+    /// The statements last read from each server, including this one.
+    received: BTreeMap<SiteName, ReceivedStatements>,
+    /// The roster or the state of this site's lists has changed since the last [`Sites::resolve`].
     is_dirty: bool,
-    /// The site was linked at that time.
+    /// This site was linked at the last [`Sites::resolve`].
     was_linked: bool,
     /// See [`SiteHeader::is_complete`].
     is_complete: bool,
+    convergence: Convergence,
+}
+
+/// Whether the rounds of [`Sites::resolve`] and engine steps reach a stable result.
+#[derive(Debug, Default)]
+struct Convergence {
+    /// Work remained after the last round of the latest input.
+    is_unsettled: bool,
+    /// The number of such inputs since the process started.
+    unsettled_inputs: u64,
 }
 
 impl Sites {
-    /// The most rounds of [`Sites::resolve`] and [`Sites::needs_round`] for one input. They normally settle in three.
-    pub const MAX_ROUNDS: usize = 8;
-
-    /// A site whose links are not known yet.
+    /// Creates the state of a site that has not read its links yet.
     pub fn new(options: SiteOptions) -> Self {
         let mut this = Self::default();
         this.roster.options = options;
         this
     }
 
-    /// Adds the other sites to an engine that has loaded the `local` objects, for commands.
-    pub fn load(
-        options: SiteOptions,
-        events: Vec<SiteEvent>,
-        own_report: Option<&Arc<SiteReport>>,
-        mut local: Vec<Observation>,
-        engine: &mut Engine,
-        now: Timestamp,
-    ) -> Self {
+    /// Starts from a single reading of the host, as commands do.
+    pub fn from_events(options: SiteOptions, own_report: Option<Arc<SiteReport>>, events: Vec<SiteEvent>) -> Self {
         let mut this = Self::new(options);
-        this.roster.own_report = own_report.cloned();
+        this.roster.own_report = own_report;
         for event in events {
             this.handle(event);
         }
-        let namespace = &engine.options().system_namespace;
-        local
-            .retain(|one| one.key.is_shared(namespace) && one.object.as_ref().is_some_and(|one| one.stamp().is_some()));
-        // A copy that has lost was never in force, so its removal is no deletion.
-        let guard = engine.deletion_guard();
-        engine.set_deletion_guard(mcdns_engine::DeletionGuard { min_objects: 0, ..guard });
-        for _ in 0..Self::MAX_ROUNDS {
-            if this.resolve(engine, &mut local, now) {
-                let update = engine.load(&take(&mut local), Some(now));
-                this.review(engine, &update);
-            }
-            if !this.needs_round(engine, false, now) {
-                break;
-            }
-        }
-        engine.set_deletion_guard(guard);
         this
     }
 
-    /// Continues from a state directory.
+    /// Restores the links and reports that were saved in the state directory.
     pub fn recover(
         &mut self,
         SavedRoster { name, links, contacts }: SavedRoster,
@@ -134,7 +123,7 @@ impl Sites {
         }
     }
 
-    /// Takes an event. It reaches the engine with the next [`Sites::resolve`].
+    /// Records an event. The next [`Sites::resolve`] returns its effect on the engine.
     pub fn handle(&mut self, event: SiteEvent) {
         match event {
             SiteEvent::Operations(event) => return self.operations.handle(event),
@@ -146,15 +135,15 @@ impl Sites {
                 self.roster.set_links(links);
                 if self.roster.is_server() != was_server {
                     self.digests.clear(self.roster.name());
-                    self.digest_own(&self.statement_keys().collect::<Vec<_>>());
+                    self.update_own_digests(&self.statement_keys().collect::<Vec<_>>());
                 }
                 for site in self.received.keys().chain([self.roster.name()]).cloned().collect::<Vec<_>>() {
-                    self.follow_statements(&site);
+                    self.dispatch_statements(&site);
                 }
             }
             SiteEvent::Report(site, version) => {
                 self.roster.peers.entry(site.clone()).and_modify(|peer| peer.accept(version.report));
-                self.follow_statements(&site);
+                self.dispatch_statements(&site);
             }
             SiteEvent::Refused(site, why) => {
                 self.roster.peers.entry(site).and_modify(|peer| peer.refusal = Some(why));
@@ -163,58 +152,72 @@ impl Sites {
                 self.roster.peers.entry(site).and_modify(|peer| peer.contact = contact);
             }
         }
-        self.follow_unlinks();
+        self.apply_unlinks();
         self.is_dirty = true;
     }
 
-    /// Takes a version of the own report, from which a replica learns what its leaders have stated.
+    /// Records a version of this site's report. Followers and new Pods learn the leader's statements this way.
     pub fn set_own_report(&mut self, report: Arc<SiteReport>) {
         self.roster.own_report = Some(report);
-        self.follow_statements(&self.roster.name().clone());
-        self.follow_unlinks();
+        self.dispatch_statements(&self.roster.name().clone());
+        self.apply_unlinks();
         self.invalidate();
     }
 
-    /// Notes that the state of the own lists may have changed.
+    /// Requests a new merge, because a resource list of this site may have become current, stale or unread.
     pub fn invalidate(&mut self) {
         self.is_dirty |= self.roster.is_linked();
     }
 
-    /// Notes whether the host has been listed, and whether this replica leads. Returns true if the header changes.
+    /// Records whether the initial sync of the host is complete, and whether this replica is the leader. Returns true
+    /// if that changes the report's header.
     pub fn set_progress(&mut self, is_synced: bool, leads: bool) -> bool {
         self.operations.set_progress(is_synced, leads);
         self.config.set_progress(is_synced, leads);
         std::mem::replace(&mut self.is_complete, is_synced) != is_synced && self.roster.is_linked()
     }
 
-    /// Prepares a step of the engine, and turns the local `observations` into those for that step. Returns whether the
-    /// step is needed.
-    pub fn resolve(&mut self, engine: &mut Engine, observations: &mut Vec<Observation>, now: Timestamp) -> bool {
+    /// Merges new `local` observations with the reports of all sites, and returns the input for the engine's next step.
+    pub fn resolve(&mut self, engine: &Engine, mut local: Vec<Observation>, now: Timestamp) -> EngineChanges {
         let (roster, is_dirty) = (&self.roster, take(&mut self.is_dirty));
-        self.operations.observe_drains(&engine.options().system_namespace, observations);
-        self.config.observe(roster, engine, observations, now);
+        self.operations.observe_drains(&engine.options().system_namespace, &local);
+        self.config.observe(roster, engine, &mut local, now);
+        let mut changes = EngineChanges { observations: local, ..EngineChanges::default() };
         if is_dirty || self.config.is_due() {
-            observations.extend(self.config.resolve(roster, engine, now));
+            self.config.resolve(roster, engine, now, &mut changes);
         }
-        let mut is_needed = self.status.resolve(engine) || !observations.is_empty();
-        if std::mem::replace(&mut self.was_linked, roster.is_linked()) || self.was_linked {
-            let has_news = is_dirty || self.facts.is_due(now);
-            if has_news {
-                self.facts.resolve(roster, engine, now);
-                is_needed = true;
-            }
-            if has_news
-                || self.operations.awaits_clusters()
-                || observations.iter().any(|one| one.key.kind == ResourceKind::Cluster)
-            {
-                self.operations.observe_clusters(roster, &self.facts, engine, observations, now);
-            }
-            is_needed |= self.operations.resolve(roster, &self.config, engine);
+        changes.policy_statuses = self.status.take_policy_statuses();
+        changes.forces_step = !changes.policy_statuses.is_empty();
+
+        // The first call after an unlink still runs, to remove what the other sites contributed.
+        let was_linked = std::mem::replace(&mut self.was_linked, roster.is_linked());
+        if !was_linked && !roster.is_linked() {
+            return changes;
         }
-        is_needed
+        let facts_are_due = is_dirty || self.facts.is_due(now);
+        if facts_are_due {
+            self.facts.resolve(roster, engine, now, &mut changes);
+            changes.forces_step = true;
+        }
+        if facts_are_due
+            || self.operations.has_annotation_changes()
+            || changes.observations.iter().any(|observation| observation.key.kind == ResourceKind::Cluster)
+        {
+            self.operations.observe_clusters(roster, &self.facts, engine, &changes.observations, now);
+        }
+        self.operations.resolve(roster, &self.config, engine, &mut changes);
+        changes
     }
 
-    /// Takes the result of any step of the engine.
+    /// Returns the other sites' clusters and entries after [`Sites::recover`]. Configuration needs no merge at that
+    /// point, because the state directory has the copies that applied.
+    pub fn resolve_recovered(&mut self, engine: &Engine, now: Timestamp) -> EngineChanges {
+        let mut changes = EngineChanges::default();
+        self.facts.resolve(&self.roster, engine, now, &mut changes);
+        changes
+    }
+
+    /// Updates holds and statements from the result of a step. Call it after every step of the engine.
     pub fn review(&mut self, engine: &Engine, update: &Update) {
         if self.roster.is_linked() {
             self.config.review(engine, update);
@@ -229,7 +232,19 @@ impl Sites {
             || self.config.is_due()
     }
 
-    /// The header of the own report; `None` without a link.
+    /// Records whether the rounds for one input ended with no work left. Returns true if that changes the findings.
+    pub fn record_settled(&mut self, is_settled: bool) -> bool {
+        let is_unsettled = !is_settled;
+        self.convergence.unsettled_inputs += u64::from(is_unsettled);
+        std::mem::replace(&mut self.convergence.is_unsettled, is_unsettled) != is_unsettled
+    }
+
+    /// The number of inputs since the process started that still had work left after the last round.
+    pub fn unsettled_inputs(&self) -> u64 {
+        self.convergence.unsettled_inputs
+    }
+
+    /// Returns the header for this site's report, or `None` if the site is not linked.
     pub fn header(&self, engine: &Engine) -> Option<SiteHeader> {
         let epoch = self.roster.own_link()?.epoch;
         let SiteOptions { name, settings, publishers, registries, .. } = self.roster.options().clone();
@@ -244,7 +259,7 @@ impl Sites {
             publishers,
             registries,
             region,
-            name_servers: facts::name_servers(&self.roster, engine),
+            name_servers: facts::own_name_servers(&self.roster, engine),
             coordinator: self.roster.highest_term().map(|(term, site)| (term, site.clone())),
             newest_links: self.roster.newest_links(),
             unlinked: self.roster.unlinked.clone(),
@@ -255,7 +270,7 @@ impl Sites {
         })
     }
 
-    /// The keys that may have an own statement.
+    /// Returns all keys for which this site may have a statement.
     pub fn statement_keys(&self) -> impl Iterator<Item = StatementKey> {
         (self.facts.keys().map(StatementKey::Fact))
             .chain(self.config.keys().chain(self.status.current().keys().cloned()).map(StatementKey::Config))
@@ -263,25 +278,25 @@ impl Sites {
             .chain(self.records.keys().map(StatementKey::Record))
     }
 
-    /// Takes the keys of the own statements that may have changed.
+    /// Returns the keys of this site's statements that may have changed since the last call.
     pub fn take_changed(&mut self) -> impl Iterator<Item = StatementKey> {
         let changed: Vec<_> = (self.facts.take_changed().into_iter().map(StatementKey::Fact))
             .chain(self.config.take_changed().into_iter().chain(self.status.take_changed()).map(StatementKey::Config))
             .chain(self.operations.take_changed().into_iter().map(StatementKey::Operation))
             .chain(self.records.take_changed().into_iter().map(StatementKey::Record))
             .collect();
-        self.digest_own(&changed);
+        self.update_own_digests(&changed);
         changed.into_iter()
     }
 
-    fn digest_own(&mut self, keys: &[StatementKey]) {
+    fn update_own_digests(&mut self, keys: &[StatementKey]) {
         for key in keys {
             let statement = self.statement(key);
             self.digests.set(self.roster.name(), key, statement.as_deref());
         }
     }
 
-    /// An own statement. Only a linked server has any.
+    /// Returns a statement for this site's report. Only linked servers make statements.
     pub fn statement(&self, key: &StatementKey) -> Option<Arc<Statement>> {
         let statement = match key {
             _ if !self.roster.is_server() => return None,
@@ -298,17 +313,23 @@ impl Sites {
     /// All findings about sites.
     pub fn findings(&self) -> Vec<Diagnostic> {
         let roster = &self.roster;
-        [findings::of(roster), self.facts.findings(), self.config.findings(), self.records.findings()].concat()
+        let mut all =
+            [findings::about_links(roster), self.facts.findings(), self.config.findings(), self.records.findings()]
+                .concat();
+        all.extend(self.convergence.is_unsettled.then(|| findings::unsettled(roster.name())));
+        all
     }
 
-    /// Whether another server has objects that no report of it has had since this process began.
+    /// Whether some other server has sent only incomplete reports since this process started. That server may have
+    /// objects that this one does not know.
     pub fn lacks_statements(&self) -> bool {
         self.received.iter().any(|(site, received)| !received.was_complete && site != self.roster.name())
     }
 
-    fn follow_unlinks(&mut self) {
+    /// Drops the peers that any server reports as unlinked, together with their statements.
+    fn apply_unlinks(&mut self) {
         for site in self.roster.remove_unlinked() {
-            self.follow_statements(&site);
+            self.dispatch_statements(&site);
         }
     }
 
@@ -319,8 +340,9 @@ impl Sites {
         }
     }
 
-    /// Gives the parts the changed statements of a site. Those of a relinked peer stay until its next report.
-    fn follow_statements(&mut self, site: &SiteName) {
+    /// Passes each changed statement of a site to the module that handles it. If a peer was linked again, its old
+    /// statements stay until its next report arrives.
+    fn dispatch_statements(&mut self, site: &SiteName) {
         let is_own = site == self.roster.name();
         let report = match self.roster.peers.get(site).filter(|peer| peer.link.role == SiteRole::Server) {
             Some(peer) if peer.report.is_none() => return,
@@ -331,22 +353,26 @@ impl Sites {
             Some(report) => self.received.entry(site.clone()).or_default().replace(report),
             None => self.received.remove(site).unwrap_or_default().replace(&SiteReport::default()),
         };
-        self.facts.removals.follow(site, is_own, &changes);
+        self.facts.config_deletions.receive(site, is_own, &changes);
         for (key, statement) in &changes {
             use StatementKey as Key;
             if !is_own {
                 self.digests.set(site, key, statement.as_deref());
             }
             match (key, statement.as_deref()) {
-                (Key::Fact(key), Some(Statement::Fact(one))) => self.facts.receive(site, key, Some(one)),
+                (Key::Fact(key), Some(Statement::Fact(statement))) => self.facts.receive(site, key, Some(statement)),
                 (Key::Fact(key), None) => self.facts.receive(site, key, None),
-                (Key::Config(key), Some(Statement::Config(one))) => self.receive_config(site, key, Some(one)),
+                (Key::Config(key), Some(Statement::Config(statement))) => {
+                    self.receive_config(site, key, Some(statement))
+                }
                 (Key::Config(key), None) => self.receive_config(site, key, None),
-                (Key::Operation(key), Some(Statement::Operation(one))) => self.operations.receive(site, key, Some(one)),
+                (Key::Operation(key), Some(Statement::Operation(statement))) => {
+                    self.operations.receive(site, key, Some(statement))
+                }
                 (Key::Operation(key), None) => self.operations.receive(site, key, None),
-                // The own records come from the host.
-                (Key::Record(key), Some(Statement::Record(one))) if !is_own => {
-                    self.records.receive(site, key, Some(one));
+                // This site reads its own dynamic records from the host, so it ignores them in its report.
+                (Key::Record(key), Some(Statement::Record(statement))) if !is_own => {
+                    self.records.receive(site, key, Some(statement));
                 }
                 (Key::Record(key), None) if !is_own => self.records.receive(site, key, None),
                 _ => {}

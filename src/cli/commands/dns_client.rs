@@ -22,21 +22,21 @@ use tokio::{
 };
 
 /// How long one attempt waits for an answer.
-const TRY: Duration = Duration::from_secs(2);
-/// The bit TC in the third octet of a message (RFC 1035 section 4.1.1).
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The TC bit in the third octet of a message (RFC 1035 section 4.1.1).
 const TRUNCATED: u8 = 0x02;
-/// Number of times a query is sent over UDP before the server counts as silent.
-const TRIES: usize = 2;
-/// Largest answer over UDP that is asked for (RFC 9715 section 3.1).
-const UDP_LIMIT: u16 = 1232;
+/// How often a query is sent over UDP before it times out.
+const UDP_ATTEMPTS: usize = 2;
+/// The advertised EDNS UDP payload size (RFC 9715 section 3.1).
+const UDP_PAYLOAD_SIZE: u16 = 1232;
 
-/// Asks one server without recursion: UDP, and TCP where the answer is truncated.
-pub(super) async fn ask(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
-    ask_for(None, server, name, record_type).await
+/// Sends a non-recursive query over UDP, and retries over TCP if the response is truncated.
+pub(super) async fn query(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
+    query_for_client(None, server, name, record_type).await
 }
 
-/// Like [`ask`], on behalf of the /24 of a client (RFC 7871).
-pub(super) async fn ask_for(
+/// Like [`query`], with the client's /24 as the EDNS Client Subnet (RFC 7871).
+pub(super) async fn query_for_client(
     client: Option<Ipv4Addr>,
     server: SocketAddr,
     name: &Name,
@@ -49,42 +49,42 @@ pub(super) async fn ask_for(
     exchange(server, &request).await
 }
 
-/// Like [`ask`], with signatures (RFC 3225).
-pub(super) async fn ask_signed(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
+/// Like [`query`], with the DO bit set to request signatures (RFC 3225).
+pub(super) async fn query_signed(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
     let mut request = request(name, record_type, false);
     request.edns.get_or_insert_with(Edns::new).set_dnssec_ok(true);
     exchange(server, &request).await
 }
 
 async fn exchange(server: SocketAddr, request: &Message) -> Result<Message> {
-    let answer = over_udp(server, request).await?;
+    let answer = exchange_udp(server, request).await?;
     if answer.metadata.truncation { exchange_tcp(server, request).await } else { Ok(answer) }
 }
 
-/// Asks one server without recursion, over TCP only.
-pub(super) async fn ask_tcp(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
+/// Sends a non-recursive query over TCP.
+pub(super) async fn query_tcp(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
     exchange_tcp(server, &request(name, record_type, false)).await
 }
 
 /// The records of this type that a resolver finds.
-pub(super) async fn recurse(resolver: SocketAddr, name: &Name, record_type: RecordType) -> Result<Vec<RData>> {
+pub(super) async fn resolve(resolver: SocketAddr, name: &Name, record_type: RecordType) -> Result<Vec<RData>> {
     let answer = exchange(resolver, &request(name, record_type, true)).await?;
     let records = answer.answers.into_iter().filter(|record| record.record_type() == record_type);
     Ok(records.map(|record| record.data).collect())
 }
 
-/// All addresses of a host that a resolver finds, sorted; none where it finds none.
+/// Resolves a host name to its sorted IPv4 and IPv6 addresses. Failed lookups are ignored.
 pub(super) async fn addresses(resolver: SocketAddr, host: &Name) -> Vec<IpAddr> {
     let mut found = Vec::new();
     for record_type in [RecordType::A, RecordType::AAAA] {
-        found.extend(recurse(resolver, host, record_type).await.unwrap_or_default().iter().filter_map(address_of));
+        found.extend(resolve(resolver, host, record_type).await.unwrap_or_default().iter().filter_map(address_of));
     }
     found.sort_unstable();
     found.dedup();
     found
 }
 
-/// The address in the data of A and AAAA.
+/// The address in an A or AAAA record.
 pub(super) fn address_of(data: &RData) -> Option<IpAddr> {
     match data {
         RData::A(address) => Some(address.0.into()),
@@ -126,31 +126,31 @@ fn request(name: &Name, record_type: RecordType, recursion: bool) -> Message {
     let mut query = Query::query(name.clone(), record_type);
     query.set_query_class(DNSClass::IN);
     message.add_query(query);
-    message.edns.get_or_insert_with(Edns::new).set_max_payload(UDP_LIMIT);
+    message.edns.get_or_insert_with(Edns::new).set_max_payload(UDP_PAYLOAD_SIZE);
     message
 }
 
-async fn over_udp(server: SocketAddr, request: &Message) -> Result<Message> {
+async fn exchange_udp(server: SocketAddr, request: &Message) -> Result<Message> {
     let octets = request.to_vec().context("the query cannot be encoded")?;
     let socket = UdpSocket::bind(any_address(server)).await.context("no socket")?;
     socket.connect(server).await.context("cannot be reached")?;
     let mut buffer = vec![0; 65_535];
-    for _ in 0..TRIES {
+    for _ in 0..UDP_ATTEMPTS {
         socket.send(&octets).await.context("cannot be reached")?;
-        let deadline = Instant::now() + TRY;
+        let deadline = Instant::now() + ATTEMPT_TIMEOUT;
         while let Ok(received) = timeout_at(deadline, socket.recv(&mut buffer)).await {
             let length = received.context("cannot be reached")?;
             let octets = &buffer[..length];
             // Ignore anything that does not answer this query.
             match Message::from_vec(octets) {
-                Ok(answer) if is_answer(&answer, request) => return Ok(answer),
-                // Cut in the middle of a record: the whole answer comes over TCP.
-                Err(_) if has_head_of_answer(octets, request) && octets[2] & TRUNCATED != 0 => {
+                Ok(answer) if is_response_to(&answer, request) => return Ok(answer),
+                // The response was truncated within a record. The caller retries over TCP.
+                Err(_) if has_response_header(octets, request) && octets[2] & TRUNCATED != 0 => {
                     let mut answer = Message::new(request.metadata.id, MessageType::Response, OpCode::Query);
                     answer.metadata.truncation = true;
                     return Ok(answer);
                 }
-                Err(error) if has_head_of_answer(octets, request) => return Err(error).context(UNREADABLE),
+                Err(error) if has_response_header(octets, request) => return Err(error).context(UNREADABLE),
                 _ => {}
             }
         }
@@ -158,15 +158,16 @@ async fn over_udp(server: SocketAddr, request: &Message) -> Result<Message> {
     bail!("no answer")
 }
 
-/// Servers that cannot read a query answer without a question section (RFC 9619 calls for at most one question).
-fn is_answer(message: &Message, request: &Message) -> bool {
+/// Whether a message is the response to `request`. It may lack the question section, which servers omit if they cannot
+/// parse the query (RFC 9619 allows at most one question).
+fn is_response_to(message: &Message, request: &Message) -> bool {
     message.metadata.message_type == MessageType::Response
         && message.metadata.id == request.metadata.id
         && (message.queries.is_empty() || message.queries == request.queries)
 }
 
-/// True for a response with the id of the request, whatever follows.
-fn has_head_of_answer(octets: &[u8], request: &Message) -> bool {
+/// Whether the header has the QR bit and the request's ID, even if the rest is malformed.
+fn has_response_header(octets: &[u8], request: &Message) -> bool {
     octets.starts_with(&request.metadata.id.to_be_bytes()) && octets.get(2).is_some_and(|flags| flags & 0x80 != 0)
 }
 
@@ -180,10 +181,10 @@ async fn exchange_tcp(server: SocketAddr, request: &Message) -> Result<Message> 
         let mut answer = vec![0; usize::from(length)];
         stream.read_exact(&mut answer).await?;
         let answer = Message::from_vec(&answer).context(UNREADABLE)?;
-        ensure!(is_answer(&answer, request), "the answer is to another query");
+        ensure!(is_response_to(&answer, request), "the answer is to another query");
         Ok(answer)
     };
-    timeout(TRY, exchange).await.context("no answer over TCP")?
+    timeout(ATTEMPT_TIMEOUT, exchange).await.context("no answer over TCP")?
 }
 
 fn any_address(server: SocketAddr) -> SocketAddr {
@@ -199,20 +200,20 @@ mod tests {
     fn only_an_answer_to_the_query_counts() {
         let name = |text: &str| Name::from_ascii(text).expect("a name");
         let request = request(&name("web.example.com."), RecordType::A, false);
-        assert!(!is_answer(&request, &request), "an echo");
+        assert!(!is_response_to(&request, &request), "an echo");
         let mut answer = request.clone();
         answer.metadata.message_type = MessageType::Response;
-        assert!(is_answer(&answer, &request));
+        assert!(is_response_to(&answer, &request));
         answer.queries[0].set_name(name("WEB.example.COM."));
-        assert!(is_answer(&answer, &request));
+        assert!(is_response_to(&answer, &request));
         answer.queries[0].set_name(name("api.example.com."));
-        assert!(!is_answer(&answer, &request));
+        assert!(!is_response_to(&answer, &request));
         answer.queries.clear();
-        assert!(is_answer(&answer, &request), "a server that could not read the query");
+        assert!(is_response_to(&answer, &request), "a server that could not read the query");
         let octets = answer.to_vec().expect("a message");
-        assert!(has_head_of_answer(&octets[..3], &request));
+        assert!(has_response_header(&octets[..3], &request));
         answer.metadata.id ^= 1;
-        assert!(!is_answer(&answer, &request));
-        assert!(!has_head_of_answer(&octets, &answer));
+        assert!(!is_response_to(&answer, &request));
+        assert!(!has_response_header(&octets, &answer));
     }
 }

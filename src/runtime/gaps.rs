@@ -1,0 +1,163 @@
+//! What a server has not read, and what it may do meanwhile.
+//!
+//! Only "read, and not there" may deny a name or delete a published record. A test compares the table in
+//! `docs/internals/unknown-is-not-absent.md` with [`Permissions::of`].
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+
+use mcdns_dns::OwnerName;
+
+/// Something that a server does not know. The strings are only for messages.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Gap {
+    /// A member or a Nacos server was never read, such as `member ohio`.
+    Upstream(String),
+    /// A file of the federation directory existed at startup, and was never read.
+    File(String),
+    /// The master file or the dynamic records of the zone with this apex were never read.
+    Zone(OwnerName, String),
+    /// The Sites cannot be listed, or another server has a newer report of this site.
+    Sites,
+    /// A list of objects is neither read, saved nor in a site report.
+    List(String),
+    /// The site has `site.join`, and is not linked yet.
+    Link,
+    /// The report of another server site has been missing since startup.
+    ServerReport,
+    /// The DNSSEC keys have not been compared with the other sites.
+    Keys,
+    /// The host cluster has never been read completely, not even before a restart.
+    InitialSync,
+    /// The sources have not been read since startup, and may have names that the saved state lacks.
+    Resync,
+    /// The controller has not read enough to write whole zones; see [`Role::may_publish`](crate::Role::may_publish).
+    WriteGate,
+    /// The first health checks are running, so verdicts may be from before startup.
+    Probes,
+    /// The server is still in its first wait for the sources and the health checks.
+    Startup,
+    /// No name has an address yet. Such a replica must not replace one that answers.
+    Addresses,
+    /// The server started without saved objects.
+    SavedState,
+}
+
+/// Something that a [`Gap`] can forbid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Action {
+    /// Answer NXDOMAIN instead of SERVFAIL for an unknown name.
+    Deny,
+    /// Transfer a zone whose serial this server assigns alone.
+    Transfer,
+    /// As the leader, assign the serials under which all replicas transfer new content.
+    AssignSerials,
+    /// Start the publishers.
+    Publish,
+    /// Change a published name in any other way than by withdrawing targets.
+    AddTargets,
+    /// Delete a published name that the server does not know.
+    Delete,
+}
+
+/// Whether a server that has its zones and their keys should get queries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Readiness {
+    Ready,
+    /// Not ready, only because of [`Gap::Addresses`]. [`Status`](crate::Status) has a field for that.
+    AwaitsAddresses,
+    /// Not ready, for this reason.
+    Unready(&'static str),
+}
+
+/// What a server may do.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Permissions {
+    pub(crate) readiness: Readiness,
+    /// The zones in which denials, transfers and new serials stop even if they are allowed elsewhere.
+    pub(crate) incomplete_zones: BTreeSet<OwnerName>,
+    /// One bit for each [`Action`].
+    forbidden: u8,
+}
+
+impl Permissions {
+    /// Decides what a server with these gaps may do.
+    pub(crate) fn of<'a>(gaps: impl IntoIterator<Item = &'a Gap>) -> Self {
+        use Action::{AddTargets, AssignSerials, Delete, Deny, Publish, Transfer};
+
+        let gaps: Vec<&Gap> = gaps.into_iter().collect();
+        let (mut forbidden, mut incomplete_zones) = (0, BTreeSet::new());
+        for gap in &gaps {
+            let actions: &[Action] = match gap {
+                Gap::Upstream(_) => &[Delete],
+                // The file may have the addresses or the policy of any name.
+                Gap::File(_) => &[Deny, Transfer, AssignSerials, Publish, Delete],
+                Gap::Zone(apex, _) => {
+                    incomplete_zones.insert(apex.clone());
+                    &[Delete]
+                }
+                Gap::Sites => &[Deny, Transfer, AssignSerials, Publish, AddTargets, Delete],
+                // Publishers run, because the engine tells them which targets it knows.
+                Gap::List(_) => &[Deny, Transfer, AssignSerials, Delete],
+                // Another server may have the policy of any name.
+                Gap::Link | Gap::ServerReport => &[AddTargets],
+                Gap::InitialSync => &[Deny, Transfer],
+                Gap::Resync => &[Deny],
+                Gap::WriteGate => &[AssignSerials, Publish],
+                Gap::Probes => &[Publish],
+                Gap::Addresses => &[AssignSerials],
+                Gap::Keys | Gap::Startup | Gap::SavedState => &[],
+            };
+            forbidden = actions.iter().fold(forbidden, |bits, action| bits | action.bit());
+        }
+        Self { readiness: readiness(&gaps), incomplete_zones, forbidden }
+    }
+
+    pub(crate) fn allows(&self, action: Action) -> bool {
+        self.forbidden & action.bit() == 0
+    }
+}
+
+/// If several reasons apply, the first one is reported.
+fn readiness(gaps: &[&Gap]) -> Readiness {
+    let has = |gap: Gap| gaps.contains(&&gap);
+    Readiness::Unready(if has(Gap::Link) {
+        "this site has site.join and is not linked; run `mcdns link`"
+    } else if has(Gap::ServerReport) {
+        "the report of another server site is missing"
+    } else if has(Gap::SavedState) && has(Gap::Sites) {
+        "the Sites or the latest report of this linked site have never been read"
+    } else if has(Gap::SavedState) && gaps.iter().any(|gap| matches!(gap, Gap::File(_))) {
+        // The file may have the primary or the policy of any name, so this server must not replace another.
+        "a file of the federation directory has never been read"
+    } else if has(Gap::Addresses) && gaps.iter().any(|gap| matches!(gap, Gap::List(_))) {
+        "no name has a known address, and some objects have not been read"
+    } else if has(Gap::Keys) {
+        "the DNSSEC keys have not been compared with the other sites yet"
+    } else if has(Gap::Startup) && has(Gap::Probes) {
+        "the first health checks have not ended"
+    } else if has(Gap::Startup) {
+        "the saved state has not been compared with the sources yet"
+    } else {
+        return if has(Gap::Addresses) { Readiness::AwaitsAddresses } else { Readiness::Ready };
+    })
+}
+
+impl Action {
+    fn bit(self) -> u8 {
+        1 << self as u8
+    }
+}
+
+impl Gap {
+    /// Names what was never read, for the gaps that forbid [`Action::Delete`].
+    pub(crate) fn unread_part(&self) -> Option<&str> {
+        match self {
+            Self::Upstream(part) | Self::File(part) | Self::Zone(_, part) | Self::List(part) => Some(part),
+            Self::Sites => Some("the linked sites"),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! Collects the gaps of the sources, the engine and the linked sites, and applies what they forbid.
+
+use mcdns_model::{Timestamp, report::UnknownList};
+use mcdns_serve::Condition;
+
+use super::State;
+use crate::{
+    InitialSync, Status,
+    gaps::{Action, Gap, Permissions, Readiness},
+};
+
+/// The wait for the first address after startup. It is stored, because asking the engine may visit all records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum AddressWait {
+    /// The engine is not waiting, but the sources have not been read completely.
+    Syncing,
+    /// Names wait for addresses, and no name has one.
+    Waiting,
+    /// The sources have led to an address, or none is expected.
+    Over,
+}
+
+impl State {
+    /// Whether the server has read enough for an action.
+    #[doc(hidden)]
+    pub fn may(&self, action: Action) -> bool {
+        Permissions::of(self.gaps()).allows(action)
+    }
+
+    /// Why the server is not ready although it has zones, if so.
+    pub fn unready_reason(&self) -> Option<&'static str> {
+        match Permissions::of(self.gaps()).readiness {
+            Readiness::Unready(reason) => Some(reason),
+            Readiness::Ready | Readiness::AwaitsAddresses => None,
+        }
+    }
+
+    /// The parts of sources that may have names, but were never read.
+    pub fn unread(&self) -> impl Iterator<Item = &str> {
+        self.gaps().filter_map(Gap::unread_part)
+    }
+
+    /// True while verdicts may be from before the start, so that nothing may be published.
+    pub fn awaits_probes(&self) -> bool {
+        self.has_gap(&Gap::Probes)
+    }
+
+    /// Readiness and counts.
+    pub fn status(&self, now: Timestamp) -> Status {
+        let knows_zones = self.sources.sync().is_some_and(|sync| sync.zones);
+        let statuses = self.sources.by_id.values();
+        let mut stale = Vec::new();
+        let condition = if !knows_zones && self.catalog.store().load().zones().len() == 0 {
+            Condition::NotReady
+        } else if self.is_incomplete() {
+            stale.push(
+                "initial sync of the host cluster is incomplete; queries for unknown names fail until it completes"
+                    .to_owned(),
+            );
+            Condition::Incomplete
+        } else if statuses.clone().any(|status| status.lost) {
+            Condition::Stale
+        } else {
+            Condition::Ready
+        };
+        if let Some(Gap::List(lists)) = &self.unknown_list {
+            stale.push(format!("{lists}: neither read nor reported; queries for unknown names fail"));
+        }
+        if self.has_gap(&Gap::Resync) && !self.is_incomplete() {
+            stale.push("the sources have not been read since the start; queries for unknown names fail".to_owned());
+        }
+        stale.extend(statuses.flat_map(|status| status.stale.iter().cloned()));
+        // A replica that lacks names is expected to differ from the leader.
+        let lacks_names = self.gaps().any(|gap| matches!(gap, Gap::File(_) | Gap::Sites | Gap::List(_)));
+        stale.extend(self.catalog.diverged(now).filter(|_| !lacks_names).map(|apex| {
+            format!(
+                "{apex}: secondaries do not get the latest generation here, because this replica never had its \
+                 content; do all replicas use the same settings, hosts file and resolvers?"
+            )
+        }));
+        Status {
+            condition,
+            knows_zones,
+            waits_for_addresses: self.has_no_address(),
+            stale,
+            holds: self.holds(),
+            findings: self.sources.counts.clone(),
+            records: self.records,
+            state: self.journal.state.clone(),
+        }
+    }
+
+    /// True while there may be names that have not been read.
+    pub fn is_incomplete(&self) -> bool {
+        self.catalog.is_incomplete()
+    }
+
+    /// Everything that the server does not know. The cost does not grow with the number of names.
+    pub(crate) fn gaps(&self) -> impl Iterator<Item = &Gap> {
+        let roster = &self.sites.roster;
+        let own = [
+            roster.awaits_link().then_some(&Gap::Link),
+            (self.awaits_servers && roster.is_linked()).then_some(&Gap::ServerReport),
+            (self.has_read_links() && self.sites.records.awaits_keys(roster)).then_some(&Gap::Keys),
+            self.is_incomplete().then_some(&Gap::InitialSync),
+            (!self.role.may_publish).then_some(&Gap::WriteGate),
+            self.has_no_address().then_some(&Gap::Addresses),
+            self.is_new.then_some(&Gap::SavedState),
+            self.unknown_list.as_ref(),
+        ];
+        let of_sources = self.sources.by_id.values().flat_map(|status| &status.gaps);
+        of_sources.chain(own.into_iter().flatten()).chain(self.startup.gaps())
+    }
+
+    /// Runs a change that may open or close gaps, and serves a new snapshot if that affects denials.
+    pub(super) fn change_gaps(&mut self, change: impl FnOnce(&mut Self)) {
+        let could_deny = self.may(Action::Deny);
+        change(self);
+        let permissions = self.restrict_catalog();
+        let may_deny = permissions.allows(Action::Deny);
+        self.catalog.set_incomplete_zones(&mut self.engine, permissions.incomplete_zones);
+        if may_deny != could_deny {
+            self.catalog.serve(&mut self.engine);
+        }
+    }
+
+    /// Tells the catalog whether the next snapshot may deny names, and returns the permissions that it applied.
+    /// Transfers stop at once, but resume only at the end of the step, when a complete snapshot is served.
+    pub(super) fn restrict_catalog(&mut self) -> Permissions {
+        let permissions = Permissions::of(self.gaps());
+        self.catalog.set_has_unknown_names(!permissions.allows(Action::Deny));
+        if !permissions.allows(Action::Transfer) {
+            self.catalog.hold_local_transfers(true);
+        }
+        permissions
+    }
+
+    /// Reads the gaps of the engine after it has computed an update, and before that is served.
+    pub(super) fn update_engine_gaps(&mut self, now: Timestamp) {
+        if self.addresses != AddressWait::Over {
+            self.addresses =
+                if self.engine.waits_for_addresses() { AddressWait::Waiting } else { AddressWait::Syncing };
+        }
+        let lacks_sites = self.sites.roster.awaits_link() || self.sites.lacks_statements();
+        let list = self.engine.unknown_lists().next().or(lacks_sites.then_some(&UnknownList::OtherSites));
+        let gap = list.map(|list| Gap::List(list.to_string()));
+        if gap != self.unknown_list {
+            self.unknown_list = gap;
+            self.restrict_catalog();
+            self.schedule_review(now);
+        }
+    }
+
+    /// Ends the waits of the startup that are over.
+    pub(super) fn advance_startup(&mut self, now: Timestamp) {
+        let sync = self.sources.sync().unwrap_or(InitialSync { zones: true, names: true });
+        let has_zones = self.catalog.store().load().zones().len() > 0;
+        // A host-only server reads no other server, and exists to outlive its host.
+        self.startup.has_other_servers = !self.reports.is_host_only() && self.sites.roster.servers().next().is_some();
+        self.startup.lags = self.has_read_links() && self.has_gap(&Gap::Sites);
+        self.change_gaps(|Self { startup, engine, .. }| {
+            startup.update(sync, has_zones, || engine.probe_results().any(|(_, result)| result.is_none()), now);
+        });
+    }
+
+    pub(super) fn has_no_address(&self) -> bool {
+        self.addresses == AddressWait::Waiting && !self.catalog.has_external_zones()
+    }
+
+    fn has_gap(&self, gap: &Gap) -> bool {
+        self.gaps().any(|other| other == gap)
+    }
+}

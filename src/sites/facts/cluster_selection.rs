@@ -1,0 +1,209 @@
+//! Selects the site whose data is used for each cluster.
+//!
+//! Several sites may read one cluster, under the same name or under different names, and different clusters may share a
+//! name. The UID of `kube-system` identifies a cluster, and the reading with the best [`Rank`] wins. Servers that have
+//! the same reports select the same clusters.
+
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
+
+use mcdns_engine::{OwnReading, Remote, RemoteCluster};
+use mcdns_model::{
+    ClusterFact, ClusterName, Condition, ConditionStatus, Object, ObjectKey, Resource, Timestamp,
+    check::{Diagnostic, Reason, Severity},
+    report::ListState,
+    site::{Contact, SiteName},
+};
+
+use super::entries::SiteEntries;
+use crate::{Peer, Roster};
+
+/// One site's data about one cluster.
+struct Reading<'a> {
+    site: &'a SiteName,
+    name: &'a ClusterName,
+    object: &'a Arc<Object>,
+    fact: &'a ClusterFact,
+    /// Replaces the cluster's Ready condition while the site does not report on it.
+    outage: Option<Condition>,
+    is_agent: bool,
+    /// The site has data from the cluster itself, and not only its inventory entry.
+    is_observed: bool,
+    /// Some kind or namespace is missing.
+    is_partial: bool,
+    /// The worst state of any of the cluster's lists.
+    state: ListState,
+}
+
+/// The quality of a [`Reading`]. Lower is better, and earlier fields take precedence.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    is_unobserved: bool,
+    is_partial: bool,
+    state: ListState,
+    /// If every site has lost contact with the cluster, the site that lost it last has the newest data.
+    last_ready: Reverse<LastReady>,
+    is_agent: bool,
+}
+
+/// When a site last saw a cluster as Ready.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum LastReady {
+    Unknown,
+    At(Timestamp),
+    Now,
+}
+
+impl Reading<'_> {
+    fn rank(&self) -> Rank {
+        let last_ready = match self.outage.as_ref().or(self.fact.ready.as_ref()) {
+            Some(Condition { status: ConditionStatus::True, .. }) => LastReady::Now,
+            Some(Condition { since: Some(since), .. }) => LastReady::At(*since),
+            _ => LastReady::Unknown,
+        };
+        let Self { is_observed, is_partial, state, is_agent, .. } = *self;
+        Rank { is_unobserved: !is_observed, is_partial, state, last_ready: Reverse(last_ready), is_agent }
+    }
+}
+
+/// Whether a site is running and its newest report was accepted.
+pub(super) fn is_reporting(peer: &Peer) -> bool {
+    peer.contact == Contact::Heard && peer.refusal.is_none()
+}
+
+/// Returns the selected clusters of other sites, the local clusters that they replace, and findings about cluster
+/// names.
+pub(super) fn select_clusters(
+    roster: &Roster,
+    own: &BTreeMap<ClusterName, OwnReading>,
+    sites: &BTreeMap<SiteName, SiteEntries>,
+) -> (Remote, Vec<Diagnostic>) {
+    let mut by_name: BTreeMap<&ClusterName, Vec<Reading<'_>>> = BTreeMap::new();
+    let others =
+        sites.iter().filter_map(|(site, entries)| Some(peer_readings(site, roster.peers().get(site)?, entries)));
+    let own_readings =
+        own.iter().filter_map(|(name, own)| new_reading(roster.name(), name, &own.object, own.is_observed, own.state));
+    for reading in others.flatten().chain(own_readings) {
+        by_name.entry(reading.name).or_default().push(reading);
+    }
+    let (mut remote, mut findings) = (Remote::default(), Vec::new());
+    let mut groups: Vec<Vec<Reading<'_>>> = by_name.into_values().collect();
+    for group in &mut groups {
+        findings.extend(resolve_name_collision(group));
+        group.sort_by_key(|reading| (reading.rank(), reading.site));
+    }
+    groups.sort_by_key(|group| (group[0].rank(), group[0].site));
+    let mut identified: BTreeMap<&Arc<str>, &Reading<'_>> = BTreeMap::new();
+    remote.displaced.extend(own.keys().cloned());
+    for group in &groups {
+        let best = &group[0];
+        // Anyone who can read a cluster knows its UID, so a UID from an agent must not displace another cluster.
+        let identifier =
+            group.iter().filter(|reading| reading.fact.identity.is_some()).min_by_key(|reading| reading.is_agent);
+        if let Some((identifier, identity)) =
+            identifier.and_then(|reading| Some((reading, reading.fact.identity.as_ref()?)))
+        {
+            let first = identified.entry(identity).or_insert(identifier);
+            if first.site != identifier.site {
+                findings.push(different_names_finding(first, identifier));
+                if first.is_agent {
+                    *first = identifier;
+                } else if !identifier.is_agent || group.iter().all(|reading| reading.is_agent) {
+                    continue;
+                }
+            }
+        }
+        // Prefer an equally good local reading: it has no delay, and does not depend on another site.
+        let is_own = |reading: &Reading<'_>| {
+            reading.site == roster.name() && reading.rank() == best.rank() && reading.fact.labels == best.fact.labels
+        };
+        if group.iter().any(is_own) {
+            remote.displaced.remove(best.name);
+        } else {
+            remote.clusters.insert(best.name.clone(), remote_cluster(best));
+        }
+        for other in group.iter().filter(|reading| !reading.is_agent && group.len() > 1) {
+            remote.cordoned.extend(other.fact.cordoned.then(|| other.name.clone()));
+            // Unlike a cordon, a Karmada Remedy ends by itself. A silent site could not report that end.
+            let has_remedy =
+                other.fact.is_under_traffic_control && roster.peers().get(other.site).is_none_or(is_reporting);
+            remote.under_traffic_control.extend(has_remedy.then(|| other.name.clone()));
+        }
+    }
+    (remote, findings)
+}
+
+fn new_reading<'a>(
+    site: &'a SiteName,
+    name: &'a ClusterName,
+    object: &'a Arc<Object>,
+    is_observed: bool,
+    state: ListState,
+) -> Option<Reading<'a>> {
+    let Resource::Cluster(fact) = &object.resource else { return None };
+    let is_partial = state == ListState::Unread;
+    Some(Reading { site, name, object, fact, outage: None, is_agent: false, is_observed, is_partial, state })
+}
+
+/// Returns the readings in the report of another site.
+fn peer_readings<'a>(
+    site: &'a SiteName,
+    peer: &'a Peer,
+    entries: &'a SiteEntries,
+) -> impl Iterator<Item = Reading<'a>> {
+    entries.clusters().filter_map(move |(name, object, is_held)| {
+        let key = ObjectKey::observed_member(name);
+        let lists = peer.report.iter().filter_map(|report| report.scopes.get(&key.scope));
+        let best_state =
+            if is_reporting(peer) && peer.report.is_some() && !is_held { ListState::Current } else { ListState::Stale };
+        let state = lists.flat_map(|scope| scope.lists.values().copied()).fold(best_state, ListState::max);
+        let mut reading = new_reading(site, name, object, entries.get(&key).is_some(), state)?;
+        let outage = match peer.contact {
+            Contact::Silent(since) => Some((Some(since), "SiteSilent")),
+            Contact::Leaderless(since) => Some((Some(since), "SiteLeaderless")),
+            Contact::Heard => is_held.then_some((None, "NoLongerReported")),
+        };
+        // A cluster that was already unready keeps its condition, so that its grace period does not restart.
+        let was_ready = reading.fact.ready.as_ref().is_some_and(|ready| ready.status == ConditionStatus::True);
+        reading.outage = outage.filter(|_| was_ready).map(|(since, reason)| Condition {
+            status: ConditionStatus::Unknown,
+            since,
+            reason: Some(reason.into()),
+        });
+        reading.is_agent = entries.is_agent();
+        reading.is_partial |= reading.is_agent && peer.link.namespaces.is_some();
+        Some(reading)
+    })
+}
+
+/// If different clusters share a name, keeps only the readings of one: the best ranked, and then the oldest.
+fn resolve_name_collision(group: &mut Vec<Reading<'_>>) -> Vec<Diagnostic> {
+    let identified = group.iter().filter(|reading| reading.fact.identity.is_some());
+    let owner = identified
+        .min_by_key(|reading| (reading.rank(), reading.object.created.is_none(), reading.object.created, reading.site));
+    let Some(&Reading { site, name, fact, .. }) = owner else { return Vec::new() };
+    let others =
+        group.extract_if(.., |reading| reading.fact.identity.is_some() && reading.fact.identity != fact.identity);
+    let findings = others.map(|other| {
+        let message =
+            format!("its cluster {name} is ignored, because site {site} has a different cluster of that name");
+        let finding = Diagnostic::new(Reason::ClusterNameTaken, message).with_severity(Severity::Error);
+        finding.about(format!("Site {}", other.site)).help("join one of the two clusters under another name")
+    });
+    findings.collect()
+}
+
+fn different_names_finding(first: &Reading<'_>, other: &Reading<'_>) -> Diagnostic {
+    let message = format!("its cluster {} is the one that site {} calls {}", other.name, first.site, first.name);
+    let finding = Diagnostic::new(Reason::ClusterNamesDiffer, message).with_severity(Severity::Warning);
+    let help = "join the cluster under the same name at all sites; policies and drains match only the name that counts";
+    finding.about(format!("Site {}", other.site)).help(help)
+}
+
+fn remote_cluster(best: &Reading<'_>) -> RemoteCluster {
+    let mut fact = best.fact.clone();
+    fact.ready = best.outage.clone().or(fact.ready);
+    RemoteCluster {
+        site: best.site.clone(),
+        object: Arc::new(best.object.with_resource(Resource::Cluster(fact.into()))),
+    }
+}

@@ -1,0 +1,56 @@
+//! Detects that a starting replica has read an outdated version of its own site's report.
+//!
+//! After a restore, the host has an old report while other servers have a newer one. The replica reads the copy at each
+//! server that it can reach. The remaining servers tell it in their heartbeats which version they have received. A
+//! host-only server reaches no other server, and relies on those heartbeats alone.
+
+use std::collections::BTreeSet;
+
+use mcdns_model::{report::SiteReport, site::SiteName};
+use mcdns_report::has_kept_entries;
+
+/// The version of a server's report that another site has received. That site writes it to its heartbeat Lease.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReceivedVersion {
+    /// The sequence number of the version in use.
+    pub sequence: u64,
+    /// The site also keeps entries from another version, because they are newer than those in this one.
+    pub keeps_entries: bool,
+}
+
+/// What a replica has read of its own site's report.
+#[derive(Debug, Default)]
+pub(super) struct OwnReport {
+    /// The highest sequence number that was read.
+    sequence: u64,
+    /// The last version that changed a cluster whose entries are repeated from an earlier version instead of being
+    /// read.
+    repeats_since: u64,
+    /// The servers whose copy has been read.
+    pub(super) servers_read: BTreeSet<SiteName>,
+    /// At some point since the start, no server was ahead. The replica sees all later versions, so the check ends.
+    pub(super) is_confirmed: bool,
+}
+
+impl ReceivedVersion {
+    /// Describes the report in use.
+    pub fn of(report: &SiteReport) -> Self {
+        Self { sequence: report.sequence, keeps_entries: has_kept_entries(report) }
+    }
+}
+
+impl OwnReport {
+    pub(super) fn observe(&mut self, report: &SiteReport) {
+        if report.sequence >= self.sequence {
+            let repeating = report.scopes.values().filter(|scope| !scope.repeated.is_empty());
+            self.repeats_since = repeating.map(|scope| scope.sequence).max().unwrap_or_default();
+            self.sequence = report.sequence;
+        }
+    }
+
+    /// Whether a server may have newer entries: it says so, or it has not compared its entries with the repeated ones.
+    pub(super) fn may_be_behind(&self, server: &SiteName, seen: ReceivedVersion) -> bool {
+        let is_compared = (self.repeats_since..=self.sequence).contains(&seen.sequence);
+        !self.servers_read.contains(server) && (seen.keeps_entries || !is_compared)
+    }
+}
