@@ -13,8 +13,7 @@ pub(super) struct Marker {
     /// The first key is being created, and no server may use it yet. So a crash at that time loses nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) creating: bool,
-    /// The current key, then the new one of a rollover. Empty if they are unknown.
-    pub(super) current: Vec<KeyId>,
+    pub(super) current: CurrentKeys,
     /// The keys that a rollover or a command has replaced.
     pub(super) retired: BTreeSet<KeyId>,
     /// The site is or was linked, so a key is in use unless it is retired.
@@ -23,6 +22,40 @@ pub(super) struct Marker {
     /// A key is listed once for each time that a command at a linked site has undone its retirement.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) adopted: Vec<KeyId>,
+}
+
+/// The keys that a marker says are in use.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Vec<KeyId>", into = "Vec<KeyId>")]
+pub(super) enum CurrentKeys {
+    /// The marker does not name them. This is stored as an empty list.
+    #[default]
+    Unknown,
+    /// The current key, then the new one of a rollover.
+    Known(Vec<KeyId>),
+}
+
+impl CurrentKeys {
+    pub(super) fn known(&self) -> Option<&[KeyId]> {
+        if let Self::Known(keys) = self { Some(keys) } else { None }
+    }
+
+    /// The keys that the marker names, if any.
+    pub(super) fn listed(&self) -> &[KeyId] {
+        self.known().unwrap_or_default()
+    }
+}
+
+impl From<Vec<KeyId>> for CurrentKeys {
+    fn from(keys: Vec<KeyId>) -> Self {
+        if keys.is_empty() { Self::Unknown } else { Self::Known(keys) }
+    }
+}
+
+impl From<CurrentKeys> for Vec<KeyId> {
+    fn from(keys: CurrentKeys) -> Self {
+        keys.listed().to_vec()
+    }
 }
 
 impl Marker {
@@ -37,13 +70,13 @@ impl Marker {
 
     /// False if the zone has other keys. Keys are written before their marker, so they may be a step ahead of it.
     pub(super) fn admits(&self, keys: &[KeyId]) -> bool {
-        self.current.is_empty() || follows(&self.current, keys)
+        self.current.known().is_none_or(|current| follows(current, keys))
     }
 
     /// The marker once `keys` have replaced the current ones.
     pub(super) fn with_current(&self, keys: &[KeyId]) -> Self {
-        let retired = self.retired.iter().chain(&self.current).filter(|key| !keys.contains(key));
-        Self { creating: false, current: keys.to_vec(), retired: retired.cloned().collect(), ..self.clone() }
+        let retired = self.retired.iter().chain(self.current.listed()).filter(|key| !keys.contains(key));
+        Self { creating: false, current: keys.to_vec().into(), retired: retired.cloned().collect(), ..self.clone() }
     }
 
     /// Takes from another site's marker each retirement and adoption that this one has not seen.

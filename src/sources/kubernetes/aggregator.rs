@@ -54,7 +54,7 @@ mod members;
 mod outage;
 mod reporting;
 
-pub(super) use inbox::{Changes, Message, Sender, SenderId};
+pub(super) use inbox::{Changes, Message, Sender, SenderId, WatchId};
 
 /// Capacity of the inbox. A message holds one chunk of a watch, and a full inbox pauses the watch.
 const INBOX_CAPACITY: usize = 256;
@@ -193,7 +193,7 @@ impl Aggregator {
         host.spawn(resources, of_host, &start, &mut tasks);
         let site_report = report_reader.map(|reader| {
             let (resource, latest) = (site_report::resource(&options.system_namespace), reader.latest().cloned());
-            let (meter, sender) = (Arc::new(Meter::new(&resource.name)), sender.at(lists::REPORT_WATCH));
+            let (meter, sender) = (Arc::new(Meter::new(&resource.name)), sender.at(WatchId::Report));
             let (link, streaming, sink) =
                 (links.clone(), Arc::clone(&host.streaming), ReportSink::new(reader, sender.clone()));
             tasks.spawn(
@@ -209,7 +209,7 @@ impl Aggregator {
                 link: links,
                 streaming: Arc::<Streaming>::default(),
                 meter: Arc::clone(&secrets),
-                sender: sender.at(usize::MAX),
+                sender: sender.at(WatchId::Secrets),
                 sink: SecretSink::new(inbox.clone()),
             };
             tasks.spawn(watch.run());
@@ -398,7 +398,7 @@ impl Aggregator {
         match message {
             Message::Changes(from, changes) => self.apply_changes(&from, changes),
             Message::Report(result) => self.apply_report(result),
-            Message::Settled(from) | Message::Missing(from) if from.index == lists::REPORT_WATCH => {
+            Message::Settled(from) | Message::Missing(from) if matches!(from.watch, Some(WatchId::Report)) => {
                 self.site_report.iter_mut().for_each(|watch| watch.is_settled = true);
             }
             Message::Settled(from) => {
@@ -534,7 +534,7 @@ impl Aggregator {
             member.set_reach(&spec.reach);
         } else if spec.reach.route != Route::None {
             self.epoch += 1;
-            let from = SenderId { member: Some((Arc::clone(name), self.epoch)), index: 0 };
+            let from = SenderId { member: Some((Arc::clone(name), self.epoch)), watch: None };
             let sender = Sender::new(from, self.inbox.clone());
             let mut member = Member::spawn(&self.common, name, self.epoch, spec, adopted, &sender);
             if let Some(ClusterEntry { object, .. }) = self.entries.get(name)

@@ -20,7 +20,7 @@ use tokio::{
 
 use super::{
     Clients, Connect, HealthOptions,
-    aggregator::Sender,
+    aggregator::{Sender, WatchId},
     cache::{ObjectCache, ObjectSink, SharedCache},
     fault::Server,
     health,
@@ -163,7 +163,7 @@ impl Cluster {
             let (link, server) =
                 karmada.filter(|_| row.is_in_karmada()).map_or((link, server), |link| (link, Server::Karmada));
             let meter = Arc::new(Meter::new(&resource.name).with_server(server));
-            let sender = sender.at(index);
+            let sender = sender.at(WatchId::Objects(index));
             let (turn, has_slices) = oneshot::channel();
             self.watches.push(WatchState {
                 kind,

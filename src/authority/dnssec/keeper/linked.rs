@@ -41,13 +41,13 @@ impl<S: Storage> Keeper<S> {
         };
         peers.inform(&mut next);
         let is_known = |Key { id, .. }: &Key| {
-            next.current.contains(id) || next.retired.contains(id) || others.iter().any(|keys| keys.has(id))
+            next.current.listed().contains(id) || next.retired.contains(id) || others.iter().any(|keys| keys.has(id))
         };
-        let is_related = next.current.is_empty() || found.as_ref().is_none_or(|found| found.all().any(is_known));
+        let is_related = next.current.known().is_none() || found.as_ref().is_none_or(|found| found.all().any(is_known));
         let candidates: Vec<_> = peers.followed().into_iter().chain(&found).chain(others).collect();
         // A key that no other server has cannot have got as far as the parent.
         let is_complete = |keys: &Keys| {
-            peers.are_complete() || next.current.iter().all(|id| keys.has(id) || next.retired.contains(id))
+            peers.are_complete() || next.current.listed().iter().all(|id| keys.has(id) || next.retired.contains(id))
         };
         let united = Keys::unite(&candidates, &next.retired).filter(|keys| is_related && is_complete(keys));
         if united.is_none() || united != found {
@@ -59,12 +59,12 @@ impl<S: Storage> Keeper<S> {
         united.as_ref().or(found.as_ref()).map_or(Ok(()), |keys| self.require_current(keys))?;
         let Some(keys) = united else {
             return Err(match found {
-                Some(found) if found.ids() == marker.current => StoreError::Lost(format!(
+                Some(found) if found.ids() == marker.current.listed() => StoreError::Lost(format!(
                     "another site has retired its keys, and no others are left (choose the keys of one site by running \
                      `mcdns dnssec adopt {}` there)",
                     self.apex
                 )),
-                Some(found) => self.conflict(&found.ids(), "the zone has", &marker.current),
+                Some(found) => self.conflict(&found.ids(), "the zone has", marker.current.listed()),
                 None => self.lost(),
             });
         };
@@ -76,7 +76,7 @@ impl<S: Storage> Keeper<S> {
             }
             return self.store.write(&stored, &keys.to_text()).await.map(|()| None);
         }
-        let next = Marker { creating: false, current: keys.ids(), ..next };
+        let next = Marker { creating: false, current: keys.ids().into(), ..next };
         self.mark_and_take(text, next, stored, keys).await.map(Some)
     }
 

@@ -249,16 +249,16 @@ impl<S: Storage> Keeper<S> {
     /// Uses stored keys unless they conflict with what is known. `None` if they must be read again.
     async fn accept(&self, text: &MarkerText, stored: Stored, found: Keys) -> Result<Option<Current>, StoreError> {
         let (marker, own) = (parse_marker(text), self.own_keys().ok().flatten().map(|own| own.ids()));
-        let known = Some(&marker.current).filter(|current| !current.is_empty()).or(own.as_ref());
-        let keys = found.without_retired_key(known.map_or(&[], Vec::as_slice));
+        let known = marker.current.known().or(own.as_deref());
+        let keys = found.without_retired_key(known.unwrap_or_default());
         let ids = keys.ids();
         let next = marker.with_current(&ids);
         // An older release advances a rollover without updating the marker.
         if !marker.admits(&ids) && !own.as_ref().is_some_and(|own| marker.admits(own) && follows(own, &ids)) {
-            return Err(self.conflict(&ids, "the zone has", &marker.current));
+            return Err(self.conflict(&ids, "the zone has", marker.current.listed()));
         }
         let is_replaced = |own: &[KeyId]| {
-            !marker.current.is_empty() && own.iter().all(|key| ids.contains(key) || next.retired.contains(key))
+            marker.current.known().is_some() && own.iter().all(|key| ids.contains(key) || next.retired.contains(key))
         };
         if let Some(own) = own.filter(|own| !follows(own, &ids) && !is_replaced(own)) {
             return Err(self.conflict(&ids, "this server has", &own));
@@ -299,7 +299,7 @@ impl<S: Storage> Keeper<S> {
     async fn supply(&self, text: &MarkerText, stored: &Stored, now: u64) -> Result<(), StoreError> {
         let (marker, own) = (parse_marker(text), self.own_keys());
         let is_first = matches!(own, Ok(None)) && (text.clone()?.is_none() || marker.creating);
-        let own = own.ok().flatten().map(|own| own.without_retired_key(&marker.current));
+        let own = own.ok().flatten().map(|own| own.without_retired_key(marker.current.listed()));
         let keys = match (own.filter(|own| marker.admits(&own.ids())), self.store.may_write()) {
             (Some(own), true) => {
                 tracing::warn!(object = %self.store, "the keys are missing, and are restored from those in use");

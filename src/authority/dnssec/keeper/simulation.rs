@@ -175,7 +175,7 @@ impl Simulation {
             }
             let host = host.borrow();
             let marker = host.marker.as_deref().filter(|_| host.marker != marker).map(Marker::parse);
-            self.note_written(operation, ids(host.backups.get(versions)), marker.unwrap_or_default().current);
+            self.note_written(operation, ids(host.backups.get(versions)), marker.unwrap_or_default().current.into());
             self.check(server, operation, &before);
         }
     }

@@ -16,8 +16,26 @@ use crate::kubernetes::{
 pub(in crate::kubernetes) struct SenderId {
     /// `None` for the host; otherwise the member and its epoch.
     pub(super) member: Option<(ClusterName, u64)>,
-    /// Index of the watch.
-    pub(super) index: usize,
+    /// `None` if the sender is no watch of the aggregator, such as a probe.
+    pub(super) watch: Option<WatchId>,
+}
+
+/// Identifies a watch within one cluster.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::kubernetes) enum WatchId {
+    /// The watch at this index of `Cluster::watches`.
+    Objects(usize),
+    /// The host's SiteReports.
+    Report,
+    /// The host's Secrets.
+    Secrets,
+}
+
+impl SenderId {
+    /// Returns the index in `Cluster::watches`, if the sender is one of them.
+    pub(super) fn index(&self) -> Option<usize> {
+        if let Some(WatchId::Objects(index)) = self.watch { Some(index) } else { None }
+    }
 }
 
 /// A message to the aggregator.
@@ -89,9 +107,9 @@ impl Sender {
         Self { from, inbox }
     }
 
-    /// Returns the sender for the watch with this index.
-    pub(in crate::kubernetes) fn at(&self, index: usize) -> Self {
-        Self { from: SenderId { index, ..self.from.clone() }, inbox: self.inbox.clone() }
+    /// Returns the sender for a watch in the same cluster.
+    pub(in crate::kubernetes) fn at(&self, watch: WatchId) -> Self {
+        Self { from: SenderId { watch: Some(watch), ..self.from.clone() }, inbox: self.inbox.clone() }
     }
 
     pub(in crate::kubernetes) fn id(&self) -> SenderId {

@@ -15,9 +15,6 @@ use mcdns_report::{Unusable, Version};
 use super::Aggregator;
 use crate::kubernetes::{member::Cluster, report::Meter};
 
-/// The index of the report's watch in its messages.
-pub(super) const REPORT_WATCH: usize = usize::MAX - 1;
-
 /// The watch of the SiteReports.
 pub(super) struct ReportWatch {
     meter: Arc<Meter>,

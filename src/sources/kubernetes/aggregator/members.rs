@@ -106,8 +106,9 @@ impl Aggregator {
     }
 
     pub(super) fn settled(&mut self, from: &SenderId) {
+        let Some(index) = from.index() else { return };
         if from.member.is_none() {
-            let Some(watched) = self.host.watches.get_mut(from.index) else { return };
+            let Some(watched) = self.host.watches.get_mut(index) else { return };
             watched.settle();
             if watched.kind == ResourceKind::Cluster && watched.meter.is_synced() {
                 // This includes members whose entries were deleted while mcdns was not running.
@@ -118,7 +119,7 @@ impl Aggregator {
             return;
         }
         let Some((name, member)) = self.member(from) else { return };
-        if let Some(watched) = member.cluster.watches.get_mut(from.index) {
+        if let Some(watched) = member.cluster.watches.get_mut(index) {
             watched.settle();
         }
         member.cluster.accept_absences(None);
@@ -147,12 +148,13 @@ impl Aggregator {
     /// recovered objects of a KubeFed kind are deleted because KubeFed was uninstalled.
     pub(super) fn missing(&mut self, from: &SenderId) {
         if from.member.is_none() {
-            self.update_host_readiness(Some(from.index));
-            let gone = self.host.confirm_missing(from.index).map(|watched| lock(&watched.cache).drain());
+            self.update_host_readiness(from.index());
+            let missing = from.index().and_then(|index| self.host.confirm_missing(index));
+            let gone = missing.map(|watched| lock(&watched.cache).drain());
             self.pending.observations.extend(gone.into_iter().flatten().map(|(key, _)| (key, None)));
         } else if let Some((_, member)) = self.member(from) {
-            let has_progress = member.cluster.accept_absences(Some(from.index));
-            if member.cluster.confirm_missing(from.index).is_some() {
+            let has_progress = member.cluster.accept_absences(from.index());
+            if from.index().is_some_and(|index| member.cluster.confirm_missing(index).is_some()) {
                 member.cluster.begin_endpoints();
             }
             self.has_progress |= has_progress;
@@ -162,7 +164,7 @@ impl Aggregator {
     /// Reports all clusters when the watch of KubeFedClusters recovers, even unchanged ones. That ends local cordons
     /// that were set while the host was unreachable.
     pub(super) fn watch_recovered(&mut self, from: &SenderId) {
-        let watched = self.host.watches.get(from.index).filter(|_| from.member.is_none());
+        let watched = from.index().and_then(|index| self.host.watches.get(index)).filter(|_| from.member.is_none());
         if watched.is_some_and(|watched| watched.kind == ResourceKind::Cluster) {
             self.pending.inventory.reported.extend(self.entries.keys().cloned());
         }
