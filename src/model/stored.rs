@@ -18,9 +18,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::{
     DomainRules, Object, ObjectKey, Observation, Origin, RecordId, RecordKey, Resource, ResourceKind, Timestamp,
     compat,
-    discovery::{GatewayDetails, HostBackends},
+    discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress},
     resource::{Content, Sharing},
-    traffic::{RecordHealth, TierState},
+    traffic::{Policy, PolicyStatus, RecordHealth, TierState},
     view::ViewNames,
 };
 
@@ -49,6 +49,8 @@ struct StoredObservation {
 }
 
 /// The stored form of an object: the fields of the released one, and those that were added since.
+///
+/// Linked sites compare hashes of its JSON. So the order of the fields is fixed, and a new field is omitted while unset.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct StoredObject {
     fact: compat::Fact,
@@ -117,64 +119,108 @@ impl From<&StoredObservation> for Observation {
     }
 }
 
+// Both conversions name every field of a policy and of the stored object, so a new field does not compile until it is
+// written and read. Do not add `..` to their patterns.
+#[deny(unused_variables)]
 impl StoredObject {
     /// Parses the object that is stored under a key.
     pub fn open(&self, key: &ObjectKey) -> Arc<Object> {
-        let Self { ref fact, created, object_generation, ref uid, ref origin, ttl, policy_ttl, is_host, .. } = *self;
-        let mut resource = fact.successor(key);
-        match &mut resource {
-            Resource::TrafficPolicy(policy) => {
-                let policy = Arc::make_mut(policy);
-                (policy.ttl, policy.retry_interval) = (policy_ttl, self.retry_interval);
+        let Self {
+            ref fact,
+            created,
+            object_generation,
+            ref uid,
+            ref origin,
+            ttl,
+            policy_ttl,
+            retry_interval,
+            is_host,
+            ref ingress_backends,
+            ref gateway_details,
+            ref ipv6_tiers,
+            ref status_views,
+            ref sharing,
+            ref views,
+        } = *self;
+        let resource = match fact.successor(key) {
+            Resource::TrafficPolicy(released) => {
+                let released = Arc::unwrap_or_clone(released);
+                let policy = Policy { targets: released.targets, ttl: policy_ttl, retry_interval, spec: released.spec };
+                Resource::TrafficPolicy(policy.into())
             }
-            Resource::Cluster(cluster) => cluster.is_host = is_host,
-            Resource::Ingress(ingress) => Arc::make_mut(ingress).backends.clone_from(&self.ingress_backends),
-            Resource::Gateway(object) => {
-                Arc::make_mut(object).details = self.gateway_details.as_deref().cloned().unwrap_or_default();
-            }
-            Resource::PolicyStatus(status) => {
-                status.views.clone_from(&self.status_views);
-                for (index, tiers) in &self.ipv6_tiers {
-                    if let Some(record) = status.records.get_mut(*index) {
+            Resource::PolicyStatus(released) => {
+                let mut records = released.records;
+                for (index, tiers) in ipv6_tiers {
+                    if let Some(record) = records.get_mut(*index) {
                         record.view.ipv6 = Some(tiers.clone());
                     }
                 }
+                Resource::PolicyStatus(PolicyStatus { records, views: status_views.clone() })
             }
-            _ => {}
-        }
-        let (uid, origin, sharing) = (uid.clone(), origin.clone(), self.sharing.clone());
-        Arc::new(Object { resource, created, object_generation, uid, origin, ttl, views: self.views.clone(), sharing })
+            Resource::Cluster(mut cluster) => {
+                cluster.is_host = is_host;
+                Resource::Cluster(cluster)
+            }
+            Resource::Ingress(released) => {
+                Resource::Ingress(Ingress { fact: released.fact.clone(), backends: ingress_backends.clone() }.into())
+            }
+            Resource::Gateway(released) => {
+                let details = gateway_details.as_deref().cloned().unwrap_or_default();
+                Resource::Gateway(GatewayObject { fact: released.fact.clone(), details }.into())
+            }
+            other => other,
+        };
+        let (uid, origin, views, sharing) = (uid.clone(), origin.clone(), views.clone(), sharing.clone());
+        Arc::new(Object { resource, created, object_generation, uid, origin, ttl, views, sharing })
     }
 }
 
+#[deny(unused_variables)]
 impl From<&Object> for StoredObject {
     fn from(object: &Object) -> Self {
         let Object { ref resource, created, object_generation, ref uid, ref origin, ttl, ref views, ref sharing } =
             *object;
-        Self {
+        let common = Self {
             fact: resource.into(),
             created,
             object_generation,
             uid: uid.clone(),
             origin: origin.clone(),
             ttl,
-            views: views.clone(),
+            policy_ttl: None,
+            retry_interval: None,
+            is_host: false,
+            ingress_backends: BTreeMap::new(),
+            gateway_details: None,
+            ipv6_tiers: Vec::new(),
+            status_views: BTreeMap::new(),
             sharing: sharing.clone(),
-            policy_ttl: if let Resource::TrafficPolicy(policy) = resource { policy.ttl } else { None },
-            retry_interval: if let Resource::TrafficPolicy(policy) = resource { policy.retry_interval } else { None },
-            is_host: matches!(resource, Resource::Cluster(cluster) if cluster.is_host),
-            ingress_backends: if let Resource::Ingress(one) = resource { one.backends.clone() } else { [].into() },
-            gateway_details: match resource {
-                Resource::Gateway(one) if one.details != GatewayDetails::default() => Some(one.details.clone().into()),
-                _ => None,
-            },
-            status_views: if let Resource::PolicyStatus(status) = resource { status.views.clone() } else { [].into() },
-            ipv6_tiers: if let Resource::PolicyStatus(status) = resource {
-                let records = status.records.iter().enumerate();
-                records.filter_map(|(index, record)| Some((index, record.view.ipv6.clone()?))).collect()
-            } else {
-                Vec::new()
-            },
+            views: views.clone(),
+        };
+        // The fields that these patterns ignore are in `fact`.
+        match resource {
+            Resource::TrafficPolicy(policy) => {
+                let Policy { targets: _, ttl: policy_ttl, retry_interval, spec: _ } = **policy;
+                Self { policy_ttl, retry_interval, ..common }
+            }
+            Resource::PolicyStatus(PolicyStatus { records, views }) => {
+                let records = records.iter().enumerate();
+                let ipv6_tiers = records.filter_map(|(index, record)| Some((index, record.view.ipv6.clone()?)));
+                Self { ipv6_tiers: ipv6_tiers.collect(), status_views: views.clone(), ..common }
+            }
+            Resource::Cluster(cluster) => Self { is_host: cluster.is_host, ..common },
+            Resource::Ingress(ingress) => {
+                let Ingress { fact: _, backends } = &**ingress;
+                Self { ingress_backends: backends.clone(), ..common }
+            }
+            Resource::Gateway(object) => {
+                let GatewayObject { fact: _, details } = &**object;
+                Self {
+                    gateway_details: (*details != GatewayDetails::default()).then(|| details.clone().into()),
+                    ..common
+                }
+            }
+            _ => common,
         }
     }
 }

@@ -105,3 +105,14 @@ fn a_policy_without_newer_fields_is_stored_in_the_released_form() {
     let policy = crate::Observation { key: crate::ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web"), object };
     assert_eq!(serde_json::json!(policy), serde_json::json!(Observation::from(&policy)));
 }
+
+#[test]
+fn the_newer_fields_of_a_policy_follow_its_envelope_in_a_fixed_order() {
+    let retry_interval = Some(std::time::Duration::from_secs(2));
+    let policy = Policy { targets: Vec::new(), ttl: Some(7), retry_interval, spec: std::sync::Arc::default() };
+    let object = crate::Object::new(Resource::TrafficPolicy(policy.into()));
+    let text = serde_json::to_string(&stored::StoredObject::from(&object)).unwrap();
+    assert!(text.ends_with(r#"]},"policy_ttl":7,"retry_interval":{"secs":2,"nanos":0}}"#), "{text}");
+    let key = crate::ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web");
+    assert_eq!(*serde_json::from_str::<stored::StoredObject>(&text).unwrap().open(&key), object);
+}

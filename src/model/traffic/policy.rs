@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{HealthCheck, HealthView};
 use crate::{ClusterName, LabelSelector, RecordId, RecordKey, RecordKind, WorkloadKind};
 
-/// A TrafficPolicy.
+/// A TrafficPolicy. New fields go here, because [`TrafficPolicy`] is released and stored as it is.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Policy {
     /// `spec.targetRefs`. The record with the three-level names of a workload stands for all its records.
