@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Packages that have targets.
-const PACKAGES: [&str; 4] = ["mcdns-authority", "mcdns-core", "mcdns-serve", "mcdns-state"];
+const PACKAGES: [&str; 4] = ["mcdns-answer", "mcdns-authority", "mcdns-serve", "mcdns-state"];
 /// The test binary whose module `fuzz` has the targets.
 const PROGRAM: &str = "integration";
 /// How they are built; see the workspace's manifest.
@@ -258,9 +258,9 @@ mod tests {
 
     #[test]
     fn a_target_is_read_from_what_bolero_says() {
-        let line = r#"{"__bolero_target":"v0.5.0","exe":"/x","work_dir":"/w","package_name":"mcdns-core","is_harnessed":true,"test_name":"a::b"}"#;
+        let line = r#"{"__bolero_target":"v0.5.0","exe":"/x","work_dir":"/w","package_name":"mcdns-answer","is_harnessed":true,"test_name":"a::b"}"#;
         let target = described(line, Path::new("/x")).expect("a target");
-        assert_eq!((target.name().as_str(), target.folder().as_str()), ("mcdns-core::a::b", "src/core"));
+        assert_eq!((target.name().as_str(), target.folder().as_str()), ("mcdns-answer::a::b", "src/answer"));
         assert_eq!(described("running 3 tests", Path::new("/x")), None);
         let message = r#"{"reason":"compiler-artifact","target":{"name":"integration"},"executable":"/x"}"#;
         assert_eq!(program(message), Some("/x".into()));

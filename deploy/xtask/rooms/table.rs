@@ -411,7 +411,7 @@ pub(super) const ROOMS: &[Room] = &[
         tests: Tests::Only,
         never: &[],
         reaches_never: &[RUNTIME, NETWORK],
-        reason: "it only draws input, for the core's fuzz targets too",
+        reason: "it only generates input, also for the fuzz targets of pure crates",
     },
     Room {
         folder: "tests/conformance",

@@ -1,9 +1,6 @@
-//! Tests of the public API of the core.
+//! Tests of the conversions between released types and their successors. The internal crates test the behaviour.
 
-#![allow(deprecated, reason = "the tests cover the released interface too")]
+#![allow(deprecated, reason = "these tests cover the released interface")]
 
-mod fuzz;
-mod plans;
-mod record_types;
-mod records;
-mod zones;
+mod engine;
+mod model;

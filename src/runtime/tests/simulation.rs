@@ -4,7 +4,7 @@
 #![allow(deprecated, reason = "the tests cover the released interface too")]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by a panic")]
 
-#[path = "../../core/tests/records/generators.rs"]
+#[path = "../../engine/tests/generators.rs"]
 mod generators;
 mod operations;
 mod site;
@@ -141,7 +141,12 @@ impl Simulation {
         let mut objects: Vec<_> = federation().observations().collect();
         let (mut discovery, mut deletion_guard) = Default::default();
         if !discovered.is_empty() {
-            objects.extend(generators::base().into_iter().chain(discovered.iter().map(|draw| draw.observation())));
+            objects.extend(
+                generators::base()
+                    .into_iter()
+                    .chain(discovered.iter().map(|draw| draw.observation()))
+                    .map(|one| Observation::from(&one)),
+            );
             (discovery, deletion_guard) = (generators::options(&SOURCES), generators::no_guard());
         }
         let truth: BTreeMap<_, _> = objects.into_iter().map(|one| (one.key.clone(), one)).collect();
@@ -172,7 +177,7 @@ impl Simulation {
                 self.change(Observation { object: record.object.filter(|_| exists), ..record });
             }
             Event::Cordon(index, cordoned) => self.step(Input::Cordon(nth(Kind::Cluster, index).key.name, cordoned)),
-            Event::Object(draw) => self.change(draw.observation()),
+            Event::Object(draw) => self.change((&draw.observation()).into()),
             Event::Drain(number, starts) => {
                 let drain = Drain::new(format!("c{number}").into());
                 self.step(Input::Drain(drain.cluster.clone(), starts.then_some(drain)));

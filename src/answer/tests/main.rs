@@ -1,0 +1,4 @@
+//! Integration tests of master files and zones.
+
+mod fuzz;
+mod zones;

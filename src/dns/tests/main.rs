@@ -1,0 +1,3 @@
+//! Integration tests of record data.
+
+mod record_types;

@@ -1,0 +1,214 @@
+//! A cordoned cluster is out of all answers at once, and back at once.
+
+use std::sync::Arc;
+
+use mcdns_model::{
+    ClusterFact, Condition, ConditionStatus, InventoryReport, Observation, RecordKind, Resource, ResourceKind,
+    ServiceRecordFact, Timestamp,
+};
+use rstest::rstest;
+
+use crate::federation::{
+    Federation, base_objects, cluster, cluster_at, domain, ingress_record, items, lines, member, member_object,
+    service_record,
+};
+
+/// The cluster at `place` (as in [`cluster_at`]), cordoned.
+fn cordoned(name: &str, place: &str, ready: ConditionStatus) -> Observation {
+    let fact = match cluster_at(name, place, ready).object.map(|object| object.resource.clone()) {
+        Some(Resource::Cluster(fact)) => ClusterFact { cordoned: true, ..*fact },
+        _ => ClusterFact::default(),
+    };
+    cluster(name, fact)
+}
+
+#[test]
+fn a_cordon_reports_the_names_that_lose_their_last_cluster() {
+    let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
+    let mut emptied = |cluster: &str| {
+        let update = federation.engine.request_cordon(&cluster.into(), true, None);
+        federation.engine.names_emptied_by(&update).into_iter().map(ToString::to_string).collect::<Vec<_>>()
+    };
+    assert_eq!(emptied("c2"), [""; 0], "its levels fall back to c1");
+    let names = emptied("c1");
+    assert_eq!(names.len(), 3, "{names:?}");
+    assert!(names.contains(&"nginx.test.galactic.svc.example.com".to_owned()), "{names:?}");
+}
+
+const BOTH: &str = "c1 us/us1: 10.20.30.1; c2 eu/eu1: 10.20.30.2";
+
+#[rstest]
+#[case::one_of_two_and_its_levels_climb(
+    BOTH, &["c2"],
+    "example.com; c1 us/us1: 10.20.30.1; c2 eu/eu1: ",
+    "P.eu.example.com 180 CNAME P.example.com.
+     P.eu1.eu.example.com 180 CNAME P.eu.example.com.
+     P.example.com 180 A 10.20.30.1
+     P.us.example.com 180 A 10.20.30.1
+     P.us1.us.example.com 180 A 10.20.30.1",
+    "Accepted:Accepted !Conflict:NoConflict Degraded:ClusterCordoned Ready:Published"
+)]
+#[case::the_last_one_leaves_the_names_empty(
+    BOTH, &["c1", "c2"],
+    "example.com; c1 us/us1: ; c2 eu/eu1: ",
+    "",
+    "Accepted:Accepted !Conflict:NoConflict Degraded:ClusterCordoned !Ready:NoTargets"
+)]
+#[case::beside_an_unready_one_whose_last_known_targets_stay(
+    "c1 !us/us1: 10.20.30.1; c2 eu/eu1: 10.20.30.2", &["c2"],
+    "example.com; c1 us/us1: 10.20.30.1; c2 eu/eu1: ",
+    "P.eu.example.com 180 CNAME P.example.com.
+     P.eu1.eu.example.com 180 CNAME P.eu.example.com.
+     P.example.com 180 A 10.20.30.1
+     P.us.example.com 180 A 10.20.30.1
+     P.us1.us.example.com 180 A 10.20.30.1",
+    "Accepted:Accepted !Conflict:NoConflict Degraded:ClusterUnready Ready:Published"
+)]
+#[case::one_without_the_object_is_reported_too(
+    "c1 us/us1: 10.20.30.1; c2 eu/eu1: -", &["c2"],
+    "example.com; c1 us/us1: 10.20.30.1; c2 eu/eu1: ",
+    "P.eu.example.com 180 CNAME P.example.com.
+     P.eu1.eu.example.com 180 CNAME P.eu.example.com.
+     P.example.com 180 A 10.20.30.1
+     P.us.example.com 180 A 10.20.30.1
+     P.us1.us.example.com 180 A 10.20.30.1",
+    "Accepted:Accepted !Conflict:NoConflict Degraded:ClusterCordoned Ready:Published"
+)]
+fn a_cordon_takes_out(
+    #[case] clusters: &str,
+    #[case] out: &[&str],
+    #[case] status: &str,
+    #[case] served: &str,
+    #[case] conditions: &str,
+) {
+    let mut federation = Federation::of(clusters).service_record(ServiceRecordFact::default());
+    for name in out {
+        let place = if *name == "c1" { "us/us1" } else { "eu/eu1" };
+        federation.load(vec![cordoned(name, place, ConditionStatus::True)]);
+    }
+    assert_eq!(federation.status(RecordKind::Service).join("; "), status);
+    let names: Vec<String> = federation.served().into_iter().filter(|line| !line.contains(" CNAME ")).collect();
+    let wanted: Vec<String> = lines(served).into_iter().filter(|line| !line.contains(" CNAME ")).collect();
+    assert_eq!(names, wanted);
+    for climb in lines(served).into_iter().filter(|line| line.contains(" CNAME ")) {
+        assert!(federation.served().contains(&climb), "{climb} in {:?}", federation.served());
+    }
+    assert_eq!(federation.conditions(RecordKind::Service), conditions);
+    assert!(federation.findings().contains(&"cluster-cordoned".to_owned()));
+    assert!(!federation.findings().contains(&"held".to_owned()));
+}
+
+#[test]
+fn there_is_no_grace_for_a_cordoned_cluster_and_nothing_to_wait_for() {
+    let mut federation = Federation { now: Some(Timestamp(1_000_000)), ..Federation::default() };
+    federation.load(base_objects(BOTH));
+    federation.load(vec![service_record("test", "nginx", ServiceRecordFact::default())]);
+    federation.load(vec![cordoned("c2", "eu/eu1", ConditionStatus::False)]);
+    assert_eq!(federation.engine.next_deadline(), None);
+    assert!(federation.served().contains(&lines("P.example.com 180 A 10.20.30.1")[0]));
+    // The grace period keeps running during the cordon.
+    federation.now = Some(Timestamp(1_030_000));
+    federation.load(vec![cluster_at("c2", "eu/eu1", ConditionStatus::False)]);
+    assert_eq!(federation.engine.next_deadline(), Some(Timestamp(1_060_000)));
+}
+
+#[test]
+fn the_end_of_a_cordon_gives_the_targets_back_at_once() {
+    let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
+    let before = federation.served();
+    federation.load(vec![cordoned("c2", "eu/eu1", ConditionStatus::True)]);
+    assert_ne!(federation.served(), before);
+    federation.load(vec![cluster_at("c2", "eu/eu1", ConditionStatus::True)]);
+    assert_eq!(federation.served(), before);
+    assert!(federation.findings().is_empty(), "{:?}", federation.findings());
+}
+
+#[test]
+fn the_guard_against_bulk_loss_holds_no_cordon() {
+    let mut federation = Federation::default();
+    federation.load(vec![
+        domain("galactic", "example.com"),
+        cluster_at("c1", "us/us1", ConditionStatus::True),
+        member("c1"),
+    ]);
+    for index in 0..20 {
+        let fact = Resource::LoadBalancer(items(&[&format!("10.0.0.{index}")]));
+        let name = format!("web{index}");
+        federation.load(vec![
+            member_object("c1", ResourceKind::Ingress, &name, fact),
+            ingress_record(&name, &[&format!("{name}.example.com")]),
+        ]);
+    }
+    assert_eq!(federation.served().len(), 20);
+    let update = federation.load(vec![cordoned("c1", "us/us1", ConditionStatus::True)]);
+    assert_eq!((federation.served().len(), update.changes.len()), (0, 20));
+    assert!(!federation.findings().contains(&"held".to_owned()));
+}
+
+#[test]
+fn explain_says_which_cluster_is_cordoned() {
+    let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
+    federation.load(vec![cordoned("c2", "eu/eu1", ConditionStatus::True)]);
+    let name = "nginx.test.galactic.svc.example.com".parse().expect("a name");
+    let record = federation.engine.explain(&name).record.expect("the name has a record");
+    let clusters: Vec<_> =
+        record.clusters.iter().map(|one| (one.cluster.as_str(), one.used, one.reason.as_str())).collect();
+    assert_eq!(clusters, [("c1", true, "the cluster is Ready"), ("c2", false, "the cluster is cordoned")]);
+    let degraded = "Degraded=True ClusterCordoned: cluster c2 is cordoned and excluded from all answers";
+    assert!(record.conditions.contains(&degraded.to_owned()), "{:?}", record.conditions);
+    federation.load(vec![cordoned("c1", "us/us1", ConditionStatus::True)]);
+    assert_eq!(federation.message(RecordKind::Service, "Ready"), "every cluster with a usable target is cordoned");
+}
+
+#[test]
+fn a_local_cordon_lasts_until_the_cluster_is_read_from_the_host() {
+    let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
+    let everything = federation.served();
+    let c2: Arc<str> = "c2".into();
+    let update = federation.engine.request_cordon(&c2, true, None);
+    assert_eq!((update.changes.len(), update.reason().as_str()), (3, "cordon of c2 at the admin port"));
+    let without = federation.served();
+    assert!(without.contains(&lines("P.example.com 180 A 10.20.30.1")[0]), "{without:?}");
+    // Changes in members and of other clusters do not end the cordon.
+    federation.load(vec![member("c2"), cluster_at("c1", "us/us1", ConditionStatus::True)]);
+    assert_eq!(federation.served(), without);
+    assert_eq!(federation.engine.asked_cordons().len(), 1);
+    // Nor do failures of this replica's own probes of the cluster.
+    let unready = cluster_at("c2", "eu/eu1", ConditionStatus::False);
+    federation.engine.apply(&[unready], &InventoryReport::default(), None);
+    assert_eq!(federation.served(), without);
+    assert_eq!(federation.engine.asked_cordons().len(), 1);
+    // Once the KubeFedCluster is read again, its annotation applies, even if the object is unchanged.
+    federation.load(vec![cluster_at("c2", "eu/eu1", ConditionStatus::True)]);
+    assert_eq!(federation.served(), everything);
+    assert!(federation.engine.asked_cordons().is_empty());
+}
+
+#[test]
+fn a_replica_can_be_asked_to_take_an_annotated_cluster_back_and_knows_it_after_a_restart() {
+    let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
+    let everything = federation.served();
+    let annotated = cordoned("c2", "eu/eu1", ConditionStatus::True);
+    federation.load(vec![annotated.clone()]);
+    federation.engine.request_cordon(&"c2".into(), false, None);
+    assert_eq!(federation.served(), everything);
+    let asked = federation.engine.asked_cordons().clone();
+    let mut later = Federation::of(BOTH).service_record(ServiceRecordFact::default());
+    later.load(vec![annotated]);
+    assert_ne!(later.served(), everything);
+    later.engine.restore_cordons(asked, None);
+    assert_eq!(later.served(), everything);
+}
+
+#[test]
+fn a_cordon_of_an_unready_cluster_names_the_cordon() {
+    let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
+    let fact = ClusterFact {
+        ready: Some(Condition { status: ConditionStatus::False, since: None, reason: None }),
+        cordoned: true,
+        ..ClusterFact::default()
+    };
+    federation.load(vec![cluster("c2", fact)]);
+    let message = federation.message(RecordKind::Service, "Degraded");
+    assert!(message.starts_with("cluster c2 is cordoned"), "{message}");
+}

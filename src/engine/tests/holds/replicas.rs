@@ -1,0 +1,121 @@
+//! Replicas agree on holds, whatever each has seen.
+
+use mcdns_engine::SharedHolds;
+use mcdns_model::{ConditionStatus, Observation, Resource, ResourceKind, Scope};
+use rstest::rstest;
+
+use super::{
+    all_gone, federation, released_by_domain,
+    rule::{records, step},
+};
+use crate::federation::{Federation, cluster_at, domain, items, member, member_object};
+
+/// All objects of `federation(13)`.
+fn everything() -> Vec<Observation> {
+    let base = vec![domain("galactic", "example.com"), cluster_at("c1", "us/us1", ConditionStatus::True), member("c1")];
+    [base, federation(13).1, records(0..13)].concat()
+}
+
+fn replica(objects: impl IntoIterator<Item = Observation>) -> Federation {
+    let mut replica = Federation::default();
+    step(&mut replica, 0, objects.into_iter().collect());
+    replica
+}
+
+/// A replica that has seen the deletion of a kind, and one that starts after it.
+fn old_and_new(kind: ResourceKind) -> (Federation, Federation) {
+    let is_deleted = |one: &Observation| one.key.kind == kind && &*one.key.name != "web0";
+    let (deleted, mut rest): (Vec<_>, Vec<_>) = everything().into_iter().partition(is_deleted);
+    let mut old = replica(everything());
+    step(&mut old, 0, all_gone(&deleted));
+    step(&mut old, 20_000, Vec::new());
+    // A member without a KubeFedCluster is not watched.
+    rest.retain(|one| kind != ResourceKind::Cluster || one.key.scope == Scope::Host);
+    (old, replica(rest))
+}
+
+fn shared(from: &Federation, host_only: bool) -> SharedHolds {
+    let text = serde_json::to_string(&from.engine.shared_holds()).expect("JSON");
+    serde_json::from_str::<SharedHolds>(&text).expect("JSON").for_server(host_only)
+}
+
+fn adopt(replica: &mut Federation, holds: SharedHolds) -> usize {
+    replica.engine.adopt_shared_holds(holds, replica.now);
+    replica.served().len()
+}
+
+#[rstest]
+fn a_new_replica_serves_and_releases_what_the_others_hold(
+    #[values(ResourceKind::IngressRecord, ResourceKind::Ingress, ResourceKind::Domain, ResourceKind::Cluster)]
+    kind: ResourceKind,
+) {
+    let (mut old, mut new) = old_and_new(kind);
+    assert!(new.served().len() < 2);
+    for _ in 0..2 {
+        assert_eq!(adopt(&mut new, shared(&old, false)), 13);
+        assert_eq!((new.served(), new.engine.holds()), (old.served(), old.engine.holds()));
+    }
+    assert_eq!(new.engine.shared_holds(), old.engine.shared_holds());
+
+    let (stale, checksum) = (shared(&old, false), new.engine.holds()[0].checksum.clone());
+    new.engine.release(&checksum, new.now).unwrap();
+    assert!(adopt(&mut new, stale) < 2, "a released hold is not adopted again");
+    assert!(adopt(&mut old, shared(&new, false)) < 2);
+    assert_eq!((old.served(), old.engine.holds()), (new.served(), Vec::new()));
+}
+
+#[test]
+fn losing_the_shared_holds_releases_nothing() {
+    assert_eq!(adopt(&mut old_and_new(ResourceKind::IngressRecord).0, SharedHolds::default()), 13);
+}
+
+#[test]
+fn an_annotation_releases_a_hold_that_is_adopted_after_it() {
+    let (old, mut new) = old_and_new(ResourceKind::IngressRecord);
+    new.load(vec![released_by_domain(&old.engine.holds()[0].checksum)]);
+    assert_eq!(adopt(&mut new, shared(&old, false)), 1);
+}
+
+#[test]
+fn objects_that_exist_are_not_held_and_an_ended_hold_stays_ended() {
+    let (mut old, _) = old_and_new(ResourceKind::IngressRecord);
+    let (stale, mut restored) = (shared(&old, false), replica(everything()));
+    adopt(&mut restored, stale.clone());
+    assert_eq!(restored.engine.holds(), []);
+    step(&mut old, 30_000, records([1]));
+    assert_eq!(step(&mut old, 90_000, Vec::new()), 2);
+    assert_eq!(adopt(&mut old, stale), 2);
+}
+
+#[test]
+fn replicas_that_saw_different_batches_converge() {
+    let ingresses = federation(13).1;
+    let (mut at_once, mut split) = (replica(everything()), replica(everything()));
+    step(&mut at_once, 0, all_gone(&ingresses));
+    step(&mut split, 0, all_gone(&ingresses[..2]));
+    assert_eq!(step(&mut split, 0, all_gone(&ingresses[2..])), 11);
+    adopt(&mut at_once, shared(&split, false));
+    let merged = shared(&split, false).merged(shared(&at_once, false), |_| true);
+    assert_eq!(adopt(&mut split, merged), 13);
+    assert_eq!(split.engine.holds(), at_once.engine.holds());
+}
+
+#[test]
+fn what_was_deleted_in_a_returning_member_goes_on_a_new_replica_too() {
+    let (old, mut new) = old_and_new(ResourceKind::Cluster);
+    adopt(&mut new, shared(&old, false));
+    step(&mut new, 30_000, vec![cluster_at("c1", "us/us1", ConditionStatus::True)]);
+    let ingress = member_object("c1", ResourceKind::Ingress, "web1", Resource::LoadBalancer(items(&["10.0.0.1"])));
+    assert_eq!(step(&mut new, 31_000, vec![member("c1"), ingress]), 13);
+    assert_eq!(step(&mut new, 91_000, Vec::new()), 1);
+}
+
+#[test]
+fn a_server_that_sees_only_the_host_gets_the_targets_of_held_records() {
+    let (mut old, _) = old_and_new(ResourceKind::IngressRecord);
+    let mut edge = replica([domain("galactic", "example.com"), cluster_at("c1", "us/us1", ConditionStatus::True)]);
+    assert_eq!(adopt(&mut edge, shared(&old, true)), 12);
+    assert_eq!(edge.engine.holds(), old.engine.holds());
+    old.engine.release(&edge.engine.holds()[0].checksum, old.now).unwrap();
+    assert_eq!(edge.engine.adopt_shared_holds(shared(&old, true), edge.now).accepted.len(), 24, "records and statuses");
+}

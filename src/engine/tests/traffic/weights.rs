@@ -1,0 +1,81 @@
+//! Weights and external targets.
+
+use std::collections::BTreeMap;
+
+use mcdns_model::{
+    EndpointsFact, NamespacedName, Observation, RecordKind, Resource, ResourceKind, Scope,
+    traffic::{ExternalTarget, TargetRef, TrafficPolicy, Weights},
+};
+
+use super::{THREE, checked, federation, file_policy, policy, record, weights, with_policy};
+use crate::federation::{backends, ingress_record, member_object, slice};
+
+fn vm(weight: Option<u32>) -> Vec<ExternalTarget> {
+    let addresses = vec![[10, 0, 0, 9].into()];
+    vec![ExternalTarget { name: "vm".into(), addresses, region: Some("EU".into()), availability_zone: None, weight }]
+}
+
+#[test]
+fn weight_zero_is_used_only_when_nothing_else_is_left() {
+    let mut federation =
+        with_policy(THREE, TrafficPolicy { weights: Some(weights(&[("a", 80), ("b", 20)])), ..checked() });
+    assert_eq!((federation.answers(""), federation.content("")), ("a*80=1 b*20=2".into(), "A 1 2".into()));
+    assert_eq!(federation.answers("eu"), "c*1=3");
+    federation.fail(&["10.0.0.1", "10.0.0.2"]);
+    assert_eq!(federation.answers(""), "c*1=3");
+}
+
+#[test]
+fn an_external_target_is_a_pool_in_its_region() {
+    let weights = Some(weights(&[("a", 80), ("*", 5)]));
+    let mut federation = with_policy(THREE, TrafficPolicy { weights, external_targets: vm(Some(7)), ..checked() });
+    assert_eq!(federation.answers(""), "a*80=1 b*5=2 c*5=3 vm*7=9");
+    assert_eq!((federation.content("eu"), federation.content("eu1.eu")), ("A 3 9".into(), "A 3".into()));
+    federation.fail(&["10.0.0.9"]);
+    assert_eq!(federation.content("eu"), "A 3");
+}
+
+#[test]
+fn a_record_can_consist_of_external_targets() {
+    let federation = with_policy("a us/us1: -", TrafficPolicy { external_targets: vm(None), ..policy() });
+    assert_eq!((federation.content(""), federation.findings()), ("A 9".into(), vec![]));
+    assert!(federation.conditions(RecordKind::Service).ends_with(" Ready:Published"));
+}
+
+#[test]
+fn answers_follow_ready_endpoints_and_the_status_skips_small_changes() {
+    let policy = TrafficPolicy { weights: Some(Weights::ReadyEndpoints), external_targets: vm(None), ..policy() };
+    let mut federation = with_policy("a us/us1: 10.0.0.1; b us/us2: 10.0.0.2", policy);
+    let mut scale = |a: usize, b: usize| {
+        federation.load(vec![slice("a", "nginx-1", &vec![true; a]), slice("b", "nginx-1", &vec![true; b])]);
+        let pools = federation.engine.pools_of(&record()).unwrap();
+        (federation.answers(""), pools.iter().map(|pool| pool.ready_endpoints.total.unwrap()).collect::<Vec<_>>())
+    };
+    assert_eq!(scale(30, 20), ("a*300=1 b*200=2 vm*10=9".into(), vec![30, 20]));
+    assert_eq!(scale(32, 20), ("a*320=1 b*200=2 vm*10=9".into(), vec![30, 20]));
+    assert_eq!(scale(34, 20).1, [30, 20]);
+    assert_eq!(scale(36, 20).1, [36, 20], "small changes add up");
+}
+
+#[test]
+fn each_host_of_an_ingress_weighs_the_services_behind_it() {
+    let target_refs = vec![TargetRef { kind: RecordKind::Ingress, name: "nginx".into() }];
+    let policy = TrafficPolicy { target_refs, weights: Some(Weights::ReadyEndpoints), ..checked() };
+    let rules = [("www.example.com", vec!["nginx".into(), "api".into()]), ("", vec!["api".into()])];
+    let rules = Resource::IngressBackends(
+        rules.into_iter().map(|(host, all)| (host.to_owned(), all)).collect::<BTreeMap<_, _>>(),
+    );
+    let rules = Observation::new(
+        ResourceKind::IngressBackends.key(Scope::Member("a".into()), &NamespacedName::new("test", "nginx")),
+        rules,
+    );
+    let objects = vec![ingress_record("nginx", &["www.example.com", "api.example.com"]), file_policy(policy), rules];
+    let mut federation = federation("a us/us1: 10.0.0.1; b us/us2: 10.0.0.2", objects);
+    let api = EndpointsFact { service: "api".into(), ..backends(&[true, true, false]) };
+    federation.load(vec![member_object("a", ResourceKind::EndpointSlice, "api-1", Resource::Endpoints(api))]);
+    assert_eq!(federation.answers_at("www.example.com"), "a*30=1 b*10=2");
+    assert_eq!(federation.answers_at("api.example.com"), "a*20=1 b*10=2");
+    assert!(
+        federation.engine.probe_results().all(|(probe, _)| probe.key.check.host.as_deref() == Some("www.example.com"))
+    );
+}
