@@ -1,5 +1,5 @@
 //! Drives [`State::step`] with random changes of all sources, policies and drains, and with source failures, leader
-//! changes, handovers and restarts.
+//! changes, handovers and restarts. Some runs have [`views`].
 
 #![allow(deprecated, reason = "the tests cover the released interface too")]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by a panic")]
@@ -9,6 +9,7 @@ mod generators;
 mod operations;
 mod site;
 mod sites;
+mod views;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -17,14 +18,14 @@ use mcdns_core::{
     check::FindingCode,
     discovery::DiscoveryOptions,
     dns::{OwnerName, Serial},
-    model::{ExtensionKind, HostWord, Kind, ObjectKey, Observation, RecordKey, Timestamp},
+    model::{ExtensionKind, Fact, HostWord, Kind, ObjectKey, Observation, RecordKey, Timestamp},
     plan::WantedName,
     records::{DeletionGuard, Engine, Options, zone_digest},
     traffic::Drain,
 };
 use mcdns_runtime::{
     Change, Commit, InitialSync, Input, OpenState, Overlay, Published, Role, Setup, SourceEvent, SourceId,
-    SourceStatus, State, Subscriber,
+    SourceStatus, State, Subscriber, internal,
 };
 use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_state::{HistoryLimits, StateDirectory};
@@ -122,6 +123,7 @@ impl Subscriber for Mirrors {
 struct Simulation {
     directory: tempfile::TempDir,
     replicated: bool,
+    has_views: bool,
     discovery: DiscoveryOptions,
     deletion_guard: DeletionGuard,
     now: Timestamp,
@@ -137,8 +139,13 @@ struct Simulation {
 
 impl Simulation {
     /// Discovery is enabled if there are `discovered` objects to start with.
-    fn new(replicated: bool, discovered: &[Draw]) -> Self {
+    fn new(replicated: bool, has_views: bool, discovered: &[Draw]) -> Self {
         let mut objects: Vec<_> = federation().observations().collect();
+        for object in objects.iter_mut().filter_map(|one| one.object.as_mut()) {
+            if let Fact::LoadBalancer(items) = &mut Arc::make_mut(object).fact {
+                *items = views::load_balancer(items[0].ip.as_ref().unwrap().parse().unwrap(), has_views);
+            }
+        }
         let (mut discovery, mut deletion_guard) = Default::default();
         if !discovered.is_empty() {
             objects.extend(
@@ -153,6 +160,7 @@ impl Simulation {
         let mut this = Self {
             directory: tempfile::tempdir().unwrap(),
             replicated,
+            has_views,
             discovery,
             deletion_guard,
             now: START,
@@ -214,8 +222,9 @@ impl Simulation {
                     ..Setup::default()
                 };
                 (self.store, self.mirrors) = Default::default();
-                let (state, commit) = State::start(setup, self.store.clone(), self.now);
-                self.mirrors.commit(&commit, &state);
+                let setup = internal::Setup { views: views::settings(self.has_views), ..setup.into() };
+                let (state, commit) = State::from_setup(setup, self.store.clone(), self.now);
+                self.mirrors.commit(&(&commit).into(), &state);
                 self.state = state;
             }
         }
@@ -266,8 +275,10 @@ impl Simulation {
             );
             if keeps_history { &self.mirrors.accepted[&one.key] } else { one }.clone()
         });
-        let (engine, mut rebuilt) =
-            (self.state.engine(), Engine::new(Options::default()).with_discovery(self.discovery.clone()));
+        let engine = self.state.engine();
+        let mut rebuilt = Engine::new(Options::default())
+            .with_discovery(self.discovery.clone())
+            .with_views(&views::settings(self.has_views));
         rebuilt.preset_cordons(engine.asked_cordons().clone());
         let discovers = !self.discovery.sources.is_empty();
         if discovers {
@@ -278,28 +289,40 @@ impl Simulation {
         rebuilt
     }
 
-    fn served(&self) -> (Serial, u128) {
+    /// Reads the served snapshot of each view, or the only one.
+    fn in_each_view<T>(&self, read: fn(&Snapshot) -> T) -> Vec<T> {
         let snapshot = self.store.load();
-        (snapshot.zone(&apex()).unwrap().soa().serial, digest(&snapshot))
+        let views = self.state.engine().views().iter().map(|view| read(snapshot.in_view(&view.name).unwrap()));
+        if self.has_views { views.collect() } else { vec![read(&snapshot)] }
+    }
+
+    fn served(&self) -> (Serial, Vec<u128>) {
+        let snapshot = self.store.load();
+        (snapshot.zone(&apex()).unwrap().soa().serial, self.in_each_view(digest))
     }
 }
 
 /// Checks the invariants, and returns the serial and the content after each event.
-fn simulate(replicated: bool, discovered: &[Draw], events: &[Event]) -> Vec<(Serial, u128)> {
-    let mut simulation = Simulation::new(replicated, discovered);
+fn simulate(replicated: bool, has_views: bool, discovered: &[Draw], events: &[Event]) -> Vec<(Serial, Vec<u128>)> {
+    let mut simulation = Simulation::new(replicated, has_views, discovered);
+    assert_eq!(views::assert_separate(&simulation.state, &simulation.store), has_views);
     let mut trace = Vec::new();
     for &event in events.iter().chain(&[Event::Readable(true)]) {
-        let (before, steered) = (simulation.served(), steering(&simulation.store.load()));
+        let (before, steered) = (simulation.served(), simulation.in_each_view(steering));
+        let union = digest(simulation.state.engine().snapshot());
         simulation.apply(event);
+        views::assert_separate(&simulation.state, &simulation.store);
         let (after, lost) = (simulation.served(), simulation.backlog.is_some());
         assert!(after.0 >= before.0, "the serial went back after {event:?}");
-        assert!(replicated || (after.0 == before.0) == (after.1 == before.1), "the serial must follow the content");
+        // With views, a change in the union of all addresses raises the serial even if no view has changed.
+        let has_changed = after.1 != before.1 || has_views && union != digest(simulation.state.engine().snapshot());
+        assert!(replicated || (after.0 != before.0) == has_changed, "the serial must follow the content");
         // Time ends grace periods and advances drains, whether or not the source is readable.
         let is_local = matches!(event, Event::Cordon(..) | Event::Drain(..))
             || (matches!(event, Event::Wait(_)) && !discovered.is_empty());
         if (lost && !is_local) || matches!(event, Event::Restart | Event::Leader(_)) {
             assert_eq!(after.1, before.1, "answers changed after {event:?}");
-            assert_eq!(steering(&simulation.store.load()), steered, "steering changed after {event:?}");
+            assert_eq!(simulation.in_each_view(steering), steered, "steering changed after {event:?}");
         }
         assert_eq!(
             simulation.state.status(simulation.now).condition,
@@ -308,8 +331,16 @@ fn simulate(replicated: bool, discovered: &[Draw], events: &[Event]) -> Vec<(Ser
         trace.push(after);
     }
     let (rebuilt, mirrors) = (simulation.rebuild(), &simulation.mirrors);
-    assert_eq!(steering(&simulation.store.load()), steering(rebuilt.snapshot()));
-    assert_eq!([simulation.served().1, digest(&mirrors.patched)], [digest(rebuilt.snapshot()); 2]);
+    assert_eq!(
+        simulation.in_each_view(steering),
+        rebuilt.served().map(|view| steering(view.snapshot())).collect::<Vec<_>>()
+    );
+    assert_eq!(simulation.served().1, rebuilt.served().map(|view| digest(view.snapshot())).collect::<Vec<_>>());
+    // The mirrors read the released form of a commit, which has no views.
+    if has_views {
+        return trace;
+    }
+    assert_eq!(digest(&mirrors.patched), digest(rebuilt.snapshot()));
     // Publishers are not told if an empty level passes from a discovered record to a record object, because its CNAME
     // stays the same.
     let comparable = |mut names: BTreeMap<OwnerName, WantedName>| {
@@ -329,8 +360,8 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, max_shrink_iters: 200, ..ProptestConfig::default() })]
 
     #[test]
-    fn invariants_hold_and_runs_repeat(replicated: bool, events in prop::collection::vec(event(), 1..60)) {
-        prop_assert_eq!(simulate(replicated, &[], &events), simulate(replicated, &[], &events));
+    fn invariants_hold_and_runs_repeat(replicated: bool, (has_views, events) in views::runs(event, 60)) {
+        prop_assert_eq!(simulate(replicated, has_views, &[], &events), simulate(replicated, has_views, &[], &events));
     }
 }
 
@@ -341,17 +372,21 @@ proptest! {
     fn invariants_hold_with_discovery_policies_and_drains(
         replicated: bool,
         discovered in prop::collection::vec(draw(), 1..60),
-        events in prop::collection::vec(event_with_discovery(), 1..60),
+        (has_views, events) in views::runs(event_with_discovery, 60),
     ) {
-        simulate(replicated, &discovered, &events);
+        simulate(replicated, has_views, &discovered, &events);
     }
 }
 
 #[test]
 fn a_serial_whose_content_this_replica_lacks_survives_a_restart() {
     let down = |record| Event::Endpoints { record, cluster: 0, ready: 0 };
-    let trace =
-        simulate(true, &[], &[Event::Wait(2000), down(0), down(1), Event::Restart, Event::Serials, Event::Restart]);
+    let trace = simulate(
+        true,
+        false,
+        &[],
+        &[Event::Wait(2000), down(0), down(1), Event::Restart, Event::Serials, Event::Restart],
+    );
     assert_eq!(trace[5].0, trace[0].0.next(), "{trace:?}");
 }
 

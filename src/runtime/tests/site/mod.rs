@@ -5,6 +5,7 @@
 //! 2. Nothing is withdrawn at the provider or in a DNSEndpoint without a cause.
 //! 3. A server becomes ready only with verdicts of its own.
 //! 4. Once the faults stop, all servers, the DNSEndpoints and the provider are right within two rounds of writes.
+//! 5. With views, no answer, transfer or publisher has an address of another view.
 //!
 //! The keys of signed zones have a simulation of their own, in `mcdns-authority`.
 
@@ -12,17 +13,22 @@ pub(crate) mod replica;
 mod scenarios;
 mod world;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+};
 
 use mcdns_dns::RecordType;
 use mcdns_memory::Store;
 use mcdns_model::Timestamp;
 use mcdns_plan::Content;
 use mcdns_serve::Responder;
-use proptest::{collection::vec, prelude::*, sample::select};
+use proptest::{prelude::*, sample::select};
 use replica::{Faults, Replica};
 use tempfile::TempDir;
 use world::{Addresses, MEMBERS, PRIMARY, Place, SERVICES, STANDBY, WEB, World, apex, member_of, name_of, places};
+
+use crate::views;
 
 const HOST_ONLY: usize = 2;
 
@@ -123,6 +129,10 @@ struct Site {
 impl Site {
     /// Returns a site in which everything is published.
     fn new() -> Self {
+        Self::with_views(false)
+    }
+
+    fn with_views(has_views: bool) -> Self {
         let mut this = Self {
             world: World::default(),
             provider: Store::new([apex()]),
@@ -136,16 +146,21 @@ impl Site {
             recent: Causes::default(),
             has_lost_report: false,
         };
+        this.world.has_views = has_views;
         places().for_each(|place| this.world.assign(place));
         (0..3).for_each(|server| this.start(server, server != 0));
         this.heal();
+        assert_eq!(this.check_views(this.leader), has_views);
         this
     }
 
     fn run(&mut self, steps: &[Step]) {
         for step in steps {
             self.apply(*step);
-            (0..3).for_each(|server| self.check_answers(server));
+            for server in 0..3 {
+                self.check_answers(server);
+                self.check_views(server);
+            }
         }
     }
 
@@ -221,7 +236,7 @@ impl Site {
         *directory = has_state.then(|| directory.take().unwrap_or_else(|| tempfile::tempdir().unwrap()));
         let path = directory.as_ref().map(|directory| directory.path().join("state"));
         let now = Timestamp(self.now.0 + self.faults[server].clock_offset);
-        self.servers[server] = Some(Replica::start(path.as_deref(), server == HOST_ONLY, now));
+        self.servers[server] = Some(Replica::start(path.as_deref(), server == HOST_ONLY, self.world.has_views, now));
     }
 
     /// Lets every running server read, and probe if `probes`.
@@ -257,6 +272,7 @@ impl Site {
         leader.publish(&self.provider);
         let causes = self.causes(leader);
         for (before, after) in before.iter().zip([self.world.in_endpoints(), self.published()]) {
+            assert!(after.values().flatten().all(Ipv4Addr::is_private), "a public address was written: {after:?}");
             for place @ (service, member) in places() {
                 let has = |names: &BTreeMap<usize, Addresses>| {
                     names.get(&service).into_iter().flatten().any(|address| member_of(*address) == member)
@@ -287,6 +303,10 @@ impl Site {
 
     fn query(&mut self, server: usize, service: usize) -> Option<Addresses> {
         self.servers[server].as_ref().unwrap().query(&mut self.responder, service)
+    }
+
+    fn check_views(&self, server: usize) -> bool {
+        self.servers[server].as_ref().is_some_and(|server| views::assert_separate(&server.state, &server.store))
     }
 
     fn check_answers(&mut self, index: usize) {
@@ -346,8 +366,8 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: seeds(), failure_persistence: None, max_shrink_iters: 400, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_server_is_ready_and_wrong_and_all_converge(steps in vec(step(), 1..40)) {
-        let mut site = Site::new();
+    fn no_server_is_ready_and_wrong_and_all_converge((has_views, steps) in views::runs(step, 40)) {
+        let mut site = Site::with_views(has_views);
         site.run(&steps);
         site.run(&[Step::Start { server: HOST_ONLY, has_state: true }, Step::Heal]);
     }

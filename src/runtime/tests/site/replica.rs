@@ -37,6 +37,7 @@ use mcdns_state::{HistoryLimits, StateDirectory};
 use tokio::sync::watch;
 
 use super::world::{Addresses, MEMBERS, SERVICES, World, apex, name_of, record_of};
+use crate::views;
 
 /// What keeps a server from reading. It outlasts restarts.
 #[derive(Debug, Clone, Default)]
@@ -51,7 +52,7 @@ pub(super) struct Faults {
 
 pub(super) struct Replica {
     pub(super) state: State,
-    store: Arc<SnapshotStore>,
+    pub(super) store: Arc<SnapshotStore>,
     reader: Reader,
     is_host_only: bool,
     /// The objects as last given to the engine.
@@ -69,7 +70,7 @@ pub(crate) fn event(changes: Vec<Change>, is_synced: bool, lost: bool) -> Source
 }
 
 impl Replica {
-    pub(super) fn start(directory: Option<&Path>, is_host_only: bool, now: Timestamp) -> Self {
+    pub(super) fn start(directory: Option<&Path>, is_host_only: bool, has_views: bool, now: Timestamp) -> Self {
         let state = directory.map(|path| {
             let (state, recovered, _) = StateDirectory::recover(path, HistoryLimits::default()).unwrap();
             (Arc::new(state), recovered)
@@ -87,6 +88,7 @@ impl Replica {
             state,
             replicated: true,
             renews_state: true,
+            views: views::settings(has_views),
             ..Setup::default()
         };
         let store = Arc::<SnapshotStore>::default();
@@ -106,8 +108,12 @@ impl Replica {
     }
 
     pub(super) fn process(&mut self, input: Input) {
-        assert!(!self.state.process(input, self.now).failed);
+        let commit = self.state.process(input, self.now);
+        assert!(!commit.failed);
         assert!(self.state.next_deadline(self.now).is_none_or(|at| at > self.now), "the loop would spin");
+        if let Some(input) = views::written_serials(&self.state, &commit) {
+            self.process(input);
+        }
     }
 
     /// Delivers what its watches can read. Members are contacted only once the host has named them.
@@ -187,8 +193,8 @@ impl Replica {
 
     /// Writes the status of the policy, and the DNSEndpoints by the rules of the controller.
     pub(super) fn write_host(&self, world: &mut World) {
-        let engine = self.state.engine();
-        world.policy_status = engine.policy_health(&NamespacedName::new("shop", "web"));
+        let engine = views::publisher_engine(&self.state, views::INTERNAL);
+        world.policy_status = self.state.engine().policy_health(&NamespacedName::new("shop", "web"));
         for service in 0..SERVICES.len() {
             let record = record_of(service);
             let name = record.workload().unwrap().endpoint_name();
@@ -241,8 +247,17 @@ pub(crate) struct Desired(Option<Vec<WantedName>>, Option<String>, BTreeMap<Owne
 
 impl Desired {
     pub(crate) fn of(state: &State) -> Self {
-        let names = EngineView(state.engine(), EmptyLevels::Omit).all(&apex());
-        Self(names, state.unread().next().map(str::to_owned), state.engine().known_targets(None))
+        Self::in_view(state, views::INTERNAL)
+    }
+
+    pub(crate) fn names(&self) -> &[WantedName] {
+        self.0.as_deref().unwrap_or_default()
+    }
+
+    pub(crate) fn in_view(state: &State, view: &str) -> Self {
+        let engine = views::publisher_engine(state, view);
+        let names = EngineView(&engine, EmptyLevels::Omit).all(&apex());
+        Self(names, state.unread().next().map(str::to_owned), engine.known_targets(None))
     }
 }
 

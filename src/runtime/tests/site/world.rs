@@ -11,10 +11,12 @@ use mcdns_engine::EndpointRrset;
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, NamespacedName, ObjectKey, Observation, RecordId, Resource,
     ResourceKind, Timestamp, WorkloadKind, WorkloadRef,
-    discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact, targets},
+    discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact},
     traffic::{Failover, HealthCheck, Policy, PolicyStatus, Protocol, Tier, TrafficPolicy},
 };
 use mcdns_report::Objects;
+
+use crate::views;
 
 pub(super) const MEMBERS: [&str; 2] = ["ohio", "tokyo"];
 pub(super) const PRIMARY: usize = 0;
@@ -43,6 +45,7 @@ pub(super) struct World {
     pub(super) withdrawn: Option<usize>,
     /// Replaces the policy of [`WEB`].
     pub(super) policy: Option<TrafficPolicy>,
+    pub(super) has_views: bool,
     addresses_used: u16,
 }
 
@@ -100,7 +103,7 @@ impl World {
     pub(super) fn objects_in(&self, member: usize) -> impl Iterator<Item = Observation> {
         places().filter(move |place| place.1 == member).flat_map(move |place| {
             let (name, address) = (SERVICES[place.0].0, self.services.get(&place));
-            let load_balancer = targets(address.map(ToString::to_string));
+            let load_balancer = address.map(|one| views::load_balancer(*one, self.has_views)).unwrap_or_default();
             let service =
                 ServiceFact { is_labelled: true, kind: ServiceType::LoadBalancer, load_balancer, ..Default::default() };
             let slice = SliceFact { service: name.into(), ready: 1, total: 1, ..SliceFact::default() };

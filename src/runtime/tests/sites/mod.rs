@@ -5,6 +5,7 @@
 //! 2. The provider never goes back to an older address, and no ready server has an older one than a copy in its reach.
 //! 3. Some site publishes whenever one can.
 //! 4. Once the faults stop, all servers and the provider are right, one policy is in force, and no report is written.
+//! 5. With views, no answer, transfer or publisher has an address of another view.
 
 mod configuration;
 mod process;
@@ -24,11 +25,14 @@ use mcdns_model::Resource;
 use mcdns_plan::Content;
 use mcdns_serve::Responder;
 use process::{Process, manager};
-use proptest::{collection::vec, prelude::*, sample::select};
+use proptest::{prelude::*, sample::select};
 use tempfile::TempDir;
 use world::{AGENT, Host, SITES, World, apex, name_of, policy, policy_key, services, site_of};
 
-use crate::site::{replica, seeds};
+use crate::{
+    site::{replica, seeds},
+    views,
+};
 
 /// The seconds in which every running process reads and writes once.
 const ROUND: u64 = 5;
@@ -116,8 +120,12 @@ struct Federation {
 impl Federation {
     /// The first site publishes alone, and is then linked to the others.
     fn new() -> Self {
+        Self::with_views(false)
+    }
+
+    fn with_views(has_views: bool) -> Self {
         let (backup, blocked, processes, directories, established, newest) = Default::default();
-        let (world, provider, responder) = (World::new(), Store::new([apex()]), replica::responder());
+        let (world, provider, responder) = (World::new(has_views), Store::new([apex()]), replica::responder());
         let mut this =
             Self { world, backup, provider, blocked, processes, directories, responder, established, newest };
         (0..4).for_each(|site| this.start(site, false));
@@ -135,7 +143,14 @@ impl Federation {
         for step in steps {
             self.apply(*step);
             self.wait(ROUND);
+            for site in 0..AGENT {
+                self.check_views(site);
+            }
         }
+    }
+
+    fn check_views(&self, site: usize) -> bool {
+        self.processes[site].as_ref().is_some_and(|process| views::assert_separate(&process.state, &process.store))
     }
 
     #[allow(clippy::print_stderr, reason = "it explains a failure")]
@@ -275,6 +290,7 @@ impl Federation {
         for service in self.established.iter().map(|site| SITES[*site]).chain(["web"]) {
             let (addresses, writer) = (self.published(service), SITES[writer]);
             assert!(!addresses.is_empty() || self.established.is_empty(), "{writer} has deleted {service}");
+            assert!(addresses.iter().all(Ipv4Addr::is_private), "{writer} has published a public address");
             for address in addresses.into_iter().filter(|address| self.established.contains(&site_of(*address))) {
                 let newest = self.newest.insert((service, site_of(address)), address);
                 assert!(newest <= Some(address), "{writer} has set {service} back from {newest:?} to {address}");
@@ -327,6 +343,7 @@ impl Federation {
         }
         for &server in &servers {
             assert_eq!(self.processes[server].as_ref().unwrap().state.unready_reason(), None);
+            assert_eq!(self.check_views(server), self.world.has_views);
             assert_eq!(self.policy_at(server), self.policy_at(servers[0]));
             let digest_at =
                 |site: usize| self.processes[site].as_ref().unwrap().state.sites().digests.of(SITES[server]).0;
@@ -342,8 +359,8 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: seeds() / 10, failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_destination_goes_back_and_some_site_publishes(steps in vec(step(), 1..25)) {
-        let mut federation = Federation::new();
+    fn no_destination_goes_back_and_some_site_publishes((has_views, steps) in views::runs(step, 25)) {
+        let mut federation = Federation::with_views(has_views);
         federation.run(&steps);
         federation.heal();
     }

@@ -33,7 +33,10 @@ use mcdns_state::{HistoryLimits, StateDirectory};
 use tokio::sync::watch;
 
 use super::world::{AGENT, SITES, World, apex, epoch, policy_key, role, site_of};
-use crate::site::replica::{Desired, event};
+use crate::{
+    site::replica::{Desired, event},
+    views,
+};
 
 pub(super) struct Process {
     site: usize,
@@ -89,6 +92,7 @@ impl Process {
             state,
             replicated: true,
             renews_state: true,
+            views: views::settings(world.has_views),
             ..Setup::default()
         };
         let (store, leads) = (Arc::<SnapshotStore>::default(), watch::Sender::new(true));
@@ -126,6 +130,9 @@ impl Process {
         let commit = self.state.process(input, now);
         assert!(!commit.failed);
         assert!(self.state.next_deadline(now).is_none_or(|at| at > now), "the loop would spin");
+        if let Some(input) = views::written_serials(&self.state, &commit) {
+            self.process(input, world);
+        }
         let Some(planner) = &mut self.planner else { return };
         for key in commit.updates.iter().flat_map(|update| &update.exporters) {
             planner.set(key.clone(), self.state.engine().report_entry(key));

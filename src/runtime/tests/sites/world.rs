@@ -11,13 +11,15 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, NamespacedName, Object, ObjectKey, Observation, RecordId,
     Resource, ResourceKind, Timestamp, WorkloadKind, WorkloadRef,
-    discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact, targets},
+    discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact},
     report::Entry,
     site::{Link, Links, SiteName, SiteRole},
     traffic::{HealthCheck, Policy, Protocol, TrafficPolicy},
 };
 use mcdns_report::{COPY_NAME, Objects, Reader};
 use mcdns_sites::{config::sole_copies, transport::Heartbeat};
+
+use crate::views::load_balancer;
 
 /// Each site has a member of its name, with the Service `web` and a Service of its name.
 pub(super) const SITES: [&str; 4] = ["ohio", "paris", "tokyo", "factory"];
@@ -50,6 +52,7 @@ pub(super) struct World {
     /// How often the address of each member has changed.
     pub(super) moves: [u8; 4],
     pub(super) elapsed: Duration,
+    pub(super) has_views: bool,
     counter: u64,
 }
 
@@ -95,8 +98,8 @@ pub(super) fn policy(version: u64) -> Resource {
 }
 
 impl World {
-    pub(super) fn new() -> Self {
-        let mut this = Self::default();
+    pub(super) fn new(has_views: bool) -> Self {
+        let mut this = Self { has_views, ..Self::default() };
         for (site, name) in SITES.into_iter().enumerate() {
             let ready = Some(Condition { status: ConditionStatus::True, since: Some(Timestamp(0)), reason: None });
             let fact = ClusterFact { ready, identity: Some(name.into()), ..ClusterFact::default() };
@@ -131,7 +134,7 @@ impl World {
         let key = ObjectKey::member(&SITES[site].into(), ResourceKind::DiscoveredService, "shop", "web");
         let Entry::Exporter(exporter) = &**report.shards[0].get(&key)? else { return None };
         let mut addresses = (0..=self.moves[site]).map(|moves| Ipv4Addr::new(10, site.try_into().unwrap(), moves, 1));
-        addresses.find(|address| exporter.exports[0].1.addresses == targets([address.to_string()]))
+        addresses.find(|address| exporter.exports[0].1.addresses == load_balancer(*address, self.has_views))
     }
 
     pub(super) fn next_number(&mut self) -> u64 {
@@ -157,7 +160,7 @@ impl World {
         let mut all: Vec<_> = host.into_iter().map(|(key, object)| Observation { key, object: Some(object) }).collect();
         all.push(Observation::new(ObjectKey::observed_member(&member), Resource::Member));
         for name in ["web", SITES[site]] {
-            let load_balancer = targets([self.address(site).to_string()]);
+            let load_balancer = load_balancer(self.address(site), self.has_views);
             let service =
                 ServiceFact { is_labelled: true, kind: ServiceType::LoadBalancer, load_balancer, ..Default::default() };
             let slice = SliceFact { service: name.into(), ready: 1, total: 1, ..SliceFact::default() };
