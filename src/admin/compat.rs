@@ -45,7 +45,7 @@ pub fn explained<'d>(
 ) -> Explained {
     let findings: Vec<mcdns_model::check::Diagnostic> = convert(findings);
     let ExplainedName { answers, explanation, traffic, .. } =
-        with_answers(question, engine, clients, knows_zones, explanation, &findings);
+        with_answers(question, &engine.default_view(), clients, knows_zones, explanation, &findings);
     Explained { answers, explanation, traffic }
 }
 

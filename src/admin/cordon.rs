@@ -48,7 +48,7 @@ impl CordonResponse {
 pub fn emptied(engine: &Engine, update: &Update) -> (Vec<OwnerName>, Vec<String>) {
     let affected = engine.served().filter(|view| !view.names_emptied_by(update).is_empty());
     (
-        engine.names_emptied_by(update).into_iter().cloned().collect(),
+        engine.inspect().names_emptied_by(update).into_iter().cloned().collect(),
         affected.filter_map(|view| views::name_of(&view)).collect(),
     )
 }
@@ -65,7 +65,7 @@ pub fn warning(cluster: &str, names: &[OwnerName], views: &[String]) -> Option<S
 }
 
 pub(crate) fn require_cluster(engine: &Engine, cluster: &str) -> Result<()> {
-    let known: Vec<&str> = engine.cluster_states().map(|(name, _)| &**name).collect();
+    let known: Vec<&str> = engine.facts().cluster_states().map(|(name, _)| &**name).collect();
     if known.contains(&cluster) {
         return Ok(());
     }
@@ -103,8 +103,8 @@ pub(crate) async fn set(
             .is_linked()
             .then(|| (roster.name().clone(), operations.cordon_order(&name, wanted.as_deref(), now())));
         Ok::<_, ApiError>((
-            engine.asked_cordons().get(&*name).copied(),
-            engine.own_cordon_annotation(&name).is_some(),
+            engine.facts().asked_cordons().get(&*name).copied(),
+            engine.facts().own_cordon_annotation(&name).is_some(),
             order,
         ))
     });

@@ -159,13 +159,13 @@ impl DrainSummary {
 
     /// Returns one drain of an engine. A Drain in the host is shown as the leader has written it, whatever `now` is.
     pub fn of(engine: &Engine, name: &str, now: Option<Timestamp>) -> Option<Self> {
-        let written = engine.report_drain(name, None)?;
+        let written = engine.inspect().report_drain(name, None)?;
         let source = match written.object.as_ref().map(|object| &object.origin) {
             None => DrainSource::Admin,
             Some(None) => DrainSource::Host,
             Some(Some(origin)) => DrainSource::File { origin: format!("{}:{}", origin.file, origin.line) },
         };
-        let report = if source == DrainSource::Host { written } else { engine.report_drain(name, now)? };
+        let report = if source == DrainSource::Host { written } else { engine.inspect().report_drain(name, now)? };
         let condition = report.conditions.iter().find(|condition| !condition.status).or(report.conditions.last());
         let message = condition.map(|condition| condition.message.clone()).unwrap_or_default();
         Some(Self::new(name, &report.spec, source, report.status.as_ref(), message))
@@ -186,7 +186,7 @@ impl DrainSummary {
 
     /// Returns all drains of an engine.
     pub fn all(engine: &Engine, now: Option<Timestamp>) -> Vec<Self> {
-        engine.drain_names().filter_map(|name| Self::of(engine, name, now)).collect()
+        engine.traffic().drain_names().filter_map(|name| Self::of(engine, name, now)).collect()
     }
 
     /// Whether the cluster can be stopped.
@@ -232,7 +232,8 @@ impl DrainRequest {
     pub(crate) fn check(&self, cluster: &str, engine: &Engine, writable: &DrainSource) -> error::Result<DrainPlan> {
         let all = DrainSummary::all(engine, None);
         let existing = all.iter().find(|drain| *drain.cluster == *cluster && self.has_scope_of(drain));
-        let before = existing.and_then(|drain| engine.report_drain(&drain.name, None)).map(|report| report.spec);
+        let before =
+            existing.and_then(|drain| engine.inspect().report_drain(&drain.name, None)).map(|report| report.spec);
         let mut spec = before.as_deref().cloned().unwrap_or_else(|| Drain {
             namespaces: entries(&self.namespaces).into_iter().collect(),
             records: entries(&self.records).into_iter().collect(),
@@ -284,7 +285,7 @@ impl DrainRequest {
         engine: &Engine,
     ) -> (UndrainResponse, Vec<Order>) {
         let mut all: Vec<_> =
-            engine.shared_drains().filter_map(|drain| DrainSummary::of(engine, drain.name, None)).collect();
+            engine.traffic().shared_drains().filter_map(|drain| DrainSummary::of(engine, drain.name, None)).collect();
         stored.retain(|own| all.iter().all(|shared| shared.name != own.name));
         all.append(&mut stored);
         let response = self.select(cluster, all, &DrainSource::Host);
@@ -323,7 +324,7 @@ fn validate(spec: &Drain, engine: &Engine) -> error::Result<()> {
     let written = serde_json::from_value(written).map_err(|_| ApiError::internal())?;
     let (message, finding) = match validate_drain(&written) {
         Err(error) => (format!("{}: {}", error.field.as_deref().unwrap_or_default(), error.message), error.finding),
-        Ok(_) => match engine.diagnose_drain(spec).into_iter().next() {
+        Ok(_) => match engine.inspect().diagnose_drain(spec).into_iter().next() {
             Some((_, diagnostic)) => (diagnostic.message.clone(), diagnostic.finding),
             None => return Ok(()),
         },

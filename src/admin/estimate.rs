@@ -16,7 +16,7 @@ use mcdns_plan::{
     Content, CurrentZone, Desired, Group, Ownership, Plan, RecordSet, SkipReason, Standing, Urgency, active_targets,
     level, plan, type_family, urgencies,
 };
-use mcdns_publish::{Budget, Destination, EngineView, Publisher, PublisherViews, RoutedName};
+use mcdns_publish::{Budget, Destination, NamesToPublish, Publisher, PublisherViews, RoutedName};
 use mcdns_runtime::plural;
 
 /// Route 53's own health checks notice a failure in about this time: three probes, 10 s apart.
@@ -100,8 +100,8 @@ fn wanted_names(
     apex: &OwnerName,
 ) -> BTreeMap<OwnerName, RoutedName> {
     let capabilities = destination.publisher.capabilities();
-    let Some(engine) = views.engine(engine, destination.publisher.name()) else { return BTreeMap::new() };
-    let names = EngineView(&engine, destination.empty_levels).routed(apex, None).into_iter().flatten();
+    let Some(view) = views.engine(engine, destination.publisher.name()) else { return BTreeMap::new() };
+    let names = NamesToPublish(&view, destination.empty_levels).routed(apex, None).into_iter().flatten();
     let names = names.filter(|name| name.wanted.record.is_some()).filter_map(|mut name| {
         name.wanted.rrsets.retain(|rrset| capabilities.types.contains(&rrset.record_type));
         let wanted = capabilities.fit(name.wanted).ok()??;

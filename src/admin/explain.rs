@@ -5,7 +5,7 @@ use std::{net::IpAddr, sync::Arc};
 use axum::http::StatusCode;
 use mcdns_answer::clients::ClientMap;
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata};
-use mcdns_engine::{Engine, Explanation, TrafficExplanation};
+use mcdns_engine::{Engine, Explanation, ServedView, TrafficExplanation};
 use mcdns_model::{
     Timestamp,
     check::{Diagnostic, OneLine, hints},
@@ -129,14 +129,14 @@ pub fn in_views(
     engine: &Engine,
     view: Option<&str>,
     client: Option<IpAddr>,
-    explain: impl Fn(&Engine) -> ExplainedName,
+    explain: impl Fn(&ServedView<'_>) -> ExplainedName,
 ) -> Result<ExplainedName> {
-    let explain = |view: &Engine| {
+    let explain = |view: &ServedView<'_>| {
         let mut explained = explain(view);
-        explained.explanation.hints.extend(engine.view_hints(&explained.explanation.name));
+        explained.explanation.hints.extend(engine.inspect().view_hints(&explained.explanation.name));
         explained
     };
-    let mut explained = explain(&*select_view(engine, view, client)?);
+    let mut explained = explain(&select_view(engine, view, client)?);
     if view.is_none() && client.is_none() {
         let others = engine.served().filter(|other| views::name_of(other) != explained.view);
         explained.other_views = others.map(|other| explain(&other)).collect();
@@ -148,7 +148,7 @@ pub fn in_views(
 /// cause. With `knows_zones`, a snapshot without zones means that there are none; else the server still waits for them.
 pub fn with_answers<'d>(
     Question { name, record_type, client }: Question<'_>,
-    engine: &Engine,
+    view: &ServedView<'_>,
     clients: &Arc<ClientMap>,
     knows_zones: bool,
     explanation: Explanation,
@@ -156,13 +156,13 @@ pub fn with_answers<'d>(
 ) -> ExplainedName {
     let explanation = with_hints(name, explanation, findings);
     let types = record_type.map_or_else(|| vec![RecordType::A, RecordType::AAAA], |one| vec![one]);
-    let snapshot = &engine.snapshot().clone().with_clients(clients.clone());
+    let snapshot = &view.snapshot().clone().with_clients(clients.clone());
     let is_ready = knows_zones || snapshot.zones().len() > 0;
     let condition = if is_ready { Condition::Ready } else { Condition::NotReady };
     let answers = types.into_iter().map(|asked| answer(snapshot, condition, name, asked, client)).collect();
-    let traffic = engine.explain_traffic(name, clients, client);
+    let traffic = view.explain_traffic(name, clients, client);
     ExplainedName {
-        view: views::name_of(engine),
+        view: views::name_of(view),
         answers,
         explanation,
         traffic,
@@ -199,7 +199,7 @@ pub(crate) async fn explain(
     let knows_zones = admin.runtime.status().knows_zones || admin.runtime.store().load().zones().len() > 0;
     let store = Arc::clone(admin.runtime.store());
     let runtime = admin.runtime.clone();
-    let explain = move |state: &State, engine: &Engine| {
+    let explain = move |state: &State, engine: &ServedView<'_>| {
         let question = Question { name: &name, record_type, client };
         let explanation = state.sites().explain(engine, engine.explain(&name));
         let findings = state.source_diagnostics();

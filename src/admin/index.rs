@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use mcdns_engine::{Engine, NameState, RecordSummary};
+use mcdns_engine::{Engine, NameState, RecordSummary, ServedView};
 use mcdns_model::{
     ClusterName, RecordId,
     check::{Diagnostic, Severity},
@@ -133,7 +133,7 @@ impl Admin {
         index.pending.keeps_other_names &= changed.keeps_other_names;
         index.pending.keeps_findings &= changed.keeps_findings;
         if index.views.is_empty() {
-            let empty = |engine: &Engine| ViewIndex { view: engine.view().cloned(), ..ViewIndex::default() };
+            let empty = |served: &ServedView<'_>| ViewIndex { view: served.view().cloned(), ..ViewIndex::default() };
             index.views = self.view(move |state| state.engine().served().map(|one| empty(&one)).collect()).await?;
         }
         let Index { views, pending, .. } = &mut *index;
@@ -163,11 +163,11 @@ impl Admin {
         Ok(index)
     }
 
-    /// Runs `read` with the engine, and that of the index's view.
+    /// Runs `read` with the engine and the index's view.
     async fn read<T: Send + 'static>(
         &self,
         index: &ViewIndex,
-        read: impl FnOnce(&Engine, &Engine) -> T + Send + 'static,
+        read: impl FnOnce(&Engine, &ServedView<'_>) -> T + Send + 'static,
     ) -> Result<T> {
         let name = index.name().map(str::to_owned);
         self.view(move |state| {
@@ -180,7 +180,7 @@ impl Admin {
         let mut after: Option<RecordId> = None;
         let mut gone: BTreeSet<RecordId> = index.records.keys().cloned().collect();
         loop {
-            let slice = move |engine: &Engine, view: &Engine| {
+            let slice = move |engine: &Engine, view: &ServedView<'_>| {
                 summaries(engine, view, view.record_ids_after(after.as_ref()).take(SLICE))
             };
             let slice = self.read(index, slice).await?;
@@ -297,8 +297,9 @@ impl Totals {
 
 fn summaries<'k>(
     engine: &Engine,
-    view: &Engine,
+    view: &ServedView<'_>,
     keys: impl Iterator<Item = &'k RecordId>,
 ) -> Vec<(RecordId, Option<RecordSummary>)> {
-    keys.map(|key| (key.clone(), view.summary_of(key).filter(|_| !engine.is_only_in_other_views(key, view)))).collect()
+    keys.map(|key| (key.clone(), view.summary_of(key).filter(|_| !engine.inspect().is_only_in_other_views(key, view))))
+        .collect()
 }

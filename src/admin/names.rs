@@ -181,7 +181,7 @@ pub(crate) async fn detail(
         .view(move |state| {
             let engine = select_view(state.engine(), detail.view.as_deref(), None)?;
             let mut explanation = state.sites().explain(&engine, engine.explain(&name));
-            explanation.hints.extend(state.engine().view_hints(&name));
+            explanation.hints.extend(state.engine().inspect().view_hints(&name));
             detail.explanation = Some(explain::with_hints(&name, explanation, state.source_diagnostics()));
             detail.traffic = engine.explain_traffic(&name, state.clients(), client);
             detail.routing = engine.routing(&name, state.clients(), client);

@@ -218,7 +218,7 @@ fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>, bool
             view: None,
         }
     };
-    let clusters = state.engine().cluster_states().map(|(name, cluster)| summary(name, cluster)).collect();
+    let clusters = state.engine().facts().cluster_states().map(|(name, cluster)| summary(name, cluster)).collect();
     (clusters, DrainSummary::all(state.engine(), Some(now())), state.role().leads)
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use mcdns_dns::OwnerName;
-use mcdns_engine::Engine;
+use mcdns_engine::ServedView;
 use mcdns_publish::{PublishedCondition, Publishing, ZoneHandle, ZoneReport, delegation::Delegation};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -106,10 +106,14 @@ pub(crate) fn of_name(admin: &Admin, apex: &OwnerName, name: &OwnerName) -> Vec<
 }
 
 /// Describes each delegation that has this name as its apex or as a name server.
-pub(crate) fn delegation_hints(publishing: Option<&Publishing>, engine: &Engine, name: &OwnerName) -> Vec<String> {
+pub(crate) fn delegation_hints(
+    publishing: Option<&Publishing>,
+    view: &ServedView<'_>,
+    name: &OwnerName,
+) -> Vec<String> {
     let Some(publishing) = publishing else { return Vec::new() };
-    let in_view = publishing.delegations().filter(|(publisher, ..)| publishing.views().reads(engine, publisher));
-    in_view.filter_map(|(publisher, zone, _)| Delegation::hint(engine, publisher, zone, name)).collect()
+    let in_view = publishing.delegations().filter(|(publisher, ..)| publishing.views().reads(view, publisher));
+    in_view.filter_map(|(publisher, zone, _)| Delegation::hint(view, publisher, zone, name)).collect()
 }
 
 fn delegation(zone: &OwnerName, parent: &ZoneHandle) -> Publication {

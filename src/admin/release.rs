@@ -67,7 +67,7 @@ fn of_publishers(admin: &Admin) -> Vec<Hold> {
 
 pub(crate) async fn list(admin: &Admin) -> Result<Vec<Hold>> {
     let holds = admin.view(|state| {
-        let mut objects = state.engine().objects_by_hold();
+        let mut objects = state.engine().guard().objects_by_hold();
         for keys in objects.values_mut() {
             keys.sort_by_cached_key(|key| stored::order(key));
         }

@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use mcdns_dns::Ttl;
-use mcdns_engine::{Engine, Scenario, Simulation};
+use mcdns_engine::{Engine, Scenario, Simulation, Simulator};
 use mcdns_model::units::TimeSpan;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -100,7 +100,7 @@ pub(crate) async fn simulate(admin: &Admin, query: SimulateQuery) -> Result<Simu
     let slot = admin.simulations.clone().acquire_owned().await;
     let prepared = admin.view(|state| {
         let scenario = query.scenario(state.engine())?;
-        Ok::<_, ApiError>((state.engine().simulator_for(&scenario), scenario, Topology::of(state.sites())))
+        Ok::<_, ApiError>((Simulator::for_scenario(state.engine(), &scenario), scenario, Topology::of(state.sites())))
     });
     let (simulator, scenario, topology) = prepared.await??;
     let (until_unready, destinations) = (admin.until_unready, admin.destinations.clone());

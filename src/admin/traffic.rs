@@ -105,11 +105,12 @@ pub(crate) fn policies(engine: &Engine, query: &PoliciesQuery) -> Page<PolicySum
         reason: reason.to_owned(),
         message,
     };
-    Page::of(engine.policy_names().filter(matches), query.offset, query.limit, |name| PolicySummary {
+    Page::of(engine.traffic().policy_names().filter(matches), query.offset, query.limit, |name| PolicySummary {
         namespace: name.namespace.to_string(),
         name: name.name.to_string(),
-        records: engine.records_governed_by(name).iter().map(ToString::to_string).collect(),
+        records: engine.inspect().records_governed_by(name).iter().map(ToString::to_string).collect(),
         conditions: engine
+            .inspect()
             .report_policy(name)
             .into_iter()
             .flat_map(|report| report.conditions)
@@ -120,7 +121,7 @@ pub(crate) fn policies(engine: &Engine, query: &PoliciesQuery) -> Page<PolicySum
 
 pub(crate) fn probes(engine: &Engine, query: &ProbesQuery) -> Page<ProbeSummary> {
     let pending = ProbeResult::new(AddressVerdict::Pending);
-    let all = engine.probe_results().map(|(probe, result)| (probe, result.unwrap_or(&pending)));
+    let all = engine.traffic().probe_results().map(|(probe, result)| (probe, result.unwrap_or(&pending)));
     let matches = |(probe, result): &(&Probe, &ProbeResult)| {
         query.verdict.is_none_or(|verdict| verdict == result.verdict)
             && query.address.is_none_or(|address| address == probe.key.address)

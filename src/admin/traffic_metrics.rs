@@ -32,7 +32,7 @@ impl TrafficMetrics {
             *self.transitions.entry(event.kind).or_default() += 1;
         }
         if commit.review {
-            self.counts = state.engine().traffic_counts();
+            self.counts = state.engine().inspect().traffic_counts();
             let drains = DrainSummary::all(state.engine(), Some(now()));
             self.drain_phases = drains.into_iter().map(|drain| drain.phase).collect();
         }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use axum::http::StatusCode;
 use mcdns_answer::Snapshot;
 use mcdns_dns::OwnerName;
-use mcdns_engine::{Engine, Update, ViewEngine};
+use mcdns_engine::{Engine, ServedView, Update};
 use mcdns_model::{
     check::{OneLine, suggestion},
     view::{AddressRange, View},
@@ -46,8 +46,8 @@ impl ViewSummary {
     }
 }
 
-/// Returns the view with this name, else that of the client, else the last one. Without views, that is the engine.
-pub fn select_view<'e>(engine: &'e Engine, name: Option<&str>, client: Option<IpAddr>) -> Result<ViewEngine<'e>> {
+/// Returns the view with this name, else that of the client, else the last one.
+pub fn select_view<'e>(engine: &'e Engine, name: Option<&str>, client: Option<IpAddr>) -> Result<ServedView<'e>> {
     let known = engine.views().iter().map(|view| &*view.name);
     let name = match (name, client) {
         (None, Some(client)) if !engine.views().is_empty() => {
@@ -71,8 +71,8 @@ pub(crate) fn unknown(name: &str, known: Vec<&str>) -> ApiError {
     ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, text).about("view").help(&help)
 }
 
-pub(crate) fn name_of(engine: &Engine) -> Option<String> {
-    engine.view().map(|view| view.name.to_string())
+pub(crate) fn name_of(served: &ServedView<'_>) -> Option<String> {
+    served.view().map(|view| view.name.to_string())
 }
 
 /// Returns a view of the served snapshot, which has none before the first commit.

@@ -18,7 +18,7 @@ impl Catalog {
         removed: &Apexes,
         lag: bool,
     ) {
-        let before = self.computed.clone();
+        let before = self.computed.last().cloned().unwrap_or_default();
         for zone in removed.iter().filter_map(|apex| before.authoritative(apex)) {
             self.store.transfers().forget(zone.apex(), zone.soa().serial);
         }
@@ -27,7 +27,7 @@ impl Catalog {
                 continue;
             }
             let old = before.authoritative(apex).filter(|_| !removed.contains(apex));
-            let Some(new) = engine.snapshot().authoritative(apex).cloned() else { continue };
+            let Some(new) = engine.default_view().snapshot().authoritative(apex).cloned() else { continue };
             if !engine.views().is_empty() {
                 if old.is_none_or(|old| old.soa() != new.soa()) {
                     self.end_history(&new);

@@ -27,11 +27,11 @@ use std::{
 };
 
 use mcdns_answer::{
-    OtherZone, PatchError, Signers, Snapshot, Zone, ZoneDifference, ZoneSigner,
+    Generation, OtherZone, PatchError, Signers, Snapshot, Zone, ZoneDifference, ZoneSigner,
     clients::{ClientMap, stable_hash},
 };
 use mcdns_dns::OwnerName;
-use mcdns_engine::{Engine, Update, ZoneDigests};
+use mcdns_engine::{Engine, ServedView, Update, ZoneDigests};
 use mcdns_model::{Timestamp, view::definitions};
 use mcdns_serve::SnapshotStore;
 use mcdns_state::{Chain, Serials, StateDirectory, StateWarning, internal::Recovered};
@@ -51,10 +51,10 @@ type Apexes = BTreeSet<OwnerName>;
 #[derive(Debug)]
 pub struct Catalog {
     store: Arc<SnapshotStore>,
-    /// The engine's snapshot as it was last served.
-    computed: Snapshot,
-    /// The same for each view.
-    computed_views: Vec<Snapshot>,
+    /// The engine's generation when it was last served.
+    generation: Generation,
+    /// The snapshot of each view at that time. All have the same zones and SOAs.
+    computed: Vec<Snapshot>,
     master: master_zones::MasterZones,
     /// Zones that compute their own answers.
     external: Vec<Arc<dyn OtherZone>>,
@@ -84,8 +84,8 @@ impl Catalog {
     pub fn new(store: Arc<SnapshotStore>, replicated: bool) -> Self {
         Self {
             store,
-            computed: Snapshot::default(),
-            computed_views: Vec::new(),
+            generation: Snapshot::default().generation(),
+            computed: Vec::new(),
             master: master_zones::MasterZones::default(),
             external: Vec::new(),
             signers: Arc::default(),
@@ -130,20 +130,20 @@ impl Catalog {
 
     /// True if an error kept a change from being served. Ask before the engine computes the next one.
     pub fn lags(&self, engine: &Engine) -> bool {
-        self.any_snapshot(engine, |served, next| served.generation() != next.generation())
+        self.generation != engine.inspect().generation()
+            || self.any_snapshot(engine, |served, next| served.generation() != next.generation())
     }
 
-    /// Compares the last served snapshots, of the engine and of each view, with the current ones.
+    /// Compares the last served snapshot of each view with the current one.
     fn any_snapshot(&self, engine: &Engine, test: impl Fn(&Snapshot, &Snapshot) -> bool) -> bool {
-        test(&self.computed, engine.snapshot())
-            || self.computed_views.iter().zip(engine.served()).any(|(served, view)| test(served, view.snapshot()))
+        self.computed.iter().zip(engine.served()).any(|(served, view)| test(served, view.snapshot()))
     }
 
     /// The digest of a zone. It covers the definitions of views, so that a secondary that they move to another view
     /// sees a new serial.
     fn digest(&self, engine: &Engine, apex: &OwnerName) -> Option<u128> {
         let views = definitions(engine.views().iter().map(|view| &**view)).map(|line| u128::from(stable_hash(&line)));
-        Some(views.fold(self.digests.of(apex, engine.snapshot())?, u128::wrapping_add))
+        Some(views.fold(self.digests.of(apex, engine.default_view().snapshot())?, u128::wrapping_add))
     }
 
     /// Assigns serials to an update, records its differences and serves it. With `lag` ([`Catalog::lags`]), whole
@@ -159,16 +159,19 @@ impl Catalog {
         self.replication.track_domains(engine, update);
         let mut changed: Apexes = update.patch.zones.keys().cloned().collect();
         let (mut zones, mut removed) = (changed.clone(), update.patch.removed_zones.clone());
-        let next = engine.snapshot();
+        let next = engine.default_view().snapshot();
         if update.all_records {
             // A master file may have a new serial and no other change.
-            zones.extend(next.zones().map(Zone::apex).filter(|apex| engine.static_serial(apex).is_some()).cloned());
+            zones.extend(
+                next.zones().map(Zone::apex).filter(|apex| engine.inspect().static_serial(apex).is_some()).cloned(),
+            );
         }
         if lag {
             zones.extend(next.zones().map(Zone::apex).cloned());
             let is_changed = |apex: &&OwnerName| self.any_snapshot(engine, |served, next| differs(served, next, apex));
             changed.extend(zones.iter().filter(is_changed).cloned());
-            removed.extend(self.computed.zones().map(Zone::apex).filter(|apex| next.zone(apex).is_none()).cloned());
+            let served = self.computed.iter().flat_map(Snapshot::zones);
+            removed.extend(served.map(Zone::apex).filter(|apex| next.zone(apex).is_none()).cloned());
         }
         self.set_serials(engine, update, &zones, &changed, now)?;
         self.record_differences(engine, update, &zones, &removed, lag);
@@ -257,24 +260,24 @@ impl Catalog {
 
     /// Stores the snapshot of all zones.
     pub fn serve(&mut self, engine: &mut Engine) {
-        self.computed = engine.snapshot().clone();
-        if engine.views().is_empty() {
-            return self.publish(self.assemble(engine));
+        self.generation = engine.inspect().generation();
+        self.computed = engine.served().map(|view| view.snapshot().clone()).collect();
+        if let Some(only) = engine.in_view(None) {
+            return self.publish(self.assemble(&only));
         }
-        self.computed_views = engine.served().map(|view| view.snapshot().clone()).collect();
         let snapshots = engine.served().map(|view| self.assemble(&view));
         self.publish(Snapshot::of_views(engine.views().iter().cloned().zip(snapshots)));
     }
 
     /// Adds all other zones, the signers and the guards to the zones of one view, or of an engine without views.
-    fn assemble(&self, engine: &Engine) -> Snapshot {
-        let unread = engine.unread_cluster_set().map(|views| views as Arc<dyn OtherZone>);
+    fn assemble(&self, view: &ServedView<'_>) -> Snapshot {
+        let unread = view.unread_cluster_set().map(|views| views as Arc<dyn OtherZone>);
         let snapshot = unread
             .into_iter()
             .chain(self.external.iter().cloned())
-            .fold(self.master.with(engine.snapshot()).with_signers(&self.signers), Snapshot::with_other);
+            .fold(self.master.with(view.snapshot()).with_signers(&self.signers), Snapshot::with_other);
         let everywhere = self.is_incomplete || self.has_unknown_names;
-        unread::guard(snapshot, everywhere, &self.incomplete_zones, &engine.unsettled_names())
+        unread::guard(snapshot, everywhere, &self.incomplete_zones, &view.unsettled_names())
     }
 
     fn publish(&self, snapshot: Snapshot) {

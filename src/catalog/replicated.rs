@@ -45,7 +45,7 @@ impl Replication {
 
     pub(crate) fn track_domains(&mut self, engine: &Engine, update: &Update) {
         let is_domain = |one: &&Observation| {
-            one.key.kind == ResourceKind::Domain && one.key.namespace == engine.options().system_namespace
+            one.key.kind == ResourceKind::Domain && one.key.namespace == engine.facts().options().system_namespace
         };
         for Observation { key, object } in update.accepted.iter().filter(is_domain) {
             if object.as_ref().is_some_and(|object| object.origin.is_some()) {
@@ -63,7 +63,7 @@ impl Replication {
     }
 
     fn domain_of(&self, engine: &Engine, apex: &OwnerName) -> Option<Arc<str>> {
-        engine.domain_of(apex).filter(|domain| self.enabled && !self.local.contains(*domain)).cloned()
+        engine.inspect().domain_of(apex).filter(|domain| self.enabled && !self.local.contains(*domain)).cloned()
     }
 }
 
@@ -82,7 +82,9 @@ impl Catalog {
         for (domain, annotated) in seen {
             self.replication.seen.insert(domain.clone(), annotated);
             let published = self.replication.published(&domain);
-            if let Some(apex) = engine.apex_of(&domain).filter(|apex| self.is_replicated(engine, apex)).cloned() {
+            if let Some(apex) =
+                engine.inspect().apex_of(&domain).filter(|apex| self.is_replicated(engine, apex)).cloned()
+            {
                 result = result.and(match self.replication.generations.see(&apex, published, now) {
                     Some(adoption) => self.adopt(engine, &domain, adoption, &mut patch),
                     None => self.show_serial(engine, &domain, &apex, &mut patch),
@@ -106,15 +108,15 @@ impl Catalog {
         reported.remove(domain);
         reported.extend(published.map(|published| (domain.to_owned(), published)));
         // After a restart, `seen` has the saved generation even of a Domain that is not in the host.
-        let key = ObjectKey::host(ResourceKind::Domain, &engine.options().system_namespace, domain);
-        let annotated = seen.get(domain).copied().flatten().filter(|_| !engine.is_remote_object(&key));
+        let key = ObjectKey::host(ResourceKind::Domain, &engine.facts().options().system_namespace, domain);
+        let annotated = seen.get(domain).copied().flatten().filter(|_| !engine.facts().is_remote_object(&key));
         self.see_published(engine, vec![(domain.to_owned(), annotated)], now)
     }
 
     /// Takes the annotations that the leader must now write, by Domain name.
     pub fn take_due_serials(&mut self, engine: &Engine, now: Timestamp) -> Vec<(String, Published)> {
         let due = self.replication.generations.take_due(now, unix_seconds(now)).into_iter();
-        due.filter_map(|(apex, published)| Some((engine.domain_of(&apex)?.to_string(), published))).collect()
+        due.filter_map(|(apex, published)| Some((engine.inspect().domain_of(&apex)?.to_string(), published))).collect()
     }
 
     /// When [`Catalog::take_due_serials`] will return something.
@@ -195,7 +197,7 @@ impl Catalog {
     ) -> Result<(), PatchError> {
         let Some(shown) = self.replication.generations.shown(apex) else { return Ok(()) };
         self.remember(domain, shown);
-        match engine.snapshot().authoritative(apex).map(|zone| zone.soa().clone()) {
+        match engine.default_view().snapshot().authoritative(apex).map(|zone| zone.soa().clone()) {
             Some(soa) if soa.serial != shown.serial => {
                 engine.set_serial(patch, apex, Soa { serial: shown.serial, ..soa })
             }

@@ -38,10 +38,10 @@ impl Catalog {
         // One write reserves the serials of all new zones.
         let is_new = |apex: &&OwnerName| {
             let is_known = self.started.contains(*apex) || self.gone.contains(*apex);
-            !is_known && engine.static_serial(apex).is_none() && !self.is_replicated(engine, apex)
+            !is_known && engine.inspect().static_serial(apex).is_none() && !self.is_replicated(engine, apex)
         };
         let unix = unix_seconds(now);
-        let new_zones = zones.iter().filter(is_new).filter_map(|apex| engine.snapshot().zone(apex));
+        let new_zones = zones.iter().filter(is_new).filter_map(|apex| engine.default_view().snapshot().zone(apex));
         let new_zones = new_zones
             .filter(|zone| follow(zone.soa().serial, unix).0 == unix)
             .map(|zone| (zone.apex().clone(), self.digest(engine, zone.apex()).unwrap_or_default()));
@@ -49,14 +49,15 @@ impl Catalog {
         for apex in zones.iter().cloned() {
             let changed = changed.contains(&apex);
             let new = !self.started.contains(&apex);
-            let served = engine.snapshot().zone(&apex).map(|zone| zone.soa().clone());
+            let served = engine.default_view().snapshot().zone(&apex).map(|zone| zone.soa().clone());
             let Some(soa) = served else { continue };
-            let file = engine.static_serial(&apex);
+            let file = engine.inspect().static_serial(&apex);
             let last = self.last_computed(&apex, (!new).then_some(soa.serial));
             let is_behind = file.zip(last).is_some_and(|(file, last)| file <= last);
             self.set_numbered(&apex, file.is_none() || is_behind);
             // A signature covers the serial of a signed file.
-            let is_presigned = || engine.snapshot().authoritative(&apex).is_some_and(|zone| zone.is_presigned());
+            let is_presigned =
+                || engine.default_view().snapshot().authoritative(&apex).is_some_and(|zone| zone.is_presigned());
             // The file or another replica may have given the zone a higher serial than the stored one.
             let raise = |serial| if serial <= soa.serial { self.serials.skip_past(&apex, soa.serial) } else { serial };
             let digest = self.digest(engine, &apex).unwrap_or_default();
@@ -89,7 +90,7 @@ impl Catalog {
     #[doc(hidden)]
     pub fn serial_findings(&self, engine: &Engine) -> Vec<Diagnostic> {
         let finding = |apex: &OwnerName| {
-            let (file, last) = (engine.static_serial(apex)?, self.serials.highest(apex)?);
+            let (file, last) = (engine.inspect().static_serial(apex)?, self.serials.highest(apex)?);
             let message = format!("the master file of {apex} has the serial {file}, but the zone has reached {last}");
             let help = "give the file a higher serial; secondaries ignore any server that uses the lower one";
             Some(Diagnostic::new(Reason::SerialBehind, message).help(help))

@@ -184,5 +184,10 @@ pub fn refused_record(objects: Option<RecordObjects>, key: &RecordKey, reason: &
 
 /// The DNSEndpoint of a record; none if there is no such record. The records of a discovered workload share one.
 pub fn dns_endpoint(engine: &Engine, key: &RecordKey) -> Option<DnsEndpoint> {
-    desired::endpoint_of(engine, &key.into())
+    desired::endpoint_of(&engine.default_view(), &key.into())
+}
+
+/// The DNSEndpoints with this name of a discovered workload; none if no workload has names for them.
+pub fn discovered_endpoints(engine: &Engine, name: &str, groups: &[String]) -> Option<DiscoveredEndpoints> {
+    desired::workload_endpoints(&engine.default_view(), name, groups)
 }

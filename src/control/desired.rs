@@ -14,13 +14,13 @@ use mcdns_api::{
     List, LoadBalancerIngress, LoadBalancerStatus, Metadata, OwnerReference, ServiceDnsRecord, ServiceDnsRecordSpec,
     ServiceDnsRecordStatus,
 };
-use mcdns_engine::{ClusterEntry, EndpointRrset, Engine, RecordCondition, ViewEngine};
+use mcdns_engine::{ClusterEntry, EndpointRrset, Engine, RecordCondition, ServedView};
 use mcdns_model::{ClusterName, NamespacedName, Object, RecordId, RecordKind, Requester, Resource};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 #[allow(deprecated, reason = "the released paths")]
-pub use crate::compat::{Desired, dns_endpoint, record_objects, refused_record};
+pub use crate::compat::{Desired, discovered_endpoints, dns_endpoint, record_objects, refused_record};
 use crate::{
     Urgency,
     traffic::{self, TrafficObject, TrafficStatus},
@@ -123,8 +123,8 @@ pub struct Warning {
     pub message: String,
 }
 
-/// Returns the view that DNSEndpoints hold: the one with this name, by default the last. It is never the union of views.
-pub(crate) fn endpoint_view<'e>(engine: &'e Engine, name: Option<&str>) -> Option<ViewEngine<'e>> {
+/// Returns the view that DNSEndpoints hold: the one with this name, by default the last.
+pub(crate) fn endpoint_view<'e>(engine: &'e Engine, name: Option<&str>) -> Option<ServedView<'e>> {
     engine.in_view(engine.views().last().map(|last| name.unwrap_or(&last.name)))
 }
 
@@ -138,8 +138,8 @@ pub(crate) fn objects_of(
     further: Vec<Condition>,
 ) -> Option<RecordObjects> {
     let Requester::Object(kind) = key.requester else { return None };
-    let object = engine.record_object(key)?;
-    let status = engine.status_of(key)?;
+    let object = engine.facts().record_object(key)?;
+    let status = engine.inspect().status_of(key)?;
     let warnings = status.conditions.iter().filter(|one| is_warning(one));
     let warnings = warnings
         .map(|one| Warning {
@@ -165,7 +165,7 @@ pub(crate) fn objects_of(
         RecordKind::Ingress => serde_json::to_value(IngressDnsRecordStatus { conditions, dns }),
     };
     let mut status = status.ok()?;
-    if let Some(pools) = engine.pools_of(key).filter(|pools| !pools.is_empty()) {
+    if let Some(pools) = engine.inspect().pools_of(key).filter(|pools| !pools.is_empty()) {
         status["pools"] = traffic::wire::pools(&pools);
     }
     let record = with_status(key, &status);
@@ -177,14 +177,14 @@ pub(crate) fn objects_of(
 }
 
 /// The DNSEndpoints with this name of a discovered workload; none if no workload has names for them.
-pub fn discovered_endpoints(engine: &Engine, name: &str, groups: &[String]) -> Option<DiscoveredEndpoints> {
-    let endpoints = in_groups(&workload_endpoint(engine, name)?, groups).collect();
-    let unsettled = engine.records_written_to(name).iter().any(|key| engine.awaits_resolver(key));
+pub(crate) fn workload_endpoints(view: &ServedView<'_>, name: &str, groups: &[String]) -> Option<DiscoveredEndpoints> {
+    let endpoints = in_groups(&workload_endpoint(view, name)?, groups).collect();
+    let unsettled = view.records_written_to(name).iter().any(|key| view.awaits_resolver(key));
     Some(DiscoveredEndpoints::Wanted { endpoints, unsettled })
 }
 
 /// The entries of a DNSEndpoint after [`Engine::amend_endpoint`]; none if it is not amended.
-pub(crate) fn amended_items(engine: &Engine, name: &str, published: DnsEndpoint) -> Option<Vec<EndpointItem>> {
+pub(crate) fn amended_items(view: &ServedView<'_>, name: &str, published: DnsEndpoint) -> Option<Vec<EndpointItem>> {
     let rrsets = published.spec.endpoints.into_iter().map(|mut item| EndpointRrset {
         owner: item.dns_name,
         record_type: item.record_type,
@@ -192,8 +192,8 @@ pub(crate) fn amended_items(engine: &Engine, name: &str, published: DnsEndpoint)
         targets: item.targets,
         service_name: item.labels.remove("serviceName"),
     });
-    let name = Some(name).filter(|name| engine.amends_endpoint(name))?;
-    Some(engine.amend_endpoint(name, &rrsets.collect::<Vec<_>>()).into_iter().map(endpoint_item).collect())
+    let name = Some(name).filter(|name| view.amends_endpoint(name))?;
+    Some(view.amend_endpoint(name, &rrsets.collect::<Vec<_>>()).into_iter().map(endpoint_item).collect())
 }
 
 /// Returns the `published` entries without the targets that `amended` lacks. An entry that would be empty stays as it is.
@@ -208,11 +208,11 @@ pub(crate) fn without_additions(mut published: Vec<EndpointItem>, amended: &[End
     published
 }
 
-fn workload_endpoint(engine: &Engine, name: &str) -> Option<DnsEndpoint> {
-    let records = Some(engine.records_written_to(name)).filter(|records| !records.is_empty())?;
-    let mut rrsets: Vec<EndpointRrset> = records.iter().filter_map(|key| engine.endpoints_of(key)).flatten().collect();
+fn workload_endpoint(view: &ServedView<'_>, name: &str) -> Option<DnsEndpoint> {
+    let records = Some(view.records_written_to(name)).filter(|records| !records.is_empty())?;
+    let mut rrsets: Vec<EndpointRrset> = records.iter().filter_map(|key| view.endpoints_of(key)).flatten().collect();
     rrsets.sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
-    let metadata = Metadata::named(&*engine.options().system_namespace, name);
+    let metadata = Metadata::named(&*view.facts().options().system_namespace, name);
     Some(DnsEndpoint::new(metadata, rrsets.into_iter().map(endpoint_item).collect()))
 }
 
@@ -265,7 +265,7 @@ pub fn refuse_domain(conditions: &mut Vec<Condition>, reason: &str, message: &st
 
 /// Conditions of every Domain, without times.
 pub fn domain_conditions(engine: &Engine) -> BTreeMap<NamespacedName, Vec<Condition>> {
-    let domains = engine.domain_statuses().into_iter();
+    let domains = engine.inspect().domain_statuses().into_iter();
     domains.map(|(key, (object, own))| (key, own.iter().map(|one| condition(one, object)).collect())).collect()
 }
 
@@ -282,10 +282,10 @@ pub fn member_conditions(engine: &Engine) -> BTreeMap<ClusterName, Vec<Condition
         kind: kind.to_owned(),
     };
     let mut members: BTreeMap<ClusterName, Vec<Condition>> = BTreeMap::new();
-    for (name, one) in engine.held_members() {
+    for (name, one) in engine.guard().held_members() {
         members.entry(name).or_default().push(condition(one.condition_type, one.reason, &one.message));
     }
-    for (name, cluster) in engine.cluster_states() {
+    for (name, cluster) in engine.facts().cluster_states() {
         let told = cluster.fact().unreadable_conditions();
         let told: Vec<Condition> = told.map(|(kind, why)| condition(kind, &why.reason, &why.message)).collect();
         if !told.is_empty() {
@@ -322,10 +322,10 @@ pub fn host_objects(engine: &Engine, endpoint_groups: &[String]) -> List<HostObj
 #[doc(hidden)]
 pub fn host_objects_in(engine: &Engine, view: Option<&str>, endpoint_groups: &[String]) -> List<HostObject> {
     let view = endpoint_view(engine, view);
-    let keys: Vec<&RecordId> = engine.record_ids().collect();
+    let keys: Vec<&RecordId> = engine.inspect().record_ids().collect();
     let mut workloads = BTreeSet::new();
     let once = keys.iter().filter(|key| key.workload().is_none_or(|workload| workloads.insert(workload)));
-    let mut endpoints: Vec<DnsEndpoint> = once.filter_map(|key| endpoint_of(view.as_deref()?, key)).collect();
+    let mut endpoints: Vec<DnsEndpoint> = once.filter_map(|key| endpoint_of(view.as_ref()?, key)).collect();
     endpoints.sort_by(|a, b| (&a.metadata.namespace, &a.metadata.name).cmp(&(&b.metadata.namespace, &b.metadata.name)));
     let in_groups = endpoints.iter().flat_map(|endpoint| in_groups(endpoint, endpoint_groups));
     // Keys sort ingress records before service records, as their kinds do.
@@ -339,18 +339,18 @@ fn in_groups<'a>(endpoint: &'a DnsEndpoint, groups: &'a [String]) -> impl Iterat
 }
 
 /// The DNSEndpoint of a record; none if there is no such record. The records of a discovered workload share one.
-pub(crate) fn endpoint_of(engine: &Engine, key: &RecordId) -> Option<DnsEndpoint> {
+pub(crate) fn endpoint_of(view: &ServedView<'_>, key: &RecordId) -> Option<DnsEndpoint> {
     if let Some(workload) = key.workload() {
-        return workload_endpoint(engine, &workload.endpoint_name());
+        return workload_endpoint(view, &workload.endpoint_name());
     }
     // The DNSEndpoint of a record outside the view is emptied.
-    let rrsets = engine.endpoints_of(key).unwrap_or_default();
-    let object = engine.record_object(key)?;
+    let rrsets = view.endpoints_of(key).unwrap_or_default();
+    let object = view.facts().record_object(key)?;
     if object.is_remote() {
-        return workload_endpoint(engine, &key.system_endpoint_name());
+        return workload_endpoint(view, &key.system_endpoint_name());
     }
     // Kubernetes deletes objects whose owner is gone, and with them the names that the hold keeps.
-    record_endpoint(key, (!engine.is_record_held(key)).then_some(&**object), rrsets)
+    record_endpoint(key, (!view.guard().is_record_held(key)).then_some(&**object), rrsets)
 }
 
 /// The objects to write for a record that exists and is not in force.
@@ -390,8 +390,8 @@ fn endpoint_item(rrset: EndpointRrset) -> EndpointItem {
 }
 
 fn record(engine: &Engine, key: &RecordId) -> Option<HostObject> {
-    let object = engine.record_object(key)?;
-    let status = engine.status_of(key)?;
+    let object = engine.facts().record_object(key)?;
+    let status = engine.inspect().status_of(key)?;
     let conditions = status.conditions.iter().map(|one| condition(one, object)).collect();
     let dns = status.clusters.into_iter().map(cluster_dns).collect();
     let metadata = metadata(key, object);
@@ -483,7 +483,7 @@ mod tests {
         };
         let mut engine = Engine::new(Options::default());
         let owners = |engine: &Engine| {
-            let endpoint = endpoint_of(engine, &key("web0")).expect("a DNSEndpoint");
+            let endpoint = endpoint_of(&engine.default_view(), &key("web0")).expect("a DNSEndpoint");
             endpoint.metadata.owner_references.len()
         };
         engine.load(&told(Some(&record)), None);

@@ -257,13 +257,13 @@ impl Writer {
 fn update(planner: &mut Planner, state: &State, pending: Pending, all: bool) {
     let engine = state.engine();
     let lists = state.lists().iter().map(|(list, state)| (list.clone(), *state));
-    planner.set_lists(Arc::clone(engine.discovery_domain()), lists);
+    planner.set_lists(Arc::clone(engine.facts().discovery_domain()), lists);
     planner.set_dates(state.report_dates());
     if all || pending.clusters {
-        planner.set_clusters(engine.report_clusters());
+        planner.set_clusters(engine.facts().report_clusters());
     }
-    for key in if all { engine.exporters() } else { pending.exporters } {
-        let entry = engine.report_entry(&key);
+    for key in if all { engine.facts().exporters() } else { pending.exporters } {
+        let entry = engine.facts().report_entry(&key);
         planner.set(key, entry);
     }
     let sites = state.sites();

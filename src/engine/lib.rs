@@ -1,8 +1,11 @@
 //! Computes names and answers from resources. It does no I/O and reads no clock.
 //!
 //! ```text
-//!   Observation ─► deletion guard ─► store ─► adapters ─► claims, exports ─► health ─► traffic ─► names ─► Update
+//!   Observation ─► guard ─► facts ─► traffic ─► layer ─► Update
+//!                                                 └────► inspect: findings, statuses ─► output: answers, names
 //! ```
+//!
+//! Each part owns its state, and [`Engine`] calls them in order. Start reading at `engine/step.rs`.
 //!
 //! Tests check that the order of observations never matters, that an incremental result equals the full one, and that
 //! one bad object never affects another.
@@ -12,15 +15,43 @@
 mod adapters;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 pub mod compat;
+mod condition;
+mod engine;
+mod facts;
+mod guard;
+mod inspect;
+mod layer;
 mod options;
-mod records;
-mod shared;
+mod output;
+mod simulation;
 mod small;
 mod store;
+mod traffic;
+mod update;
+mod wire;
 
+pub use condition::RecordCondition;
+pub use engine::{Engine, Memory};
+pub use facts::{CORDON_ANNOTATION, ClusterState, Facts, OwnReading};
+pub use guard::{DeletionGuard, GuardReader, HoldSummary, Holds, RELEASE_ANNOTATION, SharedHolds};
+pub use inspect::{
+    AddressExplanation, ClusterEntry, ClusterExplanation, DrainReport, Explanation, Inspector, LevelRouting,
+    NameRouting, PolicyReport, PoolExplanation, PoolSplit, RecordExplanation, RecordStatus, RecordSummary,
+    StepExplanation, TrafficCounts, TrafficExplanation, UpdateTarget, WrittenConditions,
+};
+pub use layer::{DynamicRecords, NameState, PoolUsage, RecordUsage, WaitingNames};
 pub use options::{
     DEFAULT_TTL, EmptyLevels, INFRASTRUCTURE_TTL, NameServer, Options, SoaOptions, StaticZone, StatusEntries,
     ZoneOptions,
 };
-pub use records::*;
+pub use output::{ChangedNames, DrainedNames, EndpointRrset, NamePolicy, RoutedPool, ServedView};
+pub use simulation::{
+    Detection, PublisherSurvival, PublishingEstimate, Scenario, SimulatedName, SimulatedOutcome, Simulation, Simulator,
+    Survival, UnknownLocation,
+};
 pub use store::{Remote, RemoteCluster, RemoteEntry, RemoteHold, SiteServers};
+pub use traffic::{
+    AppliedDrain, DrainCheckpoint, SharedDrain, Traffic, TrafficChanges, TrafficEvent, TrafficEventKind, TrafficMemory,
+    TrafficOptions,
+};
+pub use update::{Causes, NameChange, Update, ZoneDigests, zone_digest};

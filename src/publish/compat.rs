@@ -1,11 +1,36 @@
-//! The released methods that have successors.
+//! The released items that have successors.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 
-use mcdns_engine::{Engine, compat::Update};
-use mcdns_model::compat::Diagnostic;
+use std::collections::BTreeSet;
 
-use crate::{Limitation, Publishing};
+use mcdns_dns::OwnerName;
+use mcdns_engine::{EmptyLevels, Engine, compat::Update};
+use mcdns_model::compat::Diagnostic;
+use mcdns_plan::WantedName;
+
+use crate::{Limitation, NamesToPublish, Publishing, RoutedName};
+
+/// The names that an engine without views wants published, with empty levels treated as given.
+#[derive(Debug, Clone, Copy)]
+pub struct EngineView<'e>(pub &'e Engine, pub EmptyLevels);
+
+impl EngineView<'_> {
+    /// All names of a zone; `None` if there is no such zone.
+    pub fn all(self, apex: &OwnerName) -> Option<Vec<WantedName>> {
+        NamesToPublish(&self.0.in_view(None)?, self.1).all(apex)
+    }
+
+    /// Those of `owners` that exist; `None` if there is no such zone.
+    pub fn some(self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
+        NamesToPublish(&self.0.in_view(None)?, self.1).some(apex, owners)
+    }
+
+    /// The given names, or all, with their routed sets; `None` if there is no such zone.
+    pub fn routed(self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        NamesToPublish(&self.0.in_view(None)?, self.1).routed(apex, owners)
+    }
+}
 
 impl Publishing {
     /// Like [`Publishing::note_update`].

@@ -10,7 +10,7 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
-use mcdns_engine::Engine;
+use mcdns_engine::ServedView;
 use mcdns_model::view::{AddressRange, View};
 use mcdns_plan::{CurrentZone, Standing};
 use tokio::sync::watch;
@@ -41,18 +41,18 @@ pub(crate) struct Cuts {
 
 impl Delegation {
     /// The delegation of a zone; `None` if it is not served. `unread` names a source that may have more addresses.
-    pub fn of(engine: &Engine, zone: &OwnerName, unread: Option<&str>) -> Option<Self> {
-        let apex = engine.wanted_name(zone, zone)?;
+    pub fn of(view: &ServedView<'_>, zone: &OwnerName, unread: Option<&str>) -> Option<Self> {
+        let apex = view.wanted_name(zone, zone)?;
         let rrset = apex.rrset(RecordType::NS)?;
         let (mut servers, mut doubt) = (BTreeMap::new(), None);
         for server in rrset.data().iter().filter_map(|data| OwnerName::from_wire(data).ok()) {
             let mut glue = Vec::new();
             if server.is_at_or_below(zone)
-                && let Some(wanted) = engine.wanted_name(zone, &server)
+                && let Some(wanted) = view.wanted_name(zone, &server)
             {
                 let unread = unread.filter(|_| wanted.record.is_some());
                 doubt = doubt.or(wanted.unsettled).or(unread.map(|part| format!("{part} could not be read yet")));
-                glue.extend(wanted.rrsets.iter().filter_map(|rrset| usable_glue(engine, rrset)));
+                glue.extend(wanted.rrsets.iter().filter_map(|rrset| usable_glue(view, rrset)));
             }
             servers.insert(server, glue);
         }
@@ -60,8 +60,8 @@ impl Delegation {
     }
 
     /// The hint of `explain` for the apex of a delegated zone and for its name servers.
-    pub fn hint(engine: &Engine, publisher: &str, zone: &OwnerName, name: &OwnerName) -> Option<String> {
-        let Self { servers, .. } = Self::of(engine, zone, None)?;
+    pub fn hint(view: &ServedView<'_>, publisher: &str, zone: &OwnerName, name: &OwnerName) -> Option<String> {
+        let Self { servers, .. } = Self::of(view, zone, None)?;
         let list = servers.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         (name == zone || servers.contains_key(name))
             .then(|| format!("publisher {publisher} delegates {zone} to {list}"))
@@ -92,11 +92,11 @@ pub(crate) fn is_cut(current: &CurrentZone, name: &OwnerName) -> bool {
 }
 
 /// The addresses of an RRset that the parent's clients can reach. The zone itself falls back to others.
-fn usable_glue(engine: &Engine, rrset: &Rrset) -> Option<Rrset> {
+fn usable_glue(served: &ServedView<'_>, rrset: &Rrset) -> Option<Rrset> {
     let public = View { name: "public".into(), clients: None, addresses: Some(vec![AddressRange::Public]) };
     let is_usable = |address: IpAddr| {
-        (!address.to_canonical().is_loopback() || engine.traffic_options().limits.allow_loopback)
-            && (public.has_address(address) || engine.view().is_none_or(|view| view.has_address(address)))
+        (!address.to_canonical().is_loopback() || served.traffic().options().limits.allow_loopback)
+            && (public.has_address(address) || served.view().is_none_or(|view| view.has_address(address)))
     };
     let address = |data: &[u8]| match rrset.record_type {
         RecordType::A => <[u8; 4]>::try_from(data).ok().map(IpAddr::from),

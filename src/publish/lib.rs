@@ -37,6 +37,8 @@ mod zone;
 pub use apply::{Applied, apply_changes};
 #[doc(hidden)]
 pub use budget::Budget;
+#[allow(deprecated, reason = "the released path")]
+pub use compat::EngineView;
 pub use driver::{Timing, start};
 pub use error::{PublishError, Retry};
 pub use inbox::{Reviewed, ZoneHandle};
@@ -47,7 +49,9 @@ pub use publisher::{
 pub use report::{PublishedCondition, QuarantineReport, ZoneReport};
 pub use routed::{RoutedName, Translation};
 pub use section::{Overlap, read_section};
-pub use together::{Destination, EngineSource, EngineView, Publishing, ReportChanges, WithEngine};
+#[doc(hidden)]
+pub use together::NamesToPublish;
+pub use together::{Destination, EngineSource, Publishing, ReportChanges, WithEngine};
 #[doc(hidden)]
 pub use views::PublisherViews;
 pub use zone::{Neighbour, PublishedZone, Quarantined, Scope, Step, WantedSource};

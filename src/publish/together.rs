@@ -10,7 +10,7 @@ use std::{
 
 use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_engine::{DrainedNames, EmptyLevels, Engine, Update};
+use mcdns_engine::{DrainedNames, EmptyLevels, Engine, ServedView, Update};
 use mcdns_model::{RecordId, check::shorten, site::SiteName, steering::Target};
 use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, PlanOptions, WantedName};
 use tokio::sync::{Semaphore, watch};
@@ -63,6 +63,7 @@ pub type WithEngine = Arc<dyn Fn(&mut dyn FnMut(&Engine)) + Send + Sync>;
 #[derive(Clone)]
 pub struct EngineSource {
     engine: WithEngine,
+    view: Option<String>,
     empty_levels: EmptyLevels,
 }
 
@@ -102,21 +103,30 @@ impl ReportChanges {
 impl EngineSource {
     /// The names of this engine.
     pub fn new(engine: WithEngine, empty_levels: EmptyLevels) -> Self {
-        Self { engine, empty_levels }
+        Self { engine, view: None, empty_levels }
     }
 
-    fn ask<T>(&self, ask: impl FnOnce(&Engine) -> T) -> Option<T> {
+    /// Reads this view. An engine with views gives no names without one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_view(self, view: Option<&str>) -> Self {
+        Self { view: view.map(str::to_owned), ..self }
+    }
+
+    fn ask<T>(&self, ask: impl FnOnce(&ServedView<'_>) -> T) -> Option<T> {
         let (mut ask, mut answer) = (Some(ask), None);
-        (self.engine)(&mut |engine| answer = ask.take().map(|ask| ask(engine)));
+        (self.engine)(&mut |engine| {
+            answer = ask.take().zip(engine.in_view(self.view.as_deref())).map(|(ask, view)| ask(&view))
+        });
         answer
     }
 }
 
-/// The names that an engine wants published, with empty levels treated as given.
+/// The names to publish from one view, with empty levels treated as given.
 #[derive(Debug, Clone, Copy)]
-pub struct EngineView<'e>(pub &'e Engine, pub EmptyLevels);
+pub struct NamesToPublish<'e>(pub &'e ServedView<'e>, pub EmptyLevels);
 
-impl EngineView<'_> {
+impl NamesToPublish<'_> {
     /// All names of a zone; `None` if there is no such zone.
     pub fn all(self, apex: &OwnerName) -> Option<Vec<WantedName>> {
         self.select(apex, || self.0.wanted_names(apex))
@@ -141,8 +151,7 @@ impl EngineView<'_> {
     }
 
     fn select(self, apex: &OwnerName, names: impl FnOnce() -> Vec<WantedName>) -> Option<Vec<WantedName>> {
-        // The union of views is never published.
-        let mut names = (self.0.views().is_empty() && self.0.apexes().any(|known| known == apex)).then(names)?;
+        let mut names = self.0.apexes().any(|known| known == apex).then(names)?;
         names.retain(|wanted| self.1 == EmptyLevels::Climb || !self.0.is_empty_level(wanted));
         Some(names)
     }
@@ -150,7 +159,7 @@ impl EngineView<'_> {
 
 impl WantedSource for EngineSource {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.ask(|engine| EngineView(engine, self.empty_levels).all(apex))?
+        self.ask(|view| NamesToPublish(view, self.empty_levels).all(apex))?
     }
 
     fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
@@ -158,23 +167,23 @@ impl WantedSource for EngineSource {
     }
 
     fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
-        self.ask(|engine| EngineView(engine, self.empty_levels).some(apex, owners))?
+        self.ask(|view| NamesToPublish(view, self.empty_levels).some(apex, owners))?
     }
 
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        self.ask(|engine| EngineView(engine, self.empty_levels).routed(apex, owners))?
+        self.ask(|view| NamesToPublish(view, self.empty_levels).routed(apex, owners))?
     }
 
     fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
-        self.ask(|engine| Delegation::of(engine, zone, None))?
+        self.ask(|view| Delegation::of(view, zone, None))?
     }
 
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
-        self.ask(|engine| engine.failed_targets(owner)).unwrap_or_default()
+        self.ask(|view| view.failed_targets(owner)).unwrap_or_default()
     }
 
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        self.ask(|engine| engine.withdrawn_levels(owners)).unwrap_or_default()
+        self.ask(|view| view.withdrawn_levels(owners)).unwrap_or_default()
     }
 }
 
@@ -258,9 +267,9 @@ impl Publishing {
         if self.zones.is_empty() {
             return;
         }
-        for engine in engine.served() {
-            let changed = engine.names_changed_by(update);
-            for (_, apex, handle) in self.zones.iter().filter(|(publisher, ..)| self.views.reads(&engine, publisher)) {
+        for view in engine.served() {
+            let changed = view.names_changed_by(update);
+            for (_, apex, handle) in self.zones.iter().filter(|(publisher, ..)| self.views.reads(&view, publisher)) {
                 let zones =
                     (!handle.cuts.is_exclusive).then_some(apex).into_iter().chain(handle.cuts.maybe_published());
                 zones.filter_map(|zone| changed.get(zone)).for_each(|changed| handle.changed(changed));
@@ -407,7 +416,7 @@ impl Publishing {
     #[doc(hidden)]
     pub fn record_conditions(&self, engine: &Engine, record: &RecordId) -> BTreeMap<String, PublishedCondition> {
         let in_view =
-            |view: &Engine| self.conditions_at(&view.names_by_zone(record), |one| self.views.reads(view, one));
+            |view: &ServedView<'_>| self.conditions_at(&view.names_by_zone(record), |one| self.views.reads(view, one));
         engine.served().flat_map(|view| in_view(&view)).collect()
     }
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_engine::{Engine, ViewEngine};
+use mcdns_engine::{Engine, ServedView};
 use serde::Serialize;
 
 /// The `view` of each entry of `publish.to`, by the name of the entry. It is no interface.
@@ -20,14 +20,14 @@ impl PublisherViews {
         self.0.get(publisher).map(String::as_str)
     }
 
-    /// Returns the engine that a publisher reads. A publisher that names none of the engine's views gets nothing.
-    pub fn engine<'e>(&self, engine: &'e Engine, publisher: &str) -> Option<ViewEngine<'e>> {
-        engine.in_view(self.of(publisher)).filter(|engine| engine.views().is_empty())
+    /// Returns the view that a publisher reads. A publisher that names none of the engine's views gets nothing.
+    pub fn engine<'e>(&self, engine: &'e Engine, publisher: &str) -> Option<ServedView<'e>> {
+        engine.in_view(self.of(publisher))
     }
 
     /// Whether a publisher reads this one of [`Engine::served`].
-    pub fn reads(&self, engine: &Engine, publisher: &str) -> bool {
-        self.of(publisher) == engine.view().map(|view| &*view.name)
+    pub fn reads(&self, served: &ServedView<'_>, publisher: &str) -> bool {
+        self.of(publisher) == served.view().map(|view| &*view.name)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_config::Settings;
-use mcdns_engine::{Engine, TrafficMemory, Update};
+use mcdns_engine::{Engine, Memory, TrafficMemory, Update};
 use mcdns_model::{
     Object, ObjectKey, Observation, Timestamp,
     check::{Diagnostic, Reason},
@@ -12,6 +12,7 @@ use mcdns_model::{
 use mcdns_report::{Objects, Version};
 use mcdns_sites::{Roster, SavedRoster};
 use mcdns_state::{Change, History, HistoryLimits, StateDirectory, StateError, StateWarning, internal::Recovered};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::{
@@ -79,6 +80,18 @@ pub(crate) fn saved_site_reports(notes: &BTreeMap<String, Value>) -> BTreeMap<Si
     reports
 }
 
+/// Writes a note if it differs from the `last` one. The writer's thread encodes it.
+fn record_if_changed<T>(state: &StateDirectory, key: &str, last: &mut Option<Arc<T>>, note: T)
+where
+    T: PartialEq + Serialize + Send + Sync + 'static,
+{
+    let note = Arc::new(note);
+    // An equal note replaces the last one too: it shares its allocations with the next, which then compares quickly.
+    if last.replace(Arc::clone(&note)).as_ref() != Some(&note) {
+        state.record_note_with(key, move || json!(note));
+    }
+}
+
 fn split_site_key(key: &str) -> Option<(&str, &str)> {
     key.strip_prefix(SITE_REPORT_NOTES)?.split_once('/')
 }
@@ -117,6 +130,8 @@ pub(crate) struct Journal {
     notes: BTreeMap<String, Value>,
     /// The same for [`TRAFFIC_NOTE`], which is too large to encode with every verdict.
     traffic: Option<Arc<TrafficMemory>>,
+    /// The same for [`MEMORY_NOTE`], which lists every held object.
+    memory: Option<Arc<Memory>>,
     /// False until the first computation, which is not a change.
     has_baseline: bool,
 }
@@ -124,7 +139,15 @@ pub(crate) struct Journal {
 impl Journal {
     pub(crate) fn new(limits: HistoryLimits) -> Self {
         let history = Arc::new(History::in_memory(limits));
-        Self { history, state: None, unrecorded: None, notes: BTreeMap::new(), traffic: None, has_baseline: false }
+        Self {
+            history,
+            state: None,
+            unrecorded: None,
+            notes: BTreeMap::new(),
+            traffic: None,
+            memory: None,
+            has_baseline: false,
+        }
     }
 
     /// Writes to `state` from now on, beginning with what was observed while it was released.
@@ -132,6 +155,7 @@ impl Journal {
         let unrecorded = self.unrecorded.take().into_iter().flatten();
         state.record_objects(&unrecorded.map(|(key, object)| Observation { key, object }).collect::<Vec<_>>());
         (self.history, self.notes, self.state) = (recovered.history, recovered.notes, Some(state));
+        self.memory = self.notes.remove(MEMORY_NOTE).and_then(|note| serde_json::from_value(note).ok());
         self.traffic = self.notes.remove(TRAFFIC_NOTE).and_then(|note| serde_json::from_value(note).ok());
     }
 
@@ -152,17 +176,13 @@ impl Journal {
         }
         let Some(state) = &self.state else { return };
         state.record_objects(&update.accepted);
-        self.record_note(MEMORY_NOTE, json!(engine.memory()));
-        self.record_note(CORDONS_NOTE, json!(engine.asked_cordons()));
+        record_if_changed(state, MEMORY_NOTE, &mut self.memory, engine.memory());
+        self.record_note(CORDONS_NOTE, json!(engine.facts().asked_cordons()));
     }
 
     pub(crate) fn record_traffic(&mut self, engine: &Engine) {
         let Some(state) = &self.state else { return };
-        let memory = Arc::new(engine.traffic_memory());
-        if self.traffic.as_ref() != Some(&memory) {
-            self.traffic = Some(memory.clone());
-            state.record_note_with(TRAFFIC_NOTE, move || json!(memory));
-        }
+        record_if_changed(state, TRAFFIC_NOTE, &mut self.traffic, engine.traffic().memory());
     }
 
     pub(crate) fn record_report(&mut self, version: &Version) {
@@ -206,15 +226,15 @@ impl Journal {
     }
 
     fn record_history(&self, engine: &Engine, update: &Update, at: Timestamp) {
-        let generation = engine.snapshot().generation().0;
+        let generation = engine.inspect().generation().0;
         let general = update.reason();
-        for engine in engine.served() {
-            for change in &engine.own_part(update).changes {
-                let before = engine.shown(&change.owner, change.before.as_ref());
-                let after = engine.shown(&change.owner, change.after.as_ref());
+        for view in engine.served() {
+            for change in &view.own_part(update).changes {
+                let before = view.shown(&change.owner, change.before.as_ref());
+                let after = view.shown(&change.owner, change.after.as_ref());
                 if before != after {
                     let reason =
-                        engine.with_view_name(update.causes.event(&change.owner).unwrap_or_else(|| general.clone()));
+                        view.with_view_name(update.causes.event(&change.owner).unwrap_or_else(|| general.clone()));
                     let (apex, owner) = (change.apex.clone(), change.owner.clone());
                     self.history.record(Change { at, generation, apex, owner, before, after, reason });
                 }

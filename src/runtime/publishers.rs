@@ -13,7 +13,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
-use mcdns_engine::{EmptyLevels, Engine};
+use mcdns_engine::{EmptyLevels, Engine, ServedView};
 use mcdns_model::{
     NamespacedName, ObjectRef, Resource, ResourceKind,
     check::{Diagnostic, FindingCode},
@@ -21,8 +21,8 @@ use mcdns_model::{
 };
 use mcdns_plan::{GuardOptions, ManagerId, WantedName};
 use mcdns_publish::{
-    Destination, EngineView, Leadership, PublisherViews, Publishing, ReportChanges, RoutedName, Timing, WantedSource,
-    ZoneReport, delegation::Delegation, lease::SiteView,
+    Destination, Leadership, NamesToPublish, PublisherViews, Publishing, ReportChanges, RoutedName, Timing,
+    WantedSource, ZoneReport, delegation::Delegation, lease::SiteView,
 };
 use tokio::sync::watch;
 
@@ -112,7 +112,7 @@ impl Publishers {
             return false;
         }
         let deadline = *self.deadline.get_or_insert_with(|| Instant::now() + RESOLVE_TIMEOUT);
-        if !state.engine().knows_host_names() && Instant::now() < deadline {
+        if !state.engine().inspect().knows_host_names() && Instant::now() < deadline {
             return false;
         }
         let source = |destination: &Destination| -> Arc<dyn WantedSource> {
@@ -141,7 +141,7 @@ impl Publishers {
         let mut changed = false;
         let observations = commit.updates.iter().flat_map(|update| &update.accepted);
         for domain in observations.filter(|one| {
-            one.key.kind == ResourceKind::Domain && one.key.namespace == engine.options().system_namespace
+            one.key.kind == ResourceKind::Domain && one.key.namespace == engine.facts().options().system_namespace
         }) {
             match domain.object.as_ref().map(|object| &object.resource) {
                 Some(Resource::Domain(fact)) if let Some(release) = &fact.release => {
@@ -220,7 +220,7 @@ impl Subscriber for Publishers {
             let offers = self
                 .releases
                 .iter()
-                .filter_map(|(domain, checksum)| Some((engine.apex_of(domain)?.clone(), &**checksum)));
+                .filter_map(|(domain, checksum)| Some((engine.inspect().apex_of(domain)?.clone(), &**checksum)));
             publishing.offer(&offers.collect());
         }
         if self.deadline.take_if(|at| *at <= Instant::now()).is_some()
@@ -256,17 +256,17 @@ struct DesiredNames {
 }
 
 impl DesiredNames {
-    /// Reads the engine of the publisher's view.
-    fn read<T: Send + 'static>(&self, read: impl FnOnce(&Engine) -> T + Send + 'static) -> Option<T> {
+    /// Reads the publisher's view.
+    fn read<T: Send + 'static>(&self, read: impl FnOnce(&ServedView<'_>) -> T + Send + 'static) -> Option<T> {
         let (views, publisher) = (self.views.clone(), self.publisher.clone());
-        self.runtime.blocking_view(move |state| views.engine(state.engine(), &publisher).map(|engine| read(&engine)))?
+        self.runtime.blocking_view(move |state| views.engine(state.engine(), &publisher).map(|view| read(&view)))?
     }
 }
 
 impl WantedSource for DesiredNames {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
         let (apex, levels) = (apex.clone(), self.empty_levels);
-        self.read(move |engine| EngineView(engine, levels).all(&apex))?
+        self.read(move |view| NamesToPublish(view, levels).all(&apex))?
     }
 
     fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
@@ -275,27 +275,27 @@ impl WantedSource for DesiredNames {
 
     fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
         let (apex, owners, levels) = (apex.clone(), owners.clone(), self.empty_levels);
-        self.read(move |engine| EngineView(engine, levels).some(&apex, &owners))?
+        self.read(move |view| NamesToPublish(view, levels).some(&apex, &owners))?
     }
 
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         let (apex, owners, levels) = (apex.clone(), owners.cloned(), self.empty_levels);
-        self.read(move |engine| EngineView(engine, levels).routed(&apex, owners.as_ref()))?
+        self.read(move |view| NamesToPublish(view, levels).routed(&apex, owners.as_ref()))?
     }
 
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let owners = owners.clone();
-        self.read(move |engine| engine.withdrawn_levels(&owners)).unwrap_or_default()
+        self.read(move |view| view.withdrawn_levels(&owners)).unwrap_or_default()
     }
 
     fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
         let owners = owners.cloned();
-        self.read(move |engine| engine.known_targets(owners.as_ref())).unwrap_or_default()
+        self.read(move |view| view.known_targets(owners.as_ref())).unwrap_or_default()
     }
 
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
         let owner = owner.clone();
-        self.read(move |engine| engine.failed_targets(&owner)).unwrap_or_default()
+        self.read(move |view| view.failed_targets(&owner)).unwrap_or_default()
     }
 
     fn policies_newer_than(&self, version: i64, mut policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
@@ -317,8 +317,8 @@ impl WantedSource for DesiredNames {
 }
 
 fn about_domain(engine: &Engine, zone: &OwnerName, finding: Diagnostic) -> Diagnostic {
-    match engine.domain_of(zone) {
-        Some(domain) => finding.with_subject(ObjectRef::domain(&engine.options().system_namespace, domain)),
+    match engine.inspect().domain_of(zone) {
+        Some(domain) => finding.with_subject(ObjectRef::domain(&engine.facts().options().system_namespace, domain)),
         None => finding,
     }
 }

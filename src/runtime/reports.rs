@@ -221,7 +221,7 @@ impl Reports {
         // A member that is not watched: its inventory cannot be read, or its deletion is held.
         let reported = report.clusters().filter(|(_, entry)| result.lists.contains(&ListId::of_cluster(entry)));
         let reported: BTreeSet<&ClusterName> = reported.map(|(name, _)| name).collect();
-        let listed = engine.own_readings();
+        let listed = engine.facts().own_readings();
         let others: BTreeSet<ListId> =
             report.lists().map(|(list, _)| list).chain(known_before.keys().cloned()).collect();
         for list in others.into_iter().filter(|list| !is_host_only && !watched.contains(&list.scope)) {

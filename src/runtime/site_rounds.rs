@@ -40,12 +40,12 @@ impl CommandState<'_> {
 
 /// Adds the other sites to the engine of a command. The engine must already have loaded the `local` objects.
 pub fn load_sites(sites: &mut Sites, engine: &mut Engine, mut local: Vec<Observation>, now: Timestamp) {
-    let namespace = &engine.options().system_namespace;
+    let namespace = &engine.facts().options().system_namespace;
     local.retain(|Observation { key, object }| {
         key.is_shared(namespace) && object.as_ref().is_some_and(|object| object.stamp().is_some())
     });
     // The merge removes superseded copies from the engine. Nobody deleted them, so the guard must not hold them.
-    let guard = engine.deletion_guard();
+    let guard = engine.guard().deletion_guard();
     engine.set_deletion_guard(DeletionGuard { min_objects: 0, ..guard });
     let mut state = CommandState { sites, engine };
     state.run_round(local, now);

@@ -138,7 +138,7 @@ impl State {
                 self.apply_event(event, now, &mut commit);
             }
             Input::Cordon(cluster, cordoned) => {
-                if !self.engine.cluster_states().any(|(known, _)| *known == cluster) {
+                if !self.engine.facts().cluster_states().any(|(known, _)| *known == cluster) {
                     return commit;
                 }
                 self.compute(now, &mut commit, |engine| engine.request_cordon(&cluster, cordoned, Some(now)));
@@ -150,7 +150,7 @@ impl State {
                 self.compute(now, &mut commit, |engine| engine.confirm_checkpoint(&checkpoint, confirmation, now));
             }
             Input::Release(checksum) => {
-                if !self.engine.holds().iter().any(|hold| hold.checksum == checksum) {
+                if !self.engine.guard().holds().iter().any(|hold| hold.checksum == checksum) {
                     return commit;
                 }
                 self.compute(now, &mut commit, |engine| engine.release(&checksum, Some(now)).unwrap_or_default());
@@ -197,7 +197,7 @@ impl State {
 
     /// Held deletions of objects, and those that sources hold back.
     pub fn holds(&self) -> Vec<HoldSummary> {
-        self.engine.holds().into_iter().chain(self.source_holds.values().flatten().cloned()).collect()
+        self.engine.guard().holds().into_iter().chain(self.source_holds.values().flatten().cloned()).collect()
     }
 
     /// Which names changed, when and why.
@@ -244,9 +244,9 @@ impl State {
     }
 
     fn engine_findings(&self) -> Vec<Diagnostic> {
-        let mut findings = self.engine.diagnose();
+        let mut findings = self.engine.inspect().diagnose();
         findings.retain(|finding| self.expects_objects || finding.code != FindingCode::EmptyFederation);
-        findings.extend(self.engine.diagnose_clients(&self.clients.options));
+        findings.extend(self.engine.inspect().diagnose_clients(&self.clients.options));
         findings.extend(self.catalog.serial_findings(&self.engine));
         findings.extend(self.sites.findings());
         findings.extend(self.overlay.iter().flat_map(Overlay::findings));
@@ -382,7 +382,7 @@ impl State {
 
     /// Runs the engine, then serves and records the result.
     fn compute(&mut self, now: Timestamp, commit: &mut Commit, change: impl FnOnce(&mut Engine) -> Update) {
-        let (lag, holds) = (self.catalog.lags(&self.engine), self.engine.holds_revision());
+        let (lag, holds) = (self.catalog.lags(&self.engine), self.engine.guard().holds_revision());
         let mut update = change(&mut self.engine);
         for error in &update.refused {
             tracing::error!(%error, "internal error: a name keeps its previous answer; please report it");
@@ -393,7 +393,8 @@ impl State {
         self.reports.is_dirty |= update.accepted.iter().any(|one| one.key.kind == ResourceKind::Cluster);
         report(self.catalog.commit_update(&mut self.engine, &mut update, lag, now), commit);
         self.journal.record(&self.engine, &update, now);
-        if update.all_changes().next().is_some() || update.all_records || holds != self.engine.holds_revision() {
+        if update.all_changes().next().is_some() || update.all_records || holds != self.engine.guard().holds_revision()
+        {
             self.schedule_review(now);
         }
         commit.updates.push(update);
@@ -410,7 +411,7 @@ impl State {
         if let Some(shared) = self.shared_holds.take_if(|_| sync.zones || sync.names) {
             self.compute(now, commit, |engine| engine.adopt_shared_holds(shared, Some(now)));
         }
-        if sync.names && self.is_incomplete() && !self.engine.awaits_restore() {
+        if sync.names && self.is_incomplete() && !self.engine.guard().awaits_restore() {
             self.change_gaps(|this| this.catalog.set_complete(&mut this.engine));
         }
         if let Some(options) = self.deferred_options.take_if(|_| sync.zones).filter(|options| !options.zones.is_empty())
@@ -428,7 +429,7 @@ impl State {
         }
         if self.review_deadline(now).is_some_and(|at| at <= now) {
             (self.review_at, commit.review) = (None, true);
-            self.records = self.engine.record_ids().count();
+            self.records = self.engine.inspect().record_ids().count();
             self.sources.set(SourceId::ENGINE, SourceStatus::with_findings(self.engine_findings()), commit);
         }
         self.see_reported_serials(now, commit);
@@ -448,7 +449,7 @@ impl State {
         self.clients.is_changed |= commit.traffic.networks;
         if self.clients.deadline(now).is_some_and(|at| at <= now) {
             let ClientInputs { options, geoip, .. } = &self.clients;
-            self.catalog.set_clients(self.engine.client_map(options, geoip.clone()), options.rotate_addresses);
+            self.catalog.set_clients(self.engine.facts().client_map(options, geoip.clone()), options.rotate_addresses);
             (self.clients.is_changed, self.clients.built_at) = (false, Some(now));
         }
         if !commit.traffic.policies.is_empty() || !commit.traffic.drains.is_empty() {
@@ -466,7 +467,7 @@ impl State {
     }
 
     fn engine_deadline(&self, now: Timestamp) -> Option<Timestamp> {
-        if self.engine.is_set_back(now) { Some(now) } else { self.engine.next_deadline() }
+        if self.engine.facts().is_set_back(now) { Some(now) } else { self.engine.next_deadline() }
     }
 
     fn writes_serials(&self) -> bool {

@@ -65,6 +65,6 @@ pub enum DrainSchedules {
 impl EngineChanges {
     /// Whether a hold will be released once the engine has these changes.
     pub(crate) fn is_released(&self, engine: &Engine, checksum: &str) -> bool {
-        self.releases.contains(checksum) || engine.is_released(checksum)
+        self.releases.contains(checksum) || engine.guard().is_released(checksum)
     }
 }

@@ -6,7 +6,7 @@
 use std::iter::successors;
 
 use mcdns_dns::OwnerName;
-use mcdns_engine::{Engine, Explanation};
+use mcdns_engine::{Explanation, Inspector};
 use mcdns_model::{ObjectKey, RecordId, Resource, site::SiteRole};
 
 use crate::{Sites, agent_limits};
@@ -16,11 +16,11 @@ const MAX_AGENTS: usize = 3;
 
 impl Sites {
     /// Adds hints to an explanation of the engine.
-    pub fn explain(&self, engine: &Engine, mut explanation: Explanation) -> Explanation {
+    pub fn explain(&self, view: &Inspector<'_>, mut explanation: Explanation) -> Explanation {
         let record = explanation
             .record
             .as_ref()
-            .and_then(|_| name_and_wildcards(&explanation.name).find_map(|owner| engine.owner_of(&owner)));
+            .and_then(|_| name_and_wildcards(&explanation.name).find_map(|owner| view.owner_of(&owner)));
         for (key, conflict) in self.config.conflicts() {
             let spec = self.config.spec_at(key, &conflict.site);
             if spec.is_some_and(|spec| may_affect(key, spec, &explanation, record.as_ref())) {

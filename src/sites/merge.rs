@@ -180,7 +180,7 @@ impl Sites {
     /// Merges new `local` observations with the reports of all sites, and returns the input for the engine's next step.
     pub fn resolve(&mut self, engine: &Engine, mut local: Vec<Observation>, now: Timestamp) -> EngineChanges {
         let (roster, is_dirty) = (&self.roster, take(&mut self.is_dirty));
-        self.operations.observe_drains(&engine.options().system_namespace, &local);
+        self.operations.observe_drains(&engine.facts().options().system_namespace, &local);
         self.config.observe(roster, engine, &mut local, now);
         let mut changes = EngineChanges { observations: local, ..EngineChanges::default() };
         if is_dirty || self.config.is_due() {
@@ -248,7 +248,7 @@ impl Sites {
     pub fn header(&self, engine: &Engine) -> Option<SiteHeader> {
         let epoch = self.roster.own_link()?.epoch;
         let SiteOptions { name, settings, publishers, registries, .. } = self.roster.options().clone();
-        let region = engine.own_readings().values().find_map(|reading| match &reading.object.resource {
+        let region = engine.facts().own_readings().values().find_map(|reading| match &reading.object.resource {
             Resource::Cluster(fact) if fact.is_host => fact.region.clone(),
             _ => None,
         });
@@ -265,8 +265,8 @@ impl Sites {
             unlinked: self.roster.unlinked.clone(),
             is_complete: self.is_complete,
             cordons: self.operations.cordon_edits().clone(),
-            releases: engine.release_count(),
-            deletion_guard: (engine.deletion_guard().min_objects, engine.deletion_guard().percent),
+            releases: engine.guard().release_count(),
+            deletion_guard: (engine.guard().deletion_guard().min_objects, engine.guard().deletion_guard().percent),
         })
     }
 

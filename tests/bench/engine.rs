@@ -30,7 +30,7 @@ impl Computation {
     /// Names in the zone that have addresses.
     pub(crate) fn names(&self, apex: &str) -> anyhow::Result<usize> {
         let apex: OwnerName = apex.parse().context("the apex is no name")?;
-        let zone = self.0.snapshot().zone(&apex).context("the zone is not served")?;
+        let zone = self.0.default_view().snapshot().zone(&apex).context("the zone is not served")?;
         let has_addresses = |entry: &Entry| {
             entry.rrsets.iter().any(|rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA))
         };

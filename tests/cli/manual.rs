@@ -161,7 +161,7 @@ fn every_code_and_reason_in_the_rule_book_exists() {
     };
     let missing: Vec<_> = codes.iter().filter(|code| !elsewhere(code) && !written.contains(code)).collect();
     assert!(missing.is_empty(), "no rule says {missing:?}");
-    let source = read(&top().join("src/engine/records/status.rs"));
+    let source = read(&top().join("src/engine/inspect/status.rs"));
     for reason in
         rules.split('`').skip(1).step_by(2).filter_map(|word| word.split_once('/')).filter_map(|(condition, reason)| {
             (condition.ends_with("=True") || condition.ends_with("=False")).then_some(reason)

@@ -90,7 +90,7 @@ fn a_dnsendpoint_with_the_name_for_a_remote_record_is_served_unless_it_has_the_l
                 assert!(observations.iter().all(|one| one.key.is_shared(&system)));
                 engine.load(&observations, None);
             }
-            let verdict = engine.explain(&"a.example.com".parse().expect("a name")).verdict;
+            let verdict = engine.inspect().explain(&"a.example.com".parse().expect("a name")).verdict;
             assert_eq!(verdict.contains(name), is_served, "{verdict}");
         }
     }

@@ -22,6 +22,11 @@ struct Contents {
 
 /// Returns the modules on a cycle in the crate whose `lib.rs` is in `folder`, with the first one repeated at the end.
 pub(super) fn cycle(folder: &Path) -> anyhow::Result<Option<Vec<String>>> {
+    let graph = imports(folder)?;
+    Ok(graph.keys().find_map(|start| search(&graph, &mut vec![start.clone()], &mut BTreeSet::new())))
+}
+
+fn imports(folder: &Path) -> anyhow::Result<Graph> {
     let root = parse(&folder.join("lib.rs"))?;
     let mut exports = Vec::new();
     for item in &root.items {
@@ -41,7 +46,7 @@ pub(super) fn cycle(folder: &Path) -> anyhow::Result<Option<Vec<String>>> {
         root_names(&folder.join(module), 1, &mut names)?;
         graph.insert(module.clone(), names.iter().filter_map(origin).filter(|to| *to != module).cloned().collect());
     }
-    Ok(modules.iter().find_map(|start| search(&graph, &mut vec![start.clone()], &mut BTreeSet::new())))
+    Ok(graph)
 }
 
 /// Collects the names at the crate's root that a module and its children refer to.
@@ -141,6 +146,17 @@ mod tests {
         for text in ["use crate::{Second, b};", "use super::super::a::*;", "fn f() -> Vec<crate::a::First> { g() }"] {
             assert_eq!(cycle_with(text).as_deref(), Some("a b a"), "{text}");
         }
+    }
+
+    #[test]
+    fn each_part_of_the_engine_imports_only_earlier_ones() {
+        let parts = ["facts", "guard", "traffic", "layer", "inspect", "output", "engine", "simulation", "compat"];
+        let graph = imports(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../src/engine")).unwrap();
+        for (index, part) in parts.iter().enumerate() {
+            let later: Vec<_> = parts[index..].iter().filter(|other| graph[*part].contains(**other)).collect();
+            assert!(later.is_empty(), "{part} imports {later:?}");
+        }
+        assert!(parts[..6].iter().all(|part| graph["engine"].contains(*part)));
     }
 
     #[test]

@@ -115,10 +115,13 @@ impl DynamicZone {
         let (apex, names) = (self.store.apex.clone(), update.names());
         let targets = self.store.runtime.view(move |state| {
             let engine = state.engine();
-            if state.is_incomplete() || state.is_paused() || engine.snapshot().authoritative(&apex).is_none() {
+            if state.is_incomplete()
+                || state.is_paused()
+                || engine.default_view().snapshot().authoritative(&apex).is_none()
+            {
                 return Err(Rejection::new(ResponseCode::ServFail, "the zone is not completely loaded"));
             }
-            let target = |(name, types)| match engine.update_target(&apex, &name, &types) {
+            let target = |(name, types)| match engine.inspect().update_target(&apex, &name, &types) {
                 Some(target) => Ok((name, target)),
                 None => Err(Rejection::new(ResponseCode::NotZone, format!("{name} is not in the zone"))),
             };

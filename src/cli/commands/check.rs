@@ -125,7 +125,7 @@ fn check_directory(
         // The host may have the Domains and the clusters.
         findings.retain(|finding| finding.code != FindingCode::EmptyFederation);
     } else {
-        findings.extend(loaded.engine.diagnose_clients(&settings.client_options()));
+        findings.extend(loaded.engine.inspect().diagnose_clients(&settings.client_options()));
     }
     let has_unread_sources = has_host
         || settings.webhook.is_on()

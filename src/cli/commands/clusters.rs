@@ -82,8 +82,8 @@ pub(super) fn clusters(arguments: &Clusters, settings: &Settings, output: Output
 
 fn rows(engine: &Engine, live: &BTreeMap<String, KubeFedCluster>) -> Vec<Row> {
     let mut usage: BTreeMap<ClusterName, (usize, BTreeSet<LoadBalancerItem>)> = BTreeMap::new();
-    for key in engine.record_ids() {
-        for entry in engine.status_of(key).into_iter().flat_map(|status| status.clusters) {
+    for key in engine.inspect().record_ids() {
+        for entry in engine.inspect().status_of(key).into_iter().flat_map(|status| status.clusters) {
             if !entry.items.is_empty() {
                 let (records, targets) = usage.entry(entry.cluster).or_default();
                 *records += 1;
@@ -97,7 +97,7 @@ fn rows(engine: &Engine, live: &BTreeMap<String, KubeFedCluster>) -> Vec<Row> {
         let drains = drains.iter().filter(|drain| drain.cluster == *name).cloned().collect();
         Row { drains, ..row(name, state, live.get(&**name), *records, targets.len()) }
     };
-    engine.cluster_states().map(row).collect()
+    engine.facts().cluster_states().map(row).collect()
 }
 
 fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, records: usize, targets: usize) -> Row {

@@ -90,9 +90,9 @@ fn at_host(
         };
         let (engine, sites) = live::sites_at(&client, &namespace, settings).await.context(extent)?;
         let ordered = sites.operations.cordon_reason(cluster).map(str::to_owned);
-        let state = engine.cluster_states().find(|(name, _)| ***name == *cluster).map(|(_, state)| state);
+        let state = engine.facts().cluster_states().find(|(name, _)| ***name == *cluster).map(|(_, state)| state);
         if annotated.is_err() && state.is_none() && ordered.is_none() {
-            let help = suggestion(cluster, engine.cluster_states().map(|(name, _)| &**name), "clusters");
+            let help = suggestion(cluster, engine.facts().cluster_states().map(|(name, _)| &**name), "clusters");
             bail!("no linked site has a cluster {}\n  help: {help}", OneLine(cluster));
         }
         store.submit(&site, &[sites.operations.cordon_order(cluster, reason, now())]).await.context(extent)?;

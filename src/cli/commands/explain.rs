@@ -7,7 +7,8 @@ use http::Method;
 use mcdns_admin::explain::{Changed, ExplainedName, Question, RrsetText, in_views, with_answers};
 use mcdns_answer::clients::ClientMap;
 use mcdns_engine::{
-    AddressExplanation, ClusterExplanation, Engine, Explanation, PoolExplanation, RecordExplanation, TrafficExplanation,
+    AddressExplanation, ClusterExplanation, Engine, Explanation, PoolExplanation, RecordExplanation, ServedView,
+    TrafficExplanation,
 };
 use mcdns_model::{Timestamp, check::OneLine, traffic::AddressVerdict};
 use mcdns_publish::delegation::Delegation;
@@ -40,7 +41,7 @@ pub(super) fn explain(
         return history(arguments, settings, output);
     }
     let question = Question { name: &arguments.name, record_type: arguments.record_type, client: arguments.client };
-    let computed = |loaded: &load::Federation, knows_zones, explain: &dyn Fn(&Engine) -> Explanation| {
+    let computed = |loaded: &load::Federation, knows_zones, explain: &dyn Fn(&ServedView<'_>) -> Explanation| {
         let clients = Arc::new(client_map(&loaded.engine, settings, arguments.client, output));
         in_views(&loaded.engine, view, arguments.client, |engine| {
             let (mut explanation, views) = (explain(engine), publisher_views(settings));
@@ -91,7 +92,7 @@ pub(super) fn explain(
 fn client_map(engine: &Engine, settings: &Settings, client: Option<IpAddr>, output: Output) -> ClientMap {
     let file = settings.clients.geoip_database.value.as_deref().filter(|_| client.is_some());
     let geoip = file.and_then(|file| read_geoip(file).map_err(|finding| output.findings(&[finding.finding])).ok());
-    engine.client_map(&settings.client_options(), geoip.map(Arc::new))
+    engine.facts().client_map(&settings.client_options(), geoip.map(Arc::new))
 }
 
 fn render(explained: &ExplainedName, output: Output) -> String {

@@ -18,7 +18,7 @@ use kube::Client;
 use mcdns_api::KubeFedCluster;
 use mcdns_control::{holds, join::Failure};
 use mcdns_dns::OwnerName;
-use mcdns_engine::{Engine, Explanation, Options, SharedHolds, WrittenConditions};
+use mcdns_engine::{Engine, Explanation, Facts, Options, ServedView, SharedHolds, WrittenConditions};
 use mcdns_model::{
     ClusterName, Endpoint, EndpointsFact, HostAddressesFact, LoadBalancerItem, NamespacedName, Object, ObjectKey,
     Observation, RecordId, RecordKind, Resource, ResourceKind, Scope,
@@ -145,35 +145,34 @@ pub(super) fn load_with_conditions(
 /// This command does not read members, so it cannot tell why a cluster has no target. It shows the conditions that the
 /// leader has written to the record's status instead of computing them.
 pub(super) fn explain(
-    engine: &Engine,
+    view: &ServedView<'_>,
     sites: &Sites,
     name: &OwnerName,
     conditions: &WrittenConditions,
     settings: &Settings,
 ) -> Explanation {
-    let mut explanation = sites.explain(engine, engine.explain_from_statuses(name, conditions));
-    if explanation.record.is_none() && lacks_report(engine, settings) {
+    let mut explanation = sites.explain(view, view.explain_from_statuses(name, conditions));
+    if explanation.record.is_none() && lacks_report(view.facts(), settings) {
         explanation.hints.insert(0, format!("{UNREAD_MEMBERS}; {ASK_REPLICA}"));
     }
     explanation
 }
 
 /// Whether names may be discovered in members, and no report says which.
-fn lacks_report(engine: &Engine, settings: &Settings) -> bool {
-    engine.unread_workloads().next().is_some()
-        || !settings.discovery_options().sources.is_empty() && !engine.has_report()
+fn lacks_report(facts: &Facts, settings: &Settings) -> bool {
+    facts.unread_workloads().next().is_some() || !settings.discovery_options().sources.is_empty() && !facts.has_report()
 }
 
 /// Adds a cluster that may be in an inventory which this command does not read. The leader checks the name instead.
 pub(super) fn assume_cluster(engine: &mut Engine, name: &str, settings: &Settings, output: Output) {
     let has_inventories =
-        lacks_report(engine, settings) || settings.discovery_options().inventories.argocd_namespace.is_some();
-    if has_inventories && !engine.diagnose_drain(&Drain::new(name.into())).is_empty() {
+        lacks_report(engine.facts(), settings) || settings.discovery_options().inventories.argocd_namespace.is_some();
+    if has_inventories && !engine.inspect().diagnose_drain(&Drain::new(name.into())).is_empty() {
         output.say(&format!(
             "warning: there is no KubeFedCluster {}; the drain starts only if Karmada, Argo CD or another source has it",
             OneLine(name)
         ));
-        let key = ObjectKey::host(ResourceKind::Cluster, &engine.options().system_namespace, name);
+        let key = ObjectKey::host(ResourceKind::Cluster, &engine.facts().options().system_namespace, name);
         engine.load(&[observed(key, Resource::Cluster(Box::default()))], Some(now()));
     }
 }
@@ -196,12 +195,13 @@ fn compute(read: HostObjects, host: &Host, settings: &Settings) -> Result<Federa
     add_held_objects(&mut engine, holds);
     let resolved = load::resolve_once(&engine)?;
     engine.load(&resolved, Some(now()));
-    if lacks_report(&engine, settings) {
+    if lacks_report(engine.facts(), settings) {
         let note = Diagnostic::new(Reason::MemberUnread, UNREAD_MEMBERS).help(ASK_REPLICA);
         diagnostics.push(note.with_severity(Severity::Info));
     }
     // A host cluster may not have a federation yet.
-    diagnostics.extend(engine.diagnose().into_iter().filter(|finding| finding.code != FindingCode::EmptyFederation));
+    diagnostics
+        .extend(engine.inspect().diagnose().into_iter().filter(|finding| finding.code != FindingCode::EmptyFederation));
     Ok(Federation { sites, ..Federation::new(engine, diagnostics, BTreeMap::new()) })
 }
 
@@ -234,7 +234,7 @@ pub(super) fn emptied_by_cordon(
     add_held_objects(&mut engine, read.holds);
     let resolved = addresses_for_cordon(&engine, output)?;
     engine.load(&resolved, Some(now()));
-    if lacks_report(&engine, settings) {
+    if lacks_report(engine.facts(), settings) {
         output.say("warning: discovered names are not checked, because this command does not read members");
     }
     let update = engine.request_cordon(&cluster.into(), true, Some(now()));
@@ -243,7 +243,7 @@ pub(super) fn emptied_by_cordon(
 
 /// Load balancers may not resolve on this machine. Without views, it only matters that each has some address.
 fn addresses_for_cordon(engine: &Engine, output: Output) -> Result<Vec<Observation>> {
-    let hosts: std::collections::BTreeSet<String> = engine.host_names().map(ToString::to_string).collect();
+    let hosts: std::collections::BTreeSet<String> = engine.inspect().host_names().map(ToString::to_string).collect();
     if engine.views().is_empty() || hosts.is_empty() {
         let any = Resource::HostAddresses(HostAddressesFact { addresses: vec![[192, 0, 2, 1].into()], ttl: None });
         return Ok(hosts.iter().map(|name| observed(ObjectKey::host_addresses(name), any.clone())).collect());
@@ -268,7 +268,7 @@ pub(super) fn clusters(
     let read = read(host, settings, None, output)?;
     let (engine, ..) = read.engine(host, settings);
     let HostObjects { diagnostics, clusters, .. } = read;
-    if lacks_report(&engine, settings) {
+    if lacks_report(engine.facts(), settings) {
         output.say(&format!("warning: discovered names are not counted: {UNREAD_MEMBERS}"));
     }
     let findings: Vec<Finding> = diagnostics.into_iter().map(Finding::from).collect();
@@ -565,7 +565,7 @@ mod tests {
         assert!(note.severity == Severity::Info && note.message.contains("list Drain objects"), "{note:?}");
         let mut engine = Engine::new(options);
         engine.load(&read.observations, None);
-        let report = engine.report_policy(&NamespacedName::new("a", "web")).expect("a policy");
+        let report = engine.inspect().report_policy(&NamespacedName::new("a", "web")).expect("a policy");
         let view = &report.status.records[0].view;
         assert_eq!((view.addresses.len(), &view.active_pools), (2, &["us".into()].into()));
     }

@@ -74,7 +74,7 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<F
     }
     progress.finish_and_clear();
     report_unread_updates(settings, output);
-    diagnostics.extend(findings.into_iter().chain(engine.diagnose()));
+    diagnostics.extend(findings.into_iter().chain(engine.inspect().diagnose()));
     Ok(Federation::new(engine, diagnostics, batch.ignored))
 }
 
@@ -87,7 +87,7 @@ pub(super) fn report_unread_updates(settings: &Settings, output: Output) {
 
 /// Resolves the host names of all targets once, with the system's resolvers.
 pub(super) fn resolve_once(engine: &Engine) -> Result<Vec<Observation>> {
-    let wanted: std::collections::BTreeSet<String> = engine.host_names().map(ToString::to_string).collect();
+    let wanted: std::collections::BTreeSet<String> = engine.inspect().host_names().map(ToString::to_string).collect();
     if wanted.is_empty() {
         return Ok(Vec::new());
     }

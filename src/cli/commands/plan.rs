@@ -49,19 +49,15 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
     if let Some(to) = arguments.to.as_deref().filter(|to| !names.contains(to)) {
         bail!("there is no publisher {to}\n  help: the publishers are {}", names.join(", "));
     }
-    let (engine, views) = (Arc::new(loaded.engine), publisher_views(settings));
+    let (engine, views) = (loaded.engine, publisher_views(settings));
+    let with_engine: WithEngine = Arc::new(move |ask| ask(&engine));
     let (mut plans, mut failed, mut findings) = (Vec::new(), Vec::new(), loaded.diagnostics);
     let mut limitations = BTreeSet::new();
     single_thread_runtime()?.block_on(async {
         for one in destinations.iter().filter(|one| arguments.to.as_deref().is_none_or(|to| to == one.publisher.name()))
         {
-            let (engine, views, name) = (engine.clone(), views.clone(), one.publisher.name().to_owned());
-            let with_engine: WithEngine = Arc::new(move |ask| {
-                if let Some(view) = views.engine(&engine, &name) {
-                    ask(&view);
-                }
-            });
-            let source = EngineSource::new(with_engine.clone(), one.empty_levels);
+            let source =
+                EngineSource::new(with_engine.clone(), one.empty_levels).in_view(views.of(one.publisher.name()));
             for apex in &written_zones(one) {
                 let (_, leadership) = watch::channel(false);
                 let (publisher, manager, guard) = (one.publisher.clone(), manager.clone(), GuardOptions::default());

@@ -5,7 +5,7 @@ use mcdns_admin::internal::select_view;
 use mcdns_answer::master;
 use mcdns_control::desired::host_objects_in;
 use mcdns_dns::{OwnerName, Rrset};
-use mcdns_engine::Engine;
+use mcdns_engine::ServedView;
 
 use super::{Outcome, live, load, report_ignored};
 use crate::{
@@ -39,8 +39,8 @@ pub(super) fn print(arguments: &Records, view: Option<&str>, settings: &Settings
 }
 
 /// One master file for each zone, in canonical order of the apexes.
-fn zones(engine: &Engine, wanted: &[OwnerName]) -> Result<String> {
-    let mut served: Vec<_> = engine.snapshot().zones().collect();
+fn zones(view: &ServedView<'_>, wanted: &[OwnerName]) -> Result<String> {
+    let mut served: Vec<_> = view.snapshot().zones().collect();
     served.sort_by(|a, b| a.apex().cmp(b.apex()));
     for apex in wanted {
         if !served.iter().any(|zone| zone.apex() == apex) {
@@ -48,7 +48,7 @@ fn zones(engine: &Engine, wanted: &[OwnerName]) -> Result<String> {
             bail!("there is no zone {apex}\n  help: the zones are {}", all.join(", "));
         }
     }
-    let mut text = engine.view().map(|view| format!("; view {}\n", view.name)).unwrap_or_default();
+    let mut text = view.view().map(|view| format!("; view {}\n", view.name)).unwrap_or_default();
     for zone in served.into_iter().filter(|zone| wanted.is_empty() || wanted.contains(zone.apex())) {
         if !text.is_empty() {
             text.push('\n');

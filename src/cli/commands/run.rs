@@ -63,8 +63,10 @@ pub(super) fn run(
             let mut zones: Vec<String> = store.load().zones().map(|zone| zone.apex().to_string()).collect();
             zones.sort();
             let zones = if zones.is_empty() { "no zone yet".to_owned() } else { zones.join(", ") };
-            let mut facts =
-                vec![("serving", format!("{zones}: {}", plural(state.engine().record_ids().count(), "record")))];
+            let mut facts = vec![(
+                "serving",
+                format!("{zones}: {}", plural(state.engine().inspect().record_ids().count(), "record")),
+            )];
             facts.extend(server.describe_listeners(settings).into_iter().map(|listener| ("on", listener)));
             facts.extend((!to.is_empty()).then(|| ("to", to.join(", "))));
             let scheme = if settings.admin_access.tls().is_some() { "https" } else { "http" };

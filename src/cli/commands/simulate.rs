@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use http::Method;
 use mcdns_admin::internal::{Topology, describe_estimates};
-use mcdns_engine::{Engine, Scenario, SimulatedName, SimulatedOutcome, Simulation, Survival};
+use mcdns_engine::{Engine, Scenario, SimulatedName, SimulatedOutcome, Simulation, Simulator, Survival};
 use mcdns_model::{ClusterName, check::OneLine};
 use mcdns_sites::Sites;
 
@@ -56,7 +56,7 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
 pub(super) fn offline(engine: &Engine, sites: &Sites, scenario: &Scenario, settings: &Settings) -> Result<Simulation> {
     let (destinations, _) = destinations(settings);
     Ok(Topology::of(sites).simulate(
-        engine.simulator(),
+        Simulator::new(engine),
         scenario,
         settings.kubernetes.until_unready(),
         &destinations,

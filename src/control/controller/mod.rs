@@ -267,7 +267,7 @@ impl Controller {
 
 impl Subscriber for Controller {
     fn commit(&mut self, commit: &Commit, state: &State) {
-        self.gate.await_restore(state.engine().awaits_restore());
+        self.gate.await_restore(state.engine().guard().awaits_restore());
         self.gate.await_probes(state.awaits_probes());
         let was_open = self.gate.is_open();
         while let Ok(event) = self.events.try_recv() {
@@ -277,7 +277,7 @@ impl Subscriber for Controller {
         let leadership = self.leadership.borrow().clone();
         let role = Role { leads: leadership.may_write().is_some(), may_publish: self.gate.is_open_for_zones() };
         let replica = holds::Replica {
-            revision: state.engine().holds_revision(),
+            revision: state.engine().guard().holds_revision(),
             may_write: self.writing.is_some() && role.may_publish && !state.is_paused(),
             leads: role.leads,
         };
@@ -294,7 +294,7 @@ impl Subscriber for Controller {
             }
             let lacked = std::mem::replace(&mut writing.lacked_configuration, !state.may(Action::AddTargets));
             if opened || lacked != writing.lacked_configuration || updates.iter().any(|update| update.all_records) {
-                writing.writer.queue_records(state.engine().record_ids().cloned(), Urgency::Status);
+                writing.writer.queue_records(state.engine().inspect().record_ids().cloned(), Urgency::Status);
             }
             if !commit.statuses.is_empty() {
                 writing.writer.queue_records(commit.statuses.iter().cloned(), Urgency::Status);
@@ -352,7 +352,7 @@ impl Writing {
         // A finding with a position is about a file, not about an object in the host.
         let findings = findings.into_iter().filter(|finding| finding.place.is_none());
         findings
-            .filter(|finding| !finding.key().is_some_and(|key| state.engine().is_remote_object(key)))
+            .filter(|finding| !finding.key().is_some_and(|key| state.engine().facts().is_remote_object(key)))
             .filter_map(|finding| Notice::from_diagnostic(finding, &self.lease_object))
             .for_each(|notice| self.writer.tell(notice));
     }
@@ -376,7 +376,8 @@ impl Writing {
         // A discovered record may have won or lost its name, which only its policy's status can show.
         let rivals =
             commit.updates.iter().flat_map(|update| &update.records).filter(|record| record.workload().is_some());
-        let policies = commit.statuses.iter().chain(rivals).filter_map(|record| engine.governing_policy(record));
+        let policies =
+            commit.statuses.iter().chain(rivals).filter_map(|record| engine.traffic().governing_policy(record));
         touched.extend(policies.chain(&commit.traffic.policies).cloned().map(TrafficObject::Policy));
         touched.extend(commit.traffic.drains.iter().map(|name| TrafficObject::drain(engine, name)));
         if !touched.is_empty() {
@@ -416,7 +417,7 @@ impl Writing {
     }
 
     fn update_held(&mut self, state: &State) {
-        let held = state.engine().held_record_ids();
+        let held = state.engine().guard().held_record_ids();
         if held != self.held {
             self.writer.note_held(held.difference(&self.held).cloned());
             self.held = held;
@@ -426,7 +427,7 @@ impl Writing {
     /// Queues SOA serials for writing to Domains.
     fn write_serials(&self, commit: &Commit, state: &State) {
         let zones = commit.serials.iter().map(|(domain, published)| PublishedZone {
-            domain: NamespacedName::new(&state.engine().options().system_namespace, domain),
+            domain: NamespacedName::new(&state.engine().facts().options().system_namespace, domain),
             serial: published.serial.0,
             digest: published.digest_text(),
         });

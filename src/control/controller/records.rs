@@ -6,7 +6,7 @@ use std::{
 };
 
 use mcdns_api::{Condition, DnsEndpoint, EndpointItem};
-use mcdns_engine::Engine;
+use mcdns_engine::ServedView;
 use mcdns_model::{
     NamespacedName, RecordId, ResourceKind, Scope,
     check::Diagnostic,
@@ -20,8 +20,8 @@ use super::superseded;
 use crate::{
     RecordObjects, Stage, Urgency,
     desired::{
-        DesiredState, DiscoveredEndpoints, amended_items, discovered_endpoints, endpoint_view, objects_of,
-        with_refusal, without_additions,
+        DesiredState, DiscoveredEndpoints, amended_items, endpoint_view, objects_of, with_refusal, without_additions,
+        workload_endpoints,
     },
     domain_conditions, refuse_domain,
     traffic::{self, TrafficObject, TrafficStatus},
@@ -43,7 +43,8 @@ impl DesiredRecords {
     /// The conditions of all Domains, including those of their zones at publishers.
     pub(super) fn domain_conditions(&self, state: &State) -> BTreeMap<NamespacedName, Vec<Condition>> {
         let mut domains = domain_conditions(state.engine());
-        domains.retain(|name, _| !state.engine().is_remote_object(&ResourceKind::Domain.key(Scope::Host, name)));
+        domains
+            .retain(|name, _| !state.engine().facts().is_remote_object(&ResourceKind::Domain.key(Scope::Host, name)));
         let discovery = "the zone may have discovered names, which other servers take from the SiteReport";
         let traffic = "the host has TrafficPolicies or Drains, which a new server must read before it answers";
         let markers = [
@@ -52,7 +53,7 @@ impl DesiredRecords {
                 "SourcesEnabled",
                 discovery,
             )),
-            state.engine().host_manages_traffic().then_some((TRAFFIC_CONDITION, "InUse", traffic)),
+            state.engine().facts().host_manages_traffic().then_some((TRAFFIC_CONDITION, "InUse", traffic)),
         ];
         for (name, conditions) in &mut domains {
             let generation = conditions.first().and_then(|one| one.observed_generation);
@@ -64,7 +65,8 @@ impl DesiredRecords {
                 observed_generation: generation,
                 last_transition_time: None,
             }));
-            let Some((apex, publishing)) = state.engine().apex_of(&name.name).zip(self.runtime.publishing()) else {
+            let Some((apex, publishing)) = state.engine().inspect().apex_of(&name.name).zip(self.runtime.publishing())
+            else {
                 continue;
             };
             let published = publishing.zone_conditions(apex).into_iter().map(published_condition);
@@ -84,17 +86,17 @@ impl DesiredRecords {
 
     fn render(&self, key: &RecordId, state: &State) -> Option<RecordObjects> {
         let engine = state.engine();
-        if engine.record_object(key).is_some_and(|record| record.origin.is_some()) {
+        if engine.facts().record_object(key).is_some_and(|record| record.origin.is_some()) {
             // A record from a file has nothing to write to.
             return None;
         }
         let published = self.runtime.publishing().map(|publishing| publishing.record_conditions(engine, key));
         let published = published.into_iter().flatten().map(published_condition).collect();
         let objects = objects_of(engine, self.endpoint_view.as_deref(), key, &self.groups, published);
-        let objects = objects.filter(|_| engine.record_object(key).is_some_and(|record| !record.is_remote()));
+        let objects = objects.filter(|_| engine.facts().record_object(key).is_some_and(|record| !record.is_remote()));
         let objects = superseded::mark_record(objects, state, key, &self.groups)
             .map(|one| RecordObjects { unsettled: one.unsettled || !state.may(Action::AddTargets), ..one });
-        if engine.is_record_settling(key) {
+        if engine.guard().is_record_settling(key) {
             // Kubernetes may be deleting its DNSEndpoints. They are written again only if the deletion is held.
             return objects.map(|objects| RecordObjects { endpoints: Vec::new(), ..objects });
         }
@@ -111,10 +113,10 @@ impl DesiredRecords {
         self.runtime.blocking_view(move |state| this.is_complete().then(|| read(&this, state)))?
     }
 
-    /// Like [`DesiredRecords::view`], with the engine that the DNSEndpoints come from.
+    /// Like [`DesiredRecords::view`], with the view that the DNSEndpoints come from.
     fn endpoints<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&Self, &State, &Engine) -> T + Send + 'static,
+        read: impl FnOnce(&Self, &State, &ServedView<'_>) -> T + Send + 'static,
     ) -> Option<T> {
         self.view(|this, state| {
             endpoint_view(state.engine(), this.endpoint_view.as_deref()).map(|engine| read(this, state, &engine))
@@ -132,7 +134,7 @@ impl DesiredState for DesiredRecords {
         let keys = self.view(|this, state| {
             let refused = state.diagnostics_of(this.source).iter().filter_map(Diagnostic::refused_record);
             let superseded = superseded::keys(state).filter_map(RecordId::of);
-            refused.chain(superseded).chain(state.engine().record_ids().cloned()).collect::<BTreeSet<_>>()
+            refused.chain(superseded).chain(state.engine().inspect().record_ids().cloned()).collect::<BTreeSet<_>>()
         });
         keys.into_iter().flatten().collect()
     }
@@ -143,16 +145,15 @@ impl DesiredState for DesiredRecords {
 
     fn discovered(&self, name: &str) -> DiscoveredEndpoints {
         let name = name.to_owned();
-        let wanted =
-            self.endpoints(move |this, state, engine| match discovered_endpoints(engine, &name, &this.groups) {
-                Some(DiscoveredEndpoints::Wanted { endpoints, .. }) if !state.may(Action::AddTargets) => {
-                    DiscoveredEndpoints::Wanted { endpoints, unsettled: true }
-                }
-                Some(wanted) => wanted,
-                None if has_local_copy(state, &name) => DiscoveredEndpoints::Gone,
-                None if !state.role().may_publish || !state.may(Action::Delete) => DiscoveredEndpoints::Unread,
-                None => DiscoveredEndpoints::Gone,
-            });
+        let wanted = self.endpoints(move |this, state, engine| match workload_endpoints(engine, &name, &this.groups) {
+            Some(DiscoveredEndpoints::Wanted { endpoints, .. }) if !state.may(Action::AddTargets) => {
+                DiscoveredEndpoints::Wanted { endpoints, unsettled: true }
+            }
+            Some(wanted) => wanted,
+            None if has_local_copy(state, &name) => DiscoveredEndpoints::Gone,
+            None if !state.role().may_publish || !state.may(Action::Delete) => DiscoveredEndpoints::Unread,
+            None => DiscoveredEndpoints::Gone,
+        });
         wanted.unwrap_or(DiscoveredEndpoints::Unknown)
     }
 
@@ -203,7 +204,7 @@ impl DesiredState for DesiredRecords {
 /// Whether a DNSEndpoint in the system namespace is that of a record object that the host now has.
 fn has_local_copy(state: &State, endpoint: &str) -> bool {
     let record = RecordId::of_system_endpoint(endpoint);
-    record.is_some_and(|record| state.engine().record_object(&record).is_some_and(|object| !object.is_remote()))
+    record.is_some_and(|record| state.engine().facts().record_object(&record).is_some_and(|object| !object.is_remote()))
 }
 
 /// The condition of a record or a zone at a publisher, without times.

@@ -181,7 +181,7 @@ impl Sharing {
         if !replica.may_write {
             return Ok(stored.version);
         }
-        let Some(own) = self.runtime.view(|state| state.engine().shared_holds()).await else {
+        let Some(own) = self.runtime.view(|state| state.engine().inspect().shared_holds()).await else {
             return Ok(stored.version);
         };
         let checksums: Vec<String> = own.checksums().map(str::to_owned).collect();

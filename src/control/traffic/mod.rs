@@ -61,7 +61,7 @@ struct Report {
 impl TrafficObject {
     /// The Drain of this name in the system namespace.
     pub fn drain(engine: &Engine, name: &str) -> Self {
-        Self::Drain(NamespacedName::new(&engine.options().system_namespace, name))
+        Self::Drain(NamespacedName::new(&engine.facts().options().system_namespace, name))
     }
 
     /// Returns the object of the host whose spec a finding refuses.
@@ -94,7 +94,7 @@ impl TrafficObject {
     ) -> Option<TrafficStatus> {
         let report = match self {
             Self::Policy(name) => Report::of_policy(engine, name, limitations),
-            Self::Drain(name) if name.namespace == engine.options().system_namespace => {
+            Self::Drain(name) if name.namespace == engine.facts().options().system_namespace => {
                 Report::of_drain(engine, name, now)
             }
             Self::Drain(_) => return None,
@@ -123,7 +123,7 @@ impl TrafficObject {
             spec: Value::Null,
             conditions: Vec::new(),
             is_published: false,
-            schedule: match (self, engine.host_resource(ResourceKind::DrainStatus, self.name())) {
+            schedule: match (self, engine.facts().host_resource(ResourceKind::DrainStatus, self.name())) {
                 (Self::Drain(_), Some(Resource::DrainStatus(status))) => Some(DrainStatus::clone(status)),
                 _ => None,
             },
@@ -137,7 +137,9 @@ impl TrafficObject {
     /// Adds the urgency of its status: only conditions can wait.
     pub(crate) fn with_urgency(self, engine: &Engine) -> (Self, Urgency) {
         let is_urgent = match &self {
-            Self::Policy(name) => engine.policy_health(name).is_some_and(|status| !is_published(engine, name, &status)),
+            Self::Policy(name) => {
+                engine.inspect().policy_health(name).is_some_and(|status| !is_published(engine, name, &status))
+            }
             Self::Drain(_) => true,
         };
         (self, if is_urgent { Urgency::Answers } else { Urgency::Status })
@@ -180,7 +182,7 @@ impl Report {
         name: &NamespacedName,
         limitations: impl FnOnce(&NamespacedName) -> Vec<String>,
     ) -> Option<Self> {
-        let mut report = engine.report_policy(name)?;
+        let mut report = engine.inspect().report_policy(name)?;
         let limitations = limitations(name);
         let (reason, message) = if limitations.is_empty() {
             ("FullyExpressed", "every output expresses the whole policy".to_owned())
@@ -200,9 +202,9 @@ impl Report {
     }
 
     fn of_drain(engine: &Engine, name: &NamespacedName, now: Timestamp) -> Option<Self> {
-        let report = engine.report_drain(&name.name, Some(now))?;
+        let report = engine.inspect().report_drain(&name.name, Some(now))?;
         let object = report.object?;
-        let schedule = match engine.host_resource(ResourceKind::DrainStatus, name) {
+        let schedule = match engine.facts().host_resource(ResourceKind::DrainStatus, name) {
             Some(Resource::DrainStatus(status)) => Some(DrainStatus::clone(status)),
             _ => None,
         };
@@ -291,14 +293,15 @@ pub(crate) fn for_any_crd(status: &Value, stored: &Value) -> Value {
 /// Returns every TrafficPolicy and Drain, refused ones included. `findings` are those of the host's source.
 pub(crate) fn objects(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficObject, Urgency)> {
     let mut objects: BTreeSet<_> = findings.iter().filter_map(TrafficObject::refused_by).collect();
-    objects.extend(engine.policy_names().cloned().map(TrafficObject::Policy));
-    objects.extend(engine.drain_names().map(|name| TrafficObject::drain(engine, name)));
+    objects.extend(engine.traffic().policy_names().cloned().map(TrafficObject::Policy));
+    objects.extend(engine.traffic().drain_names().map(|name| TrafficObject::drain(engine, name)));
     objects.into_iter().map(|object| object.with_urgency(engine)).collect()
 }
 
 /// Returns the Event for a change of a record's active tiers; `None` if its policy is not in the host.
 pub(crate) fn notice(engine: &Engine, record: &RecordId, event: &TrafficEvent) -> Option<Notice> {
-    let object = engine.policy_object(&event.policy).filter(|object| object.origin.is_none() && !object.is_remote())?;
+    let object =
+        engine.facts().policy_object(&event.policy).filter(|object| object.origin.is_none() && !object.is_remote())?;
     let (reason, is_warning, what) = match event.kind {
         TrafficEventKind::Failover => ("FailedOver", true, "failed over to a less preferred tier"),
         TrafficEventKind::Failback => ("FailedBack", false, "returned to a preferred tier"),
@@ -319,7 +322,7 @@ pub(crate) fn notice(engine: &Engine, record: &RecordId, event: &TrafficEvent) -
 
 /// Whether the watch has returned these verdicts of a policy.
 fn is_published(engine: &Engine, name: &NamespacedName, status: &PolicyStatus) -> bool {
-    match engine.host_resource(ResourceKind::PolicyStatus, name) {
+    match engine.facts().host_resource(ResourceKind::PolicyStatus, name) {
         Some(Resource::PolicyStatus(published)) => published == status,
         _ => status.is_empty(),
     }

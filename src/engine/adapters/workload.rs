@@ -23,7 +23,7 @@ const DISCOVERED: ClaimRules = ClaimRules {
 /// One application across all clusters: the names that it claims, and its exports.
 #[derive(Clone, Copy)]
 pub(crate) struct Workload<'a> {
-    model: &'a ViewedModel,
+    model: ViewedModel<'a>,
     adapter: Adapter<'a>,
 }
 
@@ -33,21 +33,21 @@ enum Adapter<'a> {
     Discovery(&'a RecordId, &'a Discovered),
 }
 
-impl ViewedModel {
+impl<'a> ViewedModel<'a> {
     /// Returns all workloads of the view, including those without a claim.
-    pub(crate) fn workloads(&self) -> impl Iterator<Item = Workload<'_>> {
+    pub(crate) fn workloads(self) -> impl Iterator<Item = Workload<'a>> {
         let objects = self.services.iter().map(Objects::service).chain(self.ingresses.iter().map(Objects::ingress));
         let discovered = self.discovered.iter().map(|(id, discovered)| Adapter::Discovery(id, discovered));
-        objects.map(Adapter::KubeFed).chain(discovered).filter_map(|adapter| self.admit(adapter))
+        objects.map(Adapter::KubeFed).chain(discovered).filter_map(move |adapter| self.admit(adapter))
     }
 
     /// Returns the shared host that a record is a member of.
-    pub(crate) fn shared_host_of(&self, id: &RecordId) -> Option<&SharedHost> {
+    pub(crate) fn shared_host_of(self, id: &RecordId) -> Option<&'a SharedHost> {
         self.shared_hosts.get(id.host()?).filter(|shared| shared.members.contains_key(id))
     }
 
     /// Returns the workload of a record.
-    pub(crate) fn workload(&self, id: &RecordId) -> Option<Workload<'_>> {
+    pub(crate) fn workload(self, id: &RecordId) -> Option<Workload<'a>> {
         let adapter = match id.requester {
             Requester::Object(RecordKind::Service) => {
                 Adapter::KubeFed(Objects::service(self.services.get_key_value(&id.name)?))
@@ -63,7 +63,7 @@ impl ViewedModel {
         self.admit(adapter)
     }
 
-    fn admit<'a>(&'a self, adapter: Adapter<'a>) -> Option<Workload<'a>> {
+    fn admit(self, adapter: Adapter<'a>) -> Option<Workload<'a>> {
         let is_admitted = match adapter {
             Adapter::KubeFed(objects) => self.admits(objects.record.and_then(|record| record.views.as_ref())),
             Adapter::Discovery(_, discovered) => self.admits_workload(discovered),
@@ -147,7 +147,7 @@ impl<'a> Workload<'a> {
     pub(crate) fn export_in(self, cluster: &ClusterName) -> Lookup<Export<&'a [LoadBalancerItem]>> {
         match self.adapter {
             Adapter::KubeFed(objects) => {
-                self.model.look_up(cluster, objects.member_kinds()[0], || objects.export(self.model, cluster))
+                self.model.look_up(cluster, objects.member_kinds()[0], || objects.export(*self.model, cluster))
             }
             // Karmada, ErieCanal and Nacos give addresses in clusters that are not read.
             Adapter::Discovery(_, discovered) => match self.effective(discovered).in_cluster(cluster) {
@@ -177,8 +177,8 @@ impl<'a> Workload<'a> {
         let count = |ready: usize| u32::try_from(ready).unwrap_or(u32::MAX);
         let (endpoints, by_host) = match self.adapter {
             Adapter::KubeFed(objects) => (
-                objects.export(self.model, cluster).and_then(|export| export.endpoints),
-                objects.ready_by_host(self.model, cluster, services),
+                objects.export(*self.model, cluster).and_then(|export| export.endpoints),
+                objects.ready_by_host(*self.model, cluster, services),
             ),
             Adapter::Discovery(_, discovered) => (
                 self.model.export_of(self.effective(discovered), cluster).and_then(|found| found.export.endpoints),
@@ -199,14 +199,14 @@ impl<'a> Workload<'a> {
         let mut keys = self.objects().map(Objects::host_inputs).unwrap_or_default();
         for Exported { key, .. } in self.contributors().into_iter().flat_map(Discovered::exports) {
             keys.push(key.clone());
-            keys.extend(discovery.inputs(key, self.model));
+            keys.extend(discovery.inputs(key, *self.model));
         }
         keys
     }
 
     /// Returns the keys of the objects that its export in a member is derived from on demand.
     pub(crate) fn inputs_in(self, cluster: &ClusterName) -> Vec<ObjectKey> {
-        self.objects().map(|objects| objects.member_inputs(self.model, cluster)).unwrap_or_default()
+        self.objects().map(|objects| objects.member_inputs(*self.model, cluster)).unwrap_or_default()
     }
 
     /// Names the one object that could export it in a cluster, if there is only one.

@@ -37,7 +37,7 @@ struct Views {
 impl Engine {
     /// See [`Engine::unsettled_names`].
     pub fn waiting_names(&mut self) -> Arc<crate::WaitingNames> {
-        self.unsettled_names()
+        self.released_view().unsettled_names()
     }
 
     /// Like [`Engine::load`].
@@ -97,14 +97,16 @@ impl Engine {
 
     /// Like [`Engine::probe_results`].
     pub fn probes(&self) -> impl Iterator<Item = (&ProbeKey, Option<&ProbeResult>)> {
-        self.probe_results().map(|(probe, result)| (&probe.key, result))
+        self.traffic().probe_results().map(|(probe, result)| (&probe.key, result))
     }
 
     /// Like [`Engine::apply_probes`]. A result applies whatever the `retryInterval`.
     pub fn observe_probes(&mut self, results: Vec<(ProbeKey, ProbeResult)>, now: Option<Timestamp>) -> Update {
         let by_key = BTreeMap::from_iter(results);
-        let results =
-            self.probe_results().filter_map(|(probe, _)| Some((probe.clone(), by_key.get(&probe.key)?.clone())));
+        let results = self
+            .traffic()
+            .probe_results()
+            .filter_map(|(probe, _)| Some((probe.clone(), by_key.get(&probe.key)?.clone())));
         let results = results.collect();
         self.apply_probes(results, &[].into(), now).into()
     }
@@ -116,118 +118,118 @@ impl Engine {
 
     /// Like [`Engine::names_changed_by`].
     pub fn changed_names(&self, update: &Update) -> BTreeMap<OwnerName, ChangedNames> {
-        self.names_changed_by(&update.into())
+        self.released_view().names_changed_by(&update.into())
     }
 
     /// Like [`Engine::status_of`].
     pub fn record_status(&self, key: &RecordKey) -> Option<RecordStatus> {
-        self.status_of(&key.into())
+        self.inspect().status_of(&key.into())
     }
 
     /// Like [`Engine::summary_of`].
     pub fn record_summary(&self, key: &RecordKey) -> Option<RecordSummary> {
-        self.summary_of(&key.into())
+        self.inspect().summary_of(&key.into())
     }
 
     /// Like [`Engine::pools_of`].
     pub fn record_pools(&self, key: &RecordKey) -> Option<Vec<ReportedPool>> {
-        self.pools_of(&key.into())
+        self.inspect().pools_of(&key.into())
     }
 
     /// Like [`Engine::endpoints_of`].
     pub fn endpoints(&self, key: &RecordKey) -> Option<Vec<EndpointRrset>> {
-        self.endpoints_of(&key.into())
+        self.released_view().endpoints_of(&key.into())
     }
 
     /// Like [`Engine::names_by_zone`].
     pub fn names_of_record(&self, record: &RecordKey) -> BTreeMap<OwnerName, Vec<OwnerName>> {
-        self.names_by_zone(&record.into())
+        self.inspect().names_by_zone(&record.into())
     }
 
     /// Like [`Engine::owner_of`].
     pub fn record_at(&self, name: &OwnerName) -> Option<RecordKey> {
-        self.owner_of(name).as_ref().map(Into::into)
+        self.inspect().owner_of(name).as_ref().map(Into::into)
     }
 
     /// Like [`Engine::is_record_held`].
     pub fn is_held(&self, key: &RecordKey) -> bool {
-        self.is_record_held(&key.into())
+        self.guard().is_record_held(&key.into())
     }
 
     /// Like [`Engine::is_record_settling`].
     pub fn is_settling(&self, key: &RecordKey) -> bool {
-        self.is_record_settling(&key.into())
+        self.guard().is_record_settling(&key.into())
     }
 
     /// Like [`Engine::awaits_resolver`].
     pub fn is_unsettled(&self, key: &RecordKey) -> bool {
-        self.awaits_resolver(&key.into())
+        self.inspect().awaits_resolver(&key.into())
     }
 
     /// Like [`Engine::held_record_ids`].
     pub fn held_records(&self) -> BTreeSet<RecordKey> {
-        convert(&self.held_record_ids())
+        convert(&self.guard().held_record_ids())
     }
 
     /// Like [`Engine::records_written_to`].
     pub fn records_in_endpoint(&self, endpoint: &str) -> Vec<RecordKey> {
-        convert(&self.records_written_to(endpoint))
+        convert(&self.inspect().records_written_to(endpoint))
     }
 
     /// Like [`Engine::governing_policy`].
     pub fn policy_of(&self, record: &RecordKey) -> Option<&NamespacedName> {
-        self.governing_policy(&record.into())
+        self.traffic().governing_policy(&record.into())
     }
 
     /// Like [`Engine::records_governed_by`].
     pub fn governed_records(&self, name: &NamespacedName) -> BTreeSet<RecordKey> {
-        convert(&self.records_governed_by(name))
+        convert(&self.inspect().records_governed_by(name))
     }
 
     /// Like [`Engine::policy`].
     pub fn policy_spec(&self, name: &NamespacedName) -> Option<&Arc<TrafficPolicy>> {
-        self.policy(name).map(|policy| &policy.spec)
+        self.facts().policy(name).map(|policy| &policy.spec)
     }
 
     /// Like [`Engine::policy_health`].
     pub fn policy_status(&self, name: &NamespacedName) -> Option<PolicyStatus> {
-        self.policy_health(name).as_ref().map(Into::into)
+        self.inspect().policy_health(name).as_ref().map(Into::into)
     }
 
     /// Like [`Engine::report_policy`].
     pub fn policy_report(&self, name: &NamespacedName) -> Option<PolicyReport> {
-        self.report_policy(name).map(Into::into)
+        self.inspect().report_policy(name).map(Into::into)
     }
 
     /// Like [`Engine::report_drain`].
     pub fn drain_report(&self, name: &str, now: Option<Timestamp>) -> Option<DrainReport> {
-        self.report_drain(name, now).map(Into::into)
+        self.inspect().report_drain(name, now).map(Into::into)
     }
 
     /// Like [`Engine::diagnose`].
     pub fn diagnostics(&self) -> Vec<Diagnostic> {
-        convert(&self.diagnose())
+        convert(&self.inspect().diagnose())
     }
 
     /// Like [`Engine::diagnose`].
     pub fn findings(&self) -> Vec<Finding> {
-        self.diagnose().into_iter().map(Finding::from).collect()
+        self.inspect().diagnose().into_iter().map(Finding::from).collect()
     }
 
     /// Like [`Engine::diagnose_clients`].
     pub fn client_findings(&self, options: &ClientOptions) -> Vec<Finding> {
-        self.diagnose_clients(options).into_iter().map(Finding::from).collect()
+        self.inspect().diagnose_clients(options).into_iter().map(Finding::from).collect()
     }
 
     /// Like [`Engine::diagnose_drain`].
     pub fn drain_problems(&self, drain: &Drain) -> Vec<(&'static str, Finding)> {
-        self.diagnose_drain(drain).into_iter().map(|(reason, one)| (reason, one.finding)).collect()
+        self.inspect().diagnose_drain(drain).into_iter().map(|(reason, one)| (reason, one.finding)).collect()
     }
 
     /// Like [`Engine::names_emptied_by`].
     pub fn emptied_names<'u>(&self, update: &'u Update) -> Vec<&'u OwnerName> {
         let successor = update.into();
-        let emptied: BTreeSet<_> = self.names_emptied_by(&successor).into_iter().collect();
+        let emptied: BTreeSet<_> = self.inspect().names_emptied_by(&successor).into_iter().collect();
         update.changes.iter().map(|NameChange { owner, .. }| owner).filter(|owner| emptied.contains(owner)).collect()
     }
 
@@ -245,19 +247,19 @@ impl Engine {
 
     /// Like [`Engine::record_object`].
     pub fn object(&self, key: &RecordKey) -> Option<&Object> {
-        let convert = || self.record_object(&key.into()).map(|object| Object::from(&**object));
+        let convert = || self.facts().record_object(&key.into()).map(|object| Object::from(&**object));
         self.released_records().get(key)?.get_or_init(convert).as_ref()
     }
 
     /// Like [`Engine::cluster_states`].
     pub fn clusters(&self) -> impl Iterator<Item = (&ClusterName, &ClusterState)> {
-        let convert = || self.cluster_states().map(|(name, state)| (name.clone(), state.into())).collect();
+        let convert = || self.facts().cluster_states().map(|(name, state)| (name.clone(), state.into())).collect();
         self.released().clusters.get_or_init(convert).iter()
     }
 
     /// Like [`Engine::domain_statuses`].
     pub fn domain_conditions(&self) -> BTreeMap<NamespacedName, (&Object, Vec<RecordCondition>)> {
-        let statuses = self.domain_statuses();
+        let statuses = self.inspect().domain_statuses();
         let convert = || statuses.iter().map(|(name, (object, _))| (name.clone(), Object::from(&***object))).collect();
         let objects = self.released().domains.get_or_init(convert).values();
         statuses
@@ -270,7 +272,7 @@ impl Engine {
     /// Like [`Engine::dns_endpoints`]. Read the entries with [`unpack_endpoints`](mcdns_model::compat::unpack_endpoints).
     pub fn foreign_objects(&self) -> impl Iterator<Item = (&NamespacedName, &[ForeignRrset])> {
         let convert = || {
-            let objects = self.model.foreign.iter().map(|(id, object)| (ObjectKey::from(&id.key()), object));
+            let objects = self.facts().model().foreign.iter().map(|(id, object)| (ObjectKey::from(&id.key()), object));
             objects
                 .map(|(ObjectKey { namespace, name, .. }, object)| {
                     (NamespacedName { namespace, name }, (&object.resource).into())
@@ -284,14 +286,16 @@ impl Engine {
 
     /// Like [`Engine::objects_by_hold`].
     pub fn held_objects(&self) -> BTreeMap<&str, Vec<&ObjectKey>> {
-        let all = || self.objects_by_hold().into_iter().map(|(hold, keys)| (hold.to_owned(), convert(keys))).collect();
+        let all = || {
+            self.guard().objects_by_hold().into_iter().map(|(hold, keys)| (hold.to_owned(), convert(keys))).collect()
+        };
         self.released().held.get_or_init(all).iter().map(|(hold, keys)| (&**hold, keys.iter().collect())).collect()
     }
 
     /// Like [`Engine::host_resource`].
     pub fn extension(&self, kind: ExtensionKind, name: &NamespacedName) -> Option<&Extension> {
         let convert = || {
-            let objects = self.model.generic_objects().filter(|(_, scope, ..)| **scope == Scope::Host);
+            let objects = self.facts().model().generic_objects().filter(|(_, scope, ..)| **scope == Scope::Host);
             let extensions = objects.filter_map(|(kind, _, name, object)| {
                 Some((
                     (ExtensionKind::of_successor(kind)?, name.clone()),
@@ -306,7 +310,7 @@ impl Engine {
     fn released_records(&self) -> &BTreeMap<RecordKey, OnceLock<Option<Object>>> {
         self.released()
             .records
-            .get_or_init(|| self.record_ids().map(|record| (record.into(), OnceLock::new())).collect())
+            .get_or_init(|| self.inspect().record_ids().map(|record| (record.into(), OnceLock::new())).collect())
     }
 
     fn released(&self) -> &Views {

@@ -4,6 +4,7 @@
 
 mod engine;
 mod model;
+mod readers;
 mod results;
 mod simulation;
 

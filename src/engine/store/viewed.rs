@@ -1,11 +1,6 @@
 //! The model as one view sees it.
 
-use std::{
-    collections::BTreeMap,
-    net::IpAddr,
-    ops::{Deref, DerefMut},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, net::IpAddr, ops::Deref, sync::Arc};
 
 use mcdns_dns::{RecordType, Rrset};
 use mcdns_model::{
@@ -15,22 +10,34 @@ use mcdns_model::{
 };
 
 use super::{Discovered, Exported, Lookup, Model, SharedHost};
-use crate::shared::Shared;
 
 /// The model, with the view that its workloads are read in.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct ViewedModel {
-    facts: Shared<Model>,
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ViewedModel<'a> {
+    model: &'a Model,
     /// `None` has everything.
-    pub(crate) view: Option<Arc<View>>,
+    pub(crate) view: Option<&'a View>,
     /// Derived from the exports in the view, by host.
-    pub(crate) shared_hosts: Shared<BTreeMap<Arc<str>, SharedHost>>,
+    pub(crate) shared_hosts: &'a BTreeMap<Arc<str>, SharedHost>,
 }
 
-impl ViewedModel {
+impl<'a> ViewedModel<'a> {
+    pub(crate) fn new(
+        model: &'a Model,
+        view: Option<&'a View>,
+        shared_hosts: &'a BTreeMap<Arc<str>, SharedHost>,
+    ) -> Self {
+        Self { model, view, shared_hosts }
+    }
+
+    /// Reads all workloads, each with only its own exports.
+    pub(crate) fn unfiltered(model: &'a Model) -> Self {
+        Self::new(model, None, const { &BTreeMap::new() })
+    }
+
     /// Whether an object with this annotation is in the view.
     pub(crate) fn admits(&self, views: Option<&ViewNames>) -> bool {
-        self.view.as_ref().is_none_or(|view| view.admits(views))
+        self.view.is_none_or(|view| view.admits(views))
     }
 
     /// Whether the annotations of a workload put it in the view in any cluster.
@@ -46,7 +53,7 @@ impl ViewedModel {
     }
 
     pub(crate) fn has_address(&self, address: IpAddr) -> bool {
-        self.view.as_ref().is_none_or(|view| view.has_address(address))
+        self.view.is_none_or(|view| view.has_address(address))
     }
 
     /// Whether a load balancer has an address in the view; `None` if it or one of its host names has no address yet.
@@ -100,16 +107,11 @@ impl ViewedModel {
     }
 }
 
-impl Deref for ViewedModel {
-    type Target = Model;
+/// The target is a reference, so that what is read from the model outlives this value.
+impl<'a> Deref for ViewedModel<'a> {
+    type Target = &'a Model;
 
-    fn deref(&self) -> &Model {
-        &self.facts
-    }
-}
-
-impl DerefMut for ViewedModel {
-    fn deref_mut(&mut self) -> &mut Model {
-        &mut self.facts
+    fn deref(&self) -> &&'a Model {
+        &self.model
     }
 }

@@ -38,7 +38,7 @@ const ROUTING: &[&str] =
 
 fn is_served(federation: &Federation, name: &str, target: &str) -> bool {
     let Ok(name) = name.parse::<OwnerName>() else { return false };
-    let wanted = federation.engine.wanted_name(&"example.com".parse().expect("a name"), &name);
+    let wanted = federation.engine.default_view().wanted_name(&"example.com".parse().expect("a name"), &name);
     let has_target = |rrset: &Rrset| rrset.data().iter().any(|data| display_rdata(rrset.record_type, data) == target);
     !name.to_string().ends_with(".sub.example.com") && wanted.is_some_and(|wanted| wanted.rrsets.iter().any(has_target))
 }
@@ -64,7 +64,7 @@ proptest! {
             federation.load(vec![ingress_record(&name, hosts), balancer]);
         }
 
-        let (findings, report) = (federation.engine.diagnose(), federation.report());
+        let (findings, report) = (federation.engine.inspect().diagnose(), federation.report());
         let about = |object: String| findings.iter().filter(move |finding| finding.object.as_ref() == Some(&object));
         for (number, (namespace, entries)) in objects.iter().enumerate() {
             for (index, (name, (.., target), ..)) in entries.iter().enumerate() {

@@ -33,7 +33,7 @@ fn a_dns_endpoint_of_another_namespace_gets_no_name(
     federation.load(vec![in_family(id.0, dns_endpoint("other", id.1, &[line]))]);
     federation.load(vec![domain_for("shop")]);
     assert_eq!(federation.served(), before);
-    assert_eq!(federation.engine.routed_sets(&"example.com".parse().unwrap()), []);
+    assert_eq!(federation.engine.default_view().routed_sets(&"example.com".parse().unwrap()), []);
     assert_eq!(federation.findings(), ["namespace-not-allowed"]);
     assert!(federation.report().contains("add other to allowedNamespaces"), "{}", federation.report());
     federation.load(vec![domain("galactic", "example.com")]);

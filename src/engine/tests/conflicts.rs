@@ -12,7 +12,7 @@ use crate::federation::{
 
 fn conditions(federation: &Federation, kind: RecordKind, name: &str) -> String {
     let key = RecordId::object(kind, NamespacedName::new("test", name));
-    let status = federation.engine.status_of(&key).expect("the record is there");
+    let status = federation.engine.inspect().status_of(&key).expect("the record is there");
     let one = status.conditions.into_iter().find(|one| one.condition_type == "Conflict").expect("always present");
     format!("{} {}", one.reason, one.message)
 }
@@ -233,9 +233,9 @@ fn the_older_dns_endpoint_gets_a_name_and_the_other_a_finding() {
     let mut federation = Federation::of("c1 us/us1: 10.20.30.1");
     federation.load(vec![foreign("a", "CNAME", "elsewhere.example.org", 200), foreign("b", "A", "10.0.0.2", 100)]);
     assert_eq!(federation.served(), ["api.example.com 180 A 10.0.0.2"]);
-    let explained = federation.engine.explain(&OwnerName::parse("api.example.com").expect("a name"));
+    let explained = federation.engine.inspect().explain(&OwnerName::parse("api.example.com").expect("a name"));
     assert!(explained.verdict.contains("DNSEndpoint test/b"), "{}", explained.verdict);
-    let reported = federation.engine.diagnose();
+    let reported = federation.engine.inspect().diagnose();
     let reported: Vec<_> =
         reported.iter().map(|finding| (finding.object.as_deref(), finding.message.as_str())).collect();
     assert_eq!(
@@ -251,11 +251,13 @@ fn the_older_dns_endpoint_gets_a_name_and_the_other_a_finding() {
 fn a_wildcard_answers_for_a_name_without_targets_and_is_named() {
     let mut federation = Federation::of("c1 us/us1: 10.20.30.1");
     federation.load(vec![ingress_record("nginx", &["*.example.com"]), ingress_record("bank", &["api.example.com"])]);
-    let explain =
-        |federation: &Federation, name: &str| federation.engine.explain(&OwnerName::parse(name).expect("a name"));
+    let explain = |federation: &Federation, name: &str| {
+        federation.engine.inspect().explain(&OwnerName::parse(name).expect("a name"))
+    };
     let record = explain(&federation, "api.example.com").record.expect("the name is claimed");
     assert!(record.holds.ends_with(", so *.example.com answers instead"), "{}", record.holds);
-    let reported = federation.engine.diagnose().into_iter().find(|finding| finding.code.as_str() == "no-targets");
+    let reported =
+        federation.engine.inspect().diagnose().into_iter().find(|finding| finding.code.as_str() == "no-targets");
     let message = reported.expect("a record without targets").finding.message;
     assert!(message.ends_with("; *.example.com answers for api.example.com"), "{message}");
     // RFC 4592 section 2.2.2: a name above others exists, so that no wildcard covers it or what is missing below it.
@@ -287,7 +289,7 @@ fn the_cause_of_a_missing_name_comes_before_its_neighbours() {
         |name: &str, ttl| service_record("test", name, ServiceRecordFact { ttl, ..ServiceRecordFact::default() });
     federation.load((10..30).map(|index| record(&format!("a{index}"), 60)).chain([record("web", -60)]).collect());
     let name = OwnerName::parse("web.test.galactic.svc.example.com").expect("a name");
-    let hints = federation.engine.explain(&name).hints;
+    let hints = federation.engine.inspect().explain(&name).hints;
     assert!(hints[0].starts_with("ServiceDNSRecord test/web: a TTL of -60"), "{hints:?}");
     assert_eq!(hints.len(), 10);
 }

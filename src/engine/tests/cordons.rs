@@ -27,7 +27,7 @@ fn a_cordon_reports_the_names_that_lose_their_last_cluster() {
     let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
     let mut emptied = |cluster: &str| {
         let update = federation.engine.request_cordon(&cluster.into(), true, None);
-        federation.engine.names_emptied_by(&update).into_iter().map(ToString::to_string).collect::<Vec<_>>()
+        federation.engine.inspect().names_emptied_by(&update).into_iter().map(ToString::to_string).collect::<Vec<_>>()
     };
     assert_eq!(emptied("c2"), [""; 0], "its levels fall back to c1");
     let names = emptied("c1");
@@ -150,7 +150,7 @@ fn explain_says_which_cluster_is_cordoned() {
     let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
     federation.load(vec![cordoned("c2", "eu/eu1", ConditionStatus::True)]);
     let name = "nginx.test.galactic.svc.example.com".parse().expect("a name");
-    let record = federation.engine.explain(&name).record.expect("the name has a record");
+    let record = federation.engine.inspect().explain(&name).record.expect("the name has a record");
     let clusters: Vec<_> =
         record.clusters.iter().map(|one| (one.cluster.as_str(), one.used, one.reason.as_str())).collect();
     assert_eq!(clusters, [("c1", true, "the cluster is Ready"), ("c2", false, "the cluster is cordoned")]);
@@ -172,16 +172,16 @@ fn a_local_cordon_lasts_until_the_cluster_is_read_from_the_host() {
     // Changes in members and of other clusters do not end the cordon.
     federation.load(vec![member("c2"), cluster_at("c1", "us/us1", ConditionStatus::True)]);
     assert_eq!(federation.served(), without);
-    assert_eq!(federation.engine.asked_cordons().len(), 1);
+    assert_eq!(federation.engine.facts().asked_cordons().len(), 1);
     // Nor do failures of this replica's own probes of the cluster.
     let unready = cluster_at("c2", "eu/eu1", ConditionStatus::False);
     federation.engine.apply(&[unready], &InventoryReport::default(), None);
     assert_eq!(federation.served(), without);
-    assert_eq!(federation.engine.asked_cordons().len(), 1);
+    assert_eq!(federation.engine.facts().asked_cordons().len(), 1);
     // Once the KubeFedCluster is read again, its annotation applies, even if the object is unchanged.
     federation.load(vec![cluster_at("c2", "eu/eu1", ConditionStatus::True)]);
     assert_eq!(federation.served(), everything);
-    assert!(federation.engine.asked_cordons().is_empty());
+    assert!(federation.engine.facts().asked_cordons().is_empty());
 }
 
 #[test]
@@ -192,7 +192,7 @@ fn a_replica_can_be_asked_to_take_an_annotated_cluster_back_and_knows_it_after_a
     federation.load(vec![annotated.clone()]);
     federation.engine.request_cordon(&"c2".into(), false, None);
     assert_eq!(federation.served(), everything);
-    let asked = federation.engine.asked_cordons().clone();
+    let asked = federation.engine.facts().asked_cordons().clone();
     let mut later = Federation::of(BOTH).service_record(ServiceRecordFact::default());
     later.load(vec![annotated]);
     assert_ne!(later.served(), everything);

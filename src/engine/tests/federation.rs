@@ -64,7 +64,7 @@ impl Federation {
     /// The DNSEndpoint of test/nginx, a line each: `name TTL TYPE target... [serviceName]`.
     pub(crate) fn endpoints(&self, kind: RecordKind) -> Vec<String> {
         let key = RecordId::object(kind, NamespacedName::new("test", "nginx"));
-        let endpoints = self.engine.endpoints_of(&key).expect("the record is there");
+        let endpoints = self.engine.default_view().endpoints_of(&key).expect("the record is there");
         let line = |endpoint: EndpointRrset| {
             let label = endpoint.service_name.map(|name| format!(" [{name}]")).unwrap_or_default();
             let targets = endpoint.targets.join(" ");
@@ -75,7 +75,7 @@ impl Federation {
 
     /// Status of test/nginx: the domain, then `cluster region/zone+zone: load balancer`.
     pub(crate) fn status(&self, kind: RecordKind) -> Vec<String> {
-        let status = self.engine.status_of(&RecordId::object(kind, NamespacedName::new("test", "nginx")));
+        let status = self.engine.inspect().status_of(&RecordId::object(kind, NamespacedName::new("test", "nginx")));
         let status = status.expect("the record is there");
         let mut lines = vec![status.domain.unwrap_or_else(|| "no domain".to_owned())];
         for entry in status.clusters {
@@ -92,7 +92,7 @@ impl Federation {
 
     /// `Type:Reason` of each condition of test/nginx, with `!` before a false one.
     pub(crate) fn conditions(&self, kind: RecordKind) -> String {
-        let status = self.engine.status_of(&RecordId::object(kind, NamespacedName::new("test", "nginx")));
+        let status = self.engine.inspect().status_of(&RecordId::object(kind, NamespacedName::new("test", "nginx")));
         let conditions = status.expect("the record is there").conditions;
         let text = |one: &RecordCondition| {
             let status = if one.status { "" } else { "!" };
@@ -102,19 +102,19 @@ impl Federation {
     }
 
     pub(crate) fn message(&self, kind: RecordKind, condition_type: &str) -> String {
-        let status = self.engine.status_of(&RecordId::object(kind, NamespacedName::new("test", "nginx")));
+        let status = self.engine.inspect().status_of(&RecordId::object(kind, NamespacedName::new("test", "nginx")));
         let mut conditions = status.expect("the record is there").conditions.into_iter();
         conditions.find(|one| one.condition_type == condition_type).expect("always present").message
     }
 
     /// Codes of all findings.
     pub(crate) fn findings(&self) -> Vec<String> {
-        self.engine.diagnose().iter().map(|finding| finding.code.as_str().to_owned()).collect()
+        self.engine.inspect().diagnose().iter().map(|finding| finding.code.as_str().to_owned()).collect()
     }
 
     /// All findings as they are printed.
     pub(crate) fn report(&self) -> String {
-        self.engine.diagnose().iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
+        self.engine.inspect().diagnose().iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
     }
 
     /// What is served at one name, as `TYPE data`, without NS.
@@ -127,7 +127,7 @@ impl Federation {
     /// One line for each served RRset, including the CNAMEs of empty levels but not the zone's name servers.
     pub(crate) fn served(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        for zone in self.engine.snapshot().zones() {
+        for zone in self.engine.default_view().snapshot().zones() {
             for (name, rrsets) in zone.expanded() {
                 if name == *zone.apex() && rrsets.len() == 1 || name.to_string().starts_with("ns1.") {
                     continue;
@@ -336,5 +336,5 @@ pub(crate) fn with_static(apex: &str, lines: &[&str]) -> Options {
     let (primary, contact) = (name("ns.example.net"), name("admin.example.net"));
     let soa = Soa { primary, contact, serial: Serial(1), refresh: 1, retry: 1, expire: 1, negative_ttl: 1, ttl: 1 };
     let zone = ZoneOptions { static_zone: Some(Arc::new(StaticZone { soa, names })), ..ZoneOptions::new(name(apex)) };
-    Options { zones: vec![zone], ..Federation::default().engine.options().clone() }
+    Options { zones: vec![zone], ..Federation::default().engine.facts().options().clone() }
 }

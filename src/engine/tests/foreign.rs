@@ -91,7 +91,8 @@ fn across_api_groups_the_older_object_wins_and_the_other_gets_a_finding() {
     let older = created(in_external_dns(object("web", &["a.example.com A 60 1.2.3.5"])), 100);
     federation.load(vec![younger, older]);
     assert_eq!(federation.served(), ["a.example.com 60 A 1.2.3.5"]);
-    let reported: Vec<String> = federation.engine.diagnose().into_iter().map(|one| one.finding.message).collect();
+    let reported: Vec<String> =
+        federation.engine.inspect().diagnose().into_iter().map(|one| one.finding.message).collect();
     let why = "records of one type must have the same TTL (RFC 2181 section 5.2)";
     assert_eq!(reported, [format!("a.example.com A is overridden by DNSEndpoint.externaldns.k8s.io test/web: {why}")]);
 }
@@ -149,7 +150,7 @@ fn objects_are_united_by_name_and_type_as_external_dns_does(
         federation.load(vec![one]);
     }
     assert_eq!(federation.served(), expected);
-    let findings = federation.engine.diagnose();
+    let findings = federation.engine.inspect().diagnose();
     let reported: Vec<String> = findings.iter().map(|finding| finding.message.clone()).collect();
     let reported: Vec<&str> = reported.iter().filter_map(|message| message.split(' ').nth(1)).collect();
     assert_eq!(reported, overridden);
@@ -159,7 +160,7 @@ fn objects_are_united_by_name_and_type_as_external_dns_does(
     let mut alone = Federation::of("");
     alone.load(vec![younger]);
     assert_eq!(federation.served(), alone.served());
-    assert!(federation.engine.diagnose().is_empty());
+    assert!(federation.engine.inspect().diagnose().is_empty());
 }
 
 #[test]
@@ -170,12 +171,12 @@ fn a_name_of_several_objects_is_explained_and_published_by_all_of_them() {
     let late = created(object("late", &["shop.example.com A 61 1.2.3.9"]), 300);
     federation.load(vec![web, mail, late]);
     let name = OwnerName::parse("shop.example.com").expect("a name");
-    let verdict = federation.engine.explain(&name).verdict;
+    let verdict = federation.engine.inspect().explain(&name).verdict;
     assert_eq!(
         verdict,
         "shop.example.com comes from DNSEndpoint test/mail, DNSEndpoint test/web, which belong to no record"
     );
-    let wanted = federation.engine.wanted_names(&OwnerName::parse("example.com").expect("a name"));
+    let wanted = federation.engine.default_view().wanted_names(&OwnerName::parse("example.com").expect("a name"));
     let shop = wanted.iter().find(|one| one.owner == name).expect("it is wanted");
     let types: Vec<String> = shop.rrsets.iter().map(|rrset| rrset.record_type.to_string()).collect();
     assert_eq!(types, ["A", "MX"]);
@@ -198,7 +199,7 @@ fn dns_endpoints_are_handed_to_publishers() {
     let theirs = in_external_dns(object("web", &["a.example.com A 60 1.2.3.4", "a.example.com AAAA 60 2001:db8::1"]));
     federation.load(vec![object("mail", &["m.example.com MX 60 10 mail.example.net"]), theirs]);
     let apex = OwnerName::parse("example.com").expect("a name");
-    let wanted = federation.engine.wanted_names(&apex);
+    let wanted = federation.engine.default_view().wanted_names(&apex);
     let wanted = wanted.iter().filter(|one| one.reason.contains("DNSEndpoint"));
     let reported: Vec<String> = wanted
         .map(|one| {

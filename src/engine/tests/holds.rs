@@ -57,7 +57,7 @@ fn released_by_domain(checksum: &str) -> Observation {
 }
 
 fn checksum(federation: &Federation) -> String {
-    let finding = federation.engine.diagnose().into_iter().find(|finding| finding.code == FindingCode::Held);
+    let finding = federation.engine.inspect().diagnose().into_iter().find(|finding| finding.code == FindingCode::Held);
     let help = finding.and_then(|one| one.finding.help).expect("a held loss says how to release it");
     help.split("mcdns.io/release=").nth(1).and_then(|rest| rest.split(' ').next()).expect("a checksum").to_owned()
 }
@@ -77,7 +77,8 @@ fn nine_may_go_at_once_and_ten_are_held() {
 fn a_record_that_is_only_held_is_explained_as_such() {
     let (mut federation, _) = federation(10);
     let name = "web3.example.com".parse().expect("a name");
-    let conditions = |federation: &Federation| federation.engine.explain(&name).record.expect("a record").conditions;
+    let conditions =
+        |federation: &Federation| federation.engine.inspect().explain(&name).record.expect("a record").conditions;
     assert!(!conditions(&federation).iter().any(|one| one.starts_with("Held=")));
     federation.load((0..10).map(|index| gone(ingress_record(&format!("web{index}"), &[]).key)).collect());
     let held = conditions(&federation).into_iter().find(|one| one.starts_with("Held=True")).expect("a condition");
@@ -202,7 +203,7 @@ fn objects_that_were_never_there_together_are_no_loss() {
         federation.load(vec![gone(key)]);
     }
     assert_eq!(
-        (federation.engine.record_ids().count(), federation.findings().contains(&"held".to_owned())),
+        (federation.engine.inspect().record_ids().count(), federation.findings().contains(&"held".to_owned())),
         (0, false)
     );
 }
@@ -259,9 +260,10 @@ fn a_held_domain_is_removed_once_few_records_depend_on_it() {
 fn without_a_domain_the_annotation_of_a_cluster_releases_a_hold() {
     let (mut federation, _) = federation(10);
     federation.load(vec![gone(domain("galactic", "example.com").key)]);
-    let help = federation.engine.diagnose().into_iter().find_map(|one| one.finding.help).expect("a held loss");
+    let help =
+        federation.engine.inspect().diagnose().into_iter().find_map(|one| one.finding.help).expect("a held loss");
     assert!(help.starts_with("if that is intended: kubectl annotate kubefedcluster c1 "), "{help}");
-    assert!(federation.engine.held_members()["c1"].message.contains("Domain"));
+    assert!(federation.engine.guard().held_members()["c1"].message.contains("Domain"));
     let checksum = checksum(&federation);
     federation.load(vec![released_by_cluster(&checksum)]);
     assert_eq!(federation.served(), Vec::<String>::new());
@@ -421,7 +423,7 @@ fn a_cluster_that_leaves_alone_is_gone_after_a_moment_and_a_cordoned_one_at_once
     federation.load(vec![cluster("c11", cordoned), gone(key_of("c10"))]);
     assert_eq!((federation.served().len(), federation.engine.next_deadline()), (11, at(110)));
     federation.load(vec![gone(key_of("c11"))]);
-    assert_eq!(federation.engine.cluster_states().count(), 11);
+    assert_eq!(federation.engine.facts().cluster_states().count(), 11);
     // One that comes back in time loses nothing, and the others do not wait longer for that.
     federation.load(vec![gone(key_of("c12"))]);
     federation.load(vec![cluster_at("c12", "us/us1", ConditionStatus::True)]);

@@ -7,7 +7,7 @@ use crate::federation::{Federation, cluster_at, domain, ingress, ingress_record,
 
 /// Message and help of the findings with this code.
 fn messages(federation: &Federation, code: &str) -> Vec<String> {
-    let findings = federation.engine.diagnose().into_iter().filter(|finding| finding.code.as_str() == code);
+    let findings = federation.engine.inspect().diagnose().into_iter().filter(|finding| finding.code.as_str() == code);
     findings.map(|finding| format!("{} {}", finding.message, finding.help.as_deref().unwrap_or_default())).collect()
 }
 
@@ -46,7 +46,7 @@ fn a_record_that_is_not_in_force_keeps_no_targets_in_use() {
 fn the_explanation_of_a_name_without_a_zone_mentions_an_invalid_domain() {
     let mut federation = Federation::of("c1 us/us1: 10.0.0.1");
     federation.load(vec![domain("wrong", "example_org")]);
-    let hints = federation.engine.explain(&OwnerName::parse("www.example.org").expect("a name")).hints;
+    let hints = federation.engine.inspect().explain(&OwnerName::parse("www.example.org").expect("a name")).hints;
     assert_eq!(hints.len(), 2, "{hints:?}");
     assert_eq!(hints[0], "zones here: example.com");
     let fault = "Domain kube-federation-system/wrong: `example_org` is not a valid zone name: ";

@@ -27,7 +27,8 @@ fn a_dns_endpoint_shares_a_name_with_an_ingress_host(
     federation.load(vec![ingress_record("nginx", &[host])]);
     assert_eq!(federation.rrsets_at(host), expected);
     assert_eq!(federation.findings(), vec!["name-taken"; taken]);
-    let wanted = federation.engine.wanted_name(&"example.com".parse().unwrap(), &host.parse().unwrap()).unwrap();
+    let wanted =
+        federation.engine.default_view().wanted_name(&"example.com".parse().unwrap(), &host.parse().unwrap()).unwrap();
     assert_eq!(wanted.reason.contains("DNSEndpoint mail/mail"), expected.len() > 1, "{}", wanted.reason);
 }
 

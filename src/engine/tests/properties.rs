@@ -9,7 +9,7 @@ use std::{
 
 use mcdns_answer::{Snapshot, Zone};
 use mcdns_dns::{RecordType, Rrset, Serial, Soa};
-use mcdns_engine::{DynamicRecords, Engine, Options, Scenario};
+use mcdns_engine::{DynamicRecords, Engine, Options, Scenario, Simulator};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointFamily, EndpointsFact, HostAddressesFact,
     IngressRecordFact, NodeFact, Object, ObjectKey, Observation, PlacementFact, Resource, ResourceKind,
@@ -215,15 +215,16 @@ fn zone_contents(snapshot: &Snapshot) -> Vec<String> {
 
 /// The zones, the statuses and DNSEndpoints of records, and the findings.
 fn results(engine: &Engine) -> (Vec<String>, Vec<String>, Vec<String>) {
-    let records =
-        engine.record_ids().map(|key| format!("{key} {:?} {:?}", engine.status_of(key), engine.endpoints_of(key)));
-    let findings = engine.diagnose().iter().map(ToString::to_string).collect();
-    (zone_contents(engine.snapshot()), records.collect(), findings)
+    let records = engine.inspect().record_ids().map(|key| {
+        format!("{key} {:?} {:?}", engine.inspect().status_of(key), engine.default_view().endpoints_of(key))
+    });
+    let findings = engine.inspect().diagnose().iter().map(ToString::to_string).collect();
+    (zone_contents(engine.default_view().snapshot()), records.collect(), findings)
 }
 
 /// Reports a result for every probe: addresses that end in 2 fail.
 fn probe(engine: &mut Engine, now: Option<Timestamp>) {
-    let results = engine.probe_results().map(|(probe, _)| {
+    let results = engine.traffic().probe_results().map(|(probe, _)| {
         let fails = probe.key.address.to_string().ends_with('2');
         (probe.clone(), ProbeResult::new(if fails { AddressVerdict::Failing } else { AddressVerdict::Passing }))
     });
@@ -234,17 +235,21 @@ fn probe(engine: &mut Engine, now: Option<Timestamp>) {
 fn results_with_traffic(engine: &Engine, now: Option<Timestamp>) -> BTreeSet<String> {
     let (zones, records, findings) = results(engine);
     let mut all: BTreeSet<String> = zones.into_iter().chain(records).chain(findings).collect();
-    let steering = engine.snapshot().steering();
+    let steering = engine.default_view().snapshot().steering();
     all.extend(steering.names().map(|name| format!("{name} {:?}", steering.get(name))));
-    all.extend(engine.policy_names().map(|name| format!("{name} {:?}", engine.report_policy(name))));
-    all.extend(engine.drain_names().map(|name| format!("{name} {:?}", engine.report_drain(name, now))));
-    all.extend(engine.probe_results().map(|probe| format!("{probe:?}")));
-    all.extend(engine.host_names().map(ToString::to_string));
+    all.extend(
+        engine.traffic().policy_names().map(|name| format!("{name} {:?}", engine.inspect().report_policy(name))),
+    );
+    all.extend(
+        engine.traffic().drain_names().map(|name| format!("{name} {:?}", engine.inspect().report_drain(name, now))),
+    );
+    all.extend(engine.traffic().probe_results().map(|probe| format!("{probe:?}")));
+    all.extend(engine.inspect().host_names().map(ToString::to_string));
     // The explanation of an imported name covers the views of the other clusters.
     for name in
         ["a.n.svc.clusterset.local", "b.n.svc.clusterset.local", "a.n.galactic.svc.example.com", "www.example.com"]
     {
-        let mut explanation = engine.explain(&name.parse().expect("a name"));
+        let mut explanation = engine.inspect().explain(&name.parse().expect("a name"));
         all.extend(explanation.hints.drain(..).map(|hint| format!("{name}: {hint}")));
         all.insert(format!("{explanation:?}"));
     }
@@ -253,7 +258,7 @@ fn results_with_traffic(engine: &Engine, now: Option<Timestamp>) -> BTreeSet<Str
         let mut lines = zone_contents(served.snapshot());
         lines.extend(steering.names().map(|name| format!("{name} {:?}", steering.get(name))));
         lines.extend(served.apexes().flat_map(|apex| served.wanted_names(apex)).map(|name| format!("{name:?}")));
-        lines.extend(engine.record_ids().map(|record| format!("{record} {:?}", served.endpoints_of(record))));
+        lines.extend(engine.inspect().record_ids().map(|record| format!("{record} {:?}", served.endpoints_of(record))));
         all.extend(lines.iter().map(|line| format!("view {}: {line}", view.name)));
     }
     all
@@ -290,7 +295,7 @@ fn generated_objects_give_names_in_every_source() {
     let addresses = |sources: &[_]| {
         let mut engine = Engine::new(Options::default()).with_discovery(generators::options(sources));
         engine.load(&objects, None);
-        let rrsets = engine.snapshot().zones().flat_map(Zone::expanded).flat_map(|(_, rrsets)| rrsets);
+        let rrsets = engine.default_view().snapshot().zones().flat_map(Zone::expanded).flat_map(|(_, rrsets)| rrsets);
         rrsets.filter(|rrset| rrset.record_type == RecordType::A).count()
     };
     assert_eq!(addresses(&[]), 0);
@@ -326,7 +331,7 @@ fn compare_with_full_rebuilds(
 
         let mut full = engine();
         full.remember(incremental.memory());
-        full.remember_traffic(incremental.traffic_memory());
+        full.remember_traffic(incremental.traffic().memory());
         let objects: Vec<_> = known.values().rev().filter(|one| one.object.is_some()).cloned().collect();
         prop_assert_eq!(full.load(&objects, now).refused, []);
         probe(&mut full, now);
@@ -410,9 +415,9 @@ proptest! {
                 prop_assert_eq!(incremental.replace_dynamic_records(&apex, records).refused, []);
             }
             prop_assert_eq!(incremental.replace_options(Options::default(), now).changes, []);
-            for (name, generated) in plain.snapshot().zone(&apex).iter().flat_map(|zone| zone.expanded()) {
-                let entry = incremental.snapshot().zone(&apex).and_then(|zone| zone.entry(&name));
-                let shown = incremental.shown(&name, entry.as_ref());
+            for (name, generated) in plain.default_view().snapshot().zone(&apex).iter().flat_map(|zone| zone.expanded()) {
+                let entry = incremental.default_view().snapshot().zone(&apex).and_then(|zone| zone.entry(&name));
+                let shown = incremental.inspect().shown(&name, entry.as_ref());
                 prop_assert!(generated.iter().all(|rrset| shown.contains(rrset)), "{name}: {generated:?} became {shown:?}");
             }
         }
@@ -433,7 +438,7 @@ proptest! {
             Scenario::Cordon(cluster.into(), true),
             Scenario::Cordon(cluster.into(), false),
         ] {
-            prop_assert_eq!(engine.simulator_for(&scenario).simulate(&scenario, Duration::ZERO), engine.simulator().simulate(&scenario, Duration::ZERO));
+            prop_assert_eq!(Simulator::for_scenario(&engine, &scenario).simulate(&scenario, Duration::ZERO), Simulator::new(&engine).simulate(&scenario, Duration::ZERO));
         }
     }
 
@@ -464,8 +469,8 @@ proptest! {
             Observation::new(service, Resource::LoadBalancer(items(&["10.0.0.1"]))),
         ]);
         prop_assert_eq!(engine.load(&observations, None).refused, []);
-        for key in engine.record_ids() {
-            for endpoint in engine.endpoints_of(key).expect("the record is exists") {
+        for key in engine.inspect().record_ids() {
+            for endpoint in engine.default_view().endpoints_of(key).expect("the record is exists") {
                 prop_assert!(endpoint.owner.len() <= 253, "{}", endpoint.owner);
                 prop_assert!(endpoint.owner.split('.').all(|label| (1..=63).contains(&label.len())), "{}", endpoint.owner);
             }

@@ -45,13 +45,13 @@ fn the_server_answers_what_it_can_and_publishers_get_everything(
     let report = federation.report();
     assert!(report.contains(reported) && report.is_empty() == reported.is_empty(), "{report}");
     let published: Vec<Routing> =
-        federation.engine.routed_sets(&name(APP)).into_iter().map(|set| set.routing).collect();
+        federation.engine.default_view().routed_sets(&name(APP)).into_iter().map(|set| set.routing).collect();
     assert_eq!(published, lines.iter().map(|line| entry(line).routing).collect::<Vec<_>>());
 }
 
 /// `TYPE pool percent` for each pool that queries for the name choose from.
 fn shares(federation: &Federation) -> Vec<String> {
-    let snapshot = federation.engine.snapshot();
+    let snapshot = federation.engine.default_view().snapshot();
     let steered = snapshot.steering().get(&name(APP));
     let shares = steered.into_iter().flat_map(|steered| explain_steering(steered, snapshot.clients(), None));
     shares.map(|share| format!("{} {} {:.0}", share.record_type, share.pool, share.percent)).collect()
@@ -75,7 +75,7 @@ fn weighted_sets_are_pools_until_a_record_takes_the_name(#[case] entries: &[&str
 
     let record = ingress_record("nginx", &[APP]);
     federation.load(vec![record.clone()]);
-    assert!(federation.engine.snapshot().steering().is_empty());
+    assert!(federation.engine.default_view().snapshot().steering().is_empty());
     federation.load(vec![gone(record.key)]);
     assert_eq!(shares(&federation), expected);
 }
@@ -89,7 +89,7 @@ fn the_addresses_of_static_records_keep_their_order() {
     let mut federation = Federation::with(options);
     federation.load(base_objects(""));
     federation.load(vec![dns_endpoint("test", "app", &[format!("{APP} A 60 10.0.0.1 / 10.0.0.2")])]);
-    let zone = federation.engine.snapshot().authoritative(&name("example.com")).expect("the zone");
+    let zone = federation.engine.default_view().snapshot().authoritative(&name("example.com")).expect("the zone");
     for (owner, rotates) in [(APP, true), ("static.example.com", false)] {
         let mut asked = QueryName::new();
         asked.read(name(owner).as_wire());
@@ -106,10 +106,10 @@ fn a_cname_at_the_apex_is_an_alias_for_publishers_until_a_record_needs_the_addre
     federation.load(vec![dns_endpoint("test", "apex", &lines)]);
     assert_eq!(federation.rrsets_at("example.com"), ["MX 10 mail.example.net."]);
     assert!(federation.report().contains("does not serve example.com CNAME"), "{}", federation.report());
-    assert_eq!(federation.engine.routed_sets(&apex).len(), 1);
+    assert_eq!(federation.engine.default_view().routed_sets(&apex).len(), 1);
     let update = federation.load(vec![ingress_record("nginx", &["example.com"])]);
-    assert_eq!(federation.engine.routed_sets(&apex), []);
-    assert!(federation.engine.names_changed_by(&update)[&apex].names.contains_key(&apex));
+    assert_eq!(federation.engine.default_view().routed_sets(&apex), []);
+    assert!(federation.engine.default_view().names_changed_by(&update)[&apex].names.contains_key(&apex));
 }
 
 #[test]
@@ -117,7 +117,11 @@ fn publishers_learn_of_a_change_of_properties_alone() {
     let mut federation = Federation::of("");
     for routing in ["", " | a aws/weight=1", " | a aws/weight=2", ""] {
         let update = federation.load(vec![dns_endpoint("test", "app", &[format!("{APP} A 60 10.0.0.1{routing}")])]);
-        assert!(federation.engine.names_changed_by(&update)[&name("example.com")].names.contains_key(&name(APP)));
+        assert!(
+            federation.engine.default_view().names_changed_by(&update)[&name("example.com")]
+                .names
+                .contains_key(&name(APP))
+        );
     }
 }
 

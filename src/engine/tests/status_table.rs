@@ -239,14 +239,14 @@ fn a_member_that_cannot_be_read_has_one_finding_with_a_next_step_that_fits_its_s
     let mut federation = Federation::default();
     let mut cluster = cluster_at("c1", "/", ConditionStatus::True);
     federation.load(vec![cluster.clone()]);
-    let findings = federation.engine.diagnose();
+    let findings = federation.engine.inspect().diagnose();
     assert_eq!(federation.findings(), ["cluster-unobserved"], "its nodes cannot have labels that nobody can read");
     assert!(findings[0].help.as_deref().is_some_and(|help| help.contains("mcdns clusters -o wide")), "{findings:?}");
     // The same from a file.
     Arc::make_mut(cluster.object.as_mut().expect("it is there")).origin =
         Some(Origin { file: "host/c1.yaml".into(), line: 1 });
     federation.load(vec![cluster]);
-    let findings = federation.engine.diagnose();
+    let findings = federation.engine.inspect().diagnose();
     let help: Vec<&str> = findings.iter().filter_map(|finding| finding.help.as_deref()).collect();
     assert!(help[0].starts_with("add members/c1/"), "{help:?}");
     assert_eq!(help.len(), 2, "{help:?}");
@@ -357,9 +357,9 @@ fn objects_outside_the_system_namespace_do_not_count() {
         service_record("test", "nginx", ServiceRecordFact::default()),
     ]);
     assert_eq!(federation.findings(), ["domain-namespace", "misplaced", "domain-missing"]);
-    assert_eq!(federation.engine.snapshot().zones().count(), 0);
+    assert_eq!(federation.engine.default_view().snapshot().zones().count(), 0);
     let key = RecordId::object(RecordKind::Service, NamespacedName::new("test", "nginx"));
-    let status = federation.engine.status_of(&key).expect("the record is there");
+    let status = federation.engine.inspect().status_of(&key).expect("the record is there");
     assert_eq!(status.clusters.len(), 0, "{SYSTEM} is where clusters count");
 }
 
@@ -402,7 +402,7 @@ fn what_cannot_be_read_in_a_cluster_degrades_the_records_that_need_it() {
         let update = federation.engine.load(&[c2], None);
         assert!(update.all_records, "{kind:?}: their statuses are looked at");
         let name = "nginx.test.galactic.svc.example.com".parse().expect("a name");
-        let record = federation.engine.explain(&name).record.expect("the name has a record");
+        let record = federation.engine.inspect().explain(&name).record.expect("the name has a record");
         (federation.message(RecordKind::Service, "Degraded"), record.clusters[1].reason.clone())
     };
     let fine = ("every cluster is included at all its levels".to_owned(), "the cluster is Ready".to_owned());

@@ -26,7 +26,7 @@ fn federation(clusters: &str) -> Federation {
 }
 
 fn wanted(federation: &Federation) -> Vec<WantedName> {
-    federation.engine.wanted_names(&name("example.com"))
+    federation.engine.default_view().wanted_names(&name("example.com"))
 }
 
 /// `cluster target addresses`.
@@ -47,13 +47,15 @@ const TWO: &str = "c1 us/us1: 10.20.30.1, a9.lb.test; c2 eu/eu1: 10.20.30.2; c3 
 #[test]
 fn every_name_comes_with_the_targets_of_the_clusters_there() {
     let federation = federation(TWO);
-    let global = federation.engine.wanted_name(&name("example.com"), &name(&format!("{PREFIX}.example.com")));
+    let global =
+        federation.engine.default_view().wanted_name(&name("example.com"), &name(&format!("{PREFIX}.example.com")));
     let global = global.expect("the global name");
     let expected = ["c1 10.20.30.1 10.20.30.1", "c1 a9.lb.test 10.20.30.3", "c2 10.20.30.2 10.20.30.2"];
     assert_eq!(target_lines(&global.targets), expected);
     assert!(global.reason.ends_with(": c1, c2"), "{}", global.reason);
     assert_eq!(global.record.as_ref().map(|record| record.kind), Some(RecordKind::Service));
-    let region = federation.engine.wanted_name(&name("example.com"), &name(&format!("{PREFIX}.eu.example.com")));
+    let region =
+        federation.engine.default_view().wanted_name(&name("example.com"), &name(&format!("{PREFIX}.eu.example.com")));
     assert_eq!(target_lines(&region.expect("a region").targets), ["c2 10.20.30.2 10.20.30.2"]);
 }
 
@@ -77,7 +79,7 @@ fn empty_levels_are_recognised() {
     let federation = federation(TWO);
     let empty: Vec<String> = wanted(&federation)
         .iter()
-        .filter(|wanted| federation.engine.is_empty_level(wanted))
+        .filter(|wanted| federation.engine.default_view().is_empty_level(wanted))
         .map(|wanted| wanted.owner.to_string())
         .collect();
     let expected = [format!("{PREFIX}.ap1.ap.example.com"), format!("{PREFIX}.ap.example.com")];
@@ -102,10 +104,10 @@ fn a_lookup_of_one_name_agrees_with_the_list_of_all() {
     let all = wanted(&federation);
     assert!(all.len() > 8 && all[0].owner == name("example.com"));
     for wanted in all {
-        assert_eq!(federation.engine.wanted_name(&wanted.apex, &wanted.owner).as_ref(), Some(&wanted));
+        assert_eq!(federation.engine.default_view().wanted_name(&wanted.apex, &wanted.owner).as_ref(), Some(&wanted));
     }
-    assert_eq!(federation.engine.wanted_name(&name("example.com"), &name("nobody.example.com")), None);
-    assert_eq!(federation.engine.wanted_name(&name("example.net"), &name("example.net")), None);
+    assert_eq!(federation.engine.default_view().wanted_name(&name("example.com"), &name("nobody.example.com")), None);
+    assert_eq!(federation.engine.default_view().wanted_name(&name("example.net"), &name("example.net")), None);
 }
 
 /// Asserts that the update lists every name that has changed for publishers.
@@ -113,7 +115,7 @@ fn assert_all_changes_are_reported(mut federation: Federation, change: Vec<Obser
     let before = wanted(&federation);
     let update = federation.load(change);
     let after = wanted(&federation);
-    let changed = federation.engine.names_changed_by(&update);
+    let changed = federation.engine.default_view().names_changed_by(&update);
     let differs: BTreeSet<OwnerName> = before
         .iter()
         .filter(|one| !after.contains(one))
@@ -150,14 +152,15 @@ fn the_same_address_behind_another_target_is_a_change() {
 fn a_new_region_changes_the_whole_zone() {
     let mut federation = federation(TWO);
     let update = federation.load(base_objects(&format!("{TWO}; c4 sa/sa1: -")));
-    let changed = federation.engine.names_changed_by(&update);
+    let changed = federation.engine.default_view().names_changed_by(&update);
     assert!(changed[&name("example.com")].whole_zone);
 }
 
 /// Applies a batch, and returns the reported cause of the change of one name.
 fn cause(federation: &mut Federation, batch: Vec<Observation>, changed: &str) -> String {
     let update = federation.load(batch);
-    let reported = federation.engine.names_changed_by(&update).remove(&name("example.com")).expect("names changed");
+    let reported =
+        federation.engine.default_view().names_changed_by(&update).remove(&name("example.com")).expect("names changed");
     reported.names[&name(changed)].to_string()
 }
 
@@ -220,7 +223,7 @@ fn all_changes_of_a_cluster_have_the_same_cause() {
     assert_eq!(cause(&mut federation(TWO), vec![unready], &global), "cluster c2");
     let mut federation = federation(TWO);
     let cordoned = federation.engine.request_cordon(&"c2".into(), true, None);
-    let reported = &federation.engine.names_changed_by(&cordoned)[&name("example.com")];
+    let reported = &federation.engine.default_view().names_changed_by(&cordoned)[&name("example.com")];
     assert_eq!(&*reported.names[&name(&global)], "cluster c2");
 }
 
@@ -228,9 +231,9 @@ fn all_changes_of_a_cluster_have_the_same_cause() {
 fn unsettled(federation: &Federation) -> Vec<String> {
     let names = wanted(federation).into_iter().filter(|wanted| wanted.unsettled.is_some());
     let line = |wanted: WantedName| {
-        let same = federation.engine.wanted_name(&wanted.apex, &wanted.owner);
+        let same = federation.engine.default_view().wanted_name(&wanted.apex, &wanted.owner);
         assert_eq!(same.as_ref(), Some(&wanted));
-        assert!(!federation.engine.is_empty_level(&wanted), "{}", wanted.owner);
+        assert!(!federation.engine.default_view().is_empty_level(&wanted), "{}", wanted.owner);
         let addresses: Vec<String> = wanted
             .rrsets
             .iter()
@@ -247,8 +250,9 @@ fn names_that_depend_on_a_host_name_without_an_answer_are_unsettled_until_there_
     let mut federation = federation("c1 us/us1: late.lb.test; c2 eu/eu1: 10.20.30.2; c3 ap/ap1: -");
     let expected = ["P.example.com: 10.20.30.2", "P.us.example.com: ", "P.us1.us.example.com: "];
     assert_eq!(unsettled(&federation), expected);
-    assert!(!federation.engine.knows_host_names());
-    let global = federation.engine.wanted_name(&name("example.com"), &name(&format!("{PREFIX}.example.com")));
+    assert!(!federation.engine.inspect().knows_host_names());
+    let global =
+        federation.engine.default_view().wanted_name(&name("example.com"), &name(&format!("{PREFIX}.example.com")));
     let why = global.and_then(|global| global.unsettled).expect("a reason");
     assert_eq!(why, "no resolver has answered for the load balancer late.lb.test yet");
     // With a hosts file, a missing host name is known to have no address.
@@ -258,8 +262,8 @@ fn names_that_depend_on_a_host_name_without_an_answer_are_unsettled_until_there_
     // The resolver finds no address. The answers stay the same, but publishers must be notified.
     let update = federation.load(vec![resolves("late.lb.test", &[])]);
     assert_eq!(unsettled(&federation), [""; 0]);
-    assert!(federation.engine.knows_host_names());
-    let changed = federation.engine.names_changed_by(&update);
+    assert!(federation.engine.inspect().knows_host_names());
+    let changed = federation.engine.default_view().names_changed_by(&update);
     let reported: BTreeSet<OwnerName> =
         ["", ".us", ".us1.us"].map(|level| name(&format!("{PREFIX}{level}.example.com"))).into();
     let changed = &changed[&name("example.com")];
@@ -331,7 +335,7 @@ fn an_unresolved_host_name_delays_changes_of_other_clusters_for_two_minutes() {
     let update = federation.load(Vec::new());
     assert_eq!((unsettled(&federation).len(), federation.engine.next_deadline()), (0, None));
     assert_eq!(update.records.len(), 1, "its DNSEndpoint is written");
-    let changed = federation.engine.names_changed_by(&update);
+    let changed = federation.engine.default_view().names_changed_by(&update);
     assert!(changed[&name("example.com")].names.contains_key(&name(&format!("{PREFIX}.example.com"))));
 
     move_at(&mut federation, 121, &["10.20.30.2"]);

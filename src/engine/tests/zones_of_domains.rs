@@ -29,7 +29,7 @@ fn domain_with_server(name: &str, domain: &str, server: &str) -> Observation {
 
 /// Every RRset of a zone, including the CNAMEs of empty levels.
 fn zone(federation: &Federation, apex: &str) -> Vec<String> {
-    let zone = federation.engine.snapshot().zone(&name(apex)).expect("the zone is served");
+    let zone = federation.engine.default_view().snapshot().zone(&name(apex)).expect("the zone is served");
     let mut lines = Vec::new();
     for (owner, rrsets) in zone.expanded() {
         for rrset in rrsets {
@@ -66,11 +66,11 @@ fn a_domain_keeps_its_zone_while_what_is_written_is_not_valid() {
     for typo in ["a_.test", "", "https://a.test"] {
         federation.load(vec![domain("a", typo)]);
         assert_eq!(zone(&federation, "a.test"), before, "{typo}");
-        let findings = federation.engine.diagnose();
+        let findings = federation.engine.inspect().diagnose();
         assert!(findings.iter().any(|one| one.message.ends_with("the zone a.test stays")), "{findings:?}");
     }
     federation.load(vec![domain("a", "b.test")]);
-    assert!(federation.engine.snapshot().zone(&name("a.test")).is_none());
+    assert!(federation.engine.default_view().snapshot().zone(&name("a.test")).is_none());
     assert_eq!((zone(&federation, "b.test").len(), federation.findings()), (2, vec!["domain-name".to_owned()]));
 }
 
@@ -127,7 +127,7 @@ fn a_server_without_an_address_is_reported_and_a_record_may_give_it_one() {
 fn the_help_for_a_server_without_an_address_depends_on_whose_zone_it_is_in() {
     let mut federation = Federation::with(Options::default());
     federation.load(vec![domain("a", "a.test"), domain_with_server("b", "b.test", "dns.a.test")]);
-    let findings = federation.engine.diagnose();
+    let findings = federation.engine.inspect().diagnose();
     let help = |server: &str| {
         let finding = findings.iter().find(|finding| finding.message.contains(server)).expect("a finding");
         finding.help.clone().expect("help")
@@ -154,7 +154,7 @@ fn name_servers_from_the_settings_take_precedence() {
     let mut federation = Federation::with(Options { zones, ..options() });
     federation.load(vec![domain_with_server("a", "a.test", "2001:db8::53")]);
     assert_eq!(zone(&federation, "a.test"), ["a.test NS dns.a.test.", "dns.a.test A 192.0.2.7"]);
-    let served = federation.engine.snapshot().zone(&name("a.test")).expect("the zone is served");
+    let served = federation.engine.default_view().snapshot().zone(&name("a.test")).expect("the zone is served");
     assert_eq!((served.soa().negative_ttl, served.soa().primary.to_string()), (5, "dns.a.test".to_owned()));
 }
 
@@ -177,7 +177,7 @@ fn a_child_domain_is_delegated_with_glue() {
     );
     federation.load(vec![gone(domain("child", "eu.example.com").key)]);
     assert_eq!(zone(&federation, "example.com").len(), 2);
-    assert!(federation.engine.snapshot().zone(&name("eu.example.com")).is_none());
+    assert!(federation.engine.default_view().snapshot().zone(&name("eu.example.com")).is_none());
 }
 
 #[test]
@@ -331,10 +331,11 @@ fn static_records_come_before_records_and_these_before_foreign_ones() {
     let mut findings = federation.findings();
     findings.sort();
     assert_eq!(findings, ["foreign-rrset", "name-taken", "name-taken", "name-taken"]);
-    let about: Vec<_> = federation.engine.diagnose().into_iter().filter_map(|one| one.finding.object).collect();
+    let about: Vec<_> =
+        federation.engine.inspect().diagnose().into_iter().filter_map(|one| one.finding.object).collect();
     assert_eq!(about.iter().filter(|object| **object == "DNSEndpoint test/extra").count(), 3, "two names and a set");
     assert_eq!(federation.endpoints(RecordKind::Ingress), ["api.example.com 180 A 10.20.30.1"]);
-    let served = federation.engine.snapshot().zone(&name("example.com")).expect("the zone is served");
+    let served = federation.engine.default_view().snapshot().zone(&name("example.com")).expect("the zone is served");
     assert_eq!((served.soa().contact.to_string(), served.soa().refresh), ("admin.example.com".to_owned(), 1));
 }
 
@@ -353,7 +354,7 @@ fn names_below_static_delegations_are_reported_and_below_a_dname_left_out() {
     let mut findings = federation.findings();
     findings.sort();
     assert_eq!(findings, ["name-left-out", "zone-occluded"]);
-    let verdict = |text: &str| federation.engine.explain(&name(text)).verdict;
+    let verdict = |text: &str| federation.engine.inspect().explain(&name(text)).verdict;
     let referral = "eu.example.com is delegated to ns.other.test, so queries get a referral";
     assert_eq!(verdict("eu.example.com"), referral);
     assert_eq!(verdict("api.eu.example.com"), format!("api.eu.example.com has no answer of its own: {referral}"));

@@ -45,7 +45,8 @@ impl Confirmations {
         if state.sites().roster.is_linked() {
             self.report_holders(publishing, runtime);
         }
-        let mut checkpoints: BTreeMap<_, _> = engine.drain_checkpoints().map(|one| (one.name.clone(), one)).collect();
+        let mut checkpoints: BTreeMap<_, _> =
+            engine.traffic().drain_checkpoints().map(|one| (one.name.clone(), one)).collect();
         let outdated = self.tasks.extract_if(.., |(known, _)| checkpoints.get(&known.name) != Some(&*known));
         outdated.for_each(|(_, task)| task.abort());
         for (known, _) in &self.tasks {

@@ -14,7 +14,8 @@ use crate::{State, gaps::Action};
 /// What the leases need to know of the sites.
 pub fn site_view(state: &State) -> SiteView {
     let mut view = without_probes(state);
-    view.awaits_probes = view.is_linked() && state.engine().probe_results().any(|(_, result)| result.is_none());
+    view.awaits_probes =
+        view.is_linked() && state.engine().traffic().probe_results().any(|(_, result)| result.is_none());
     view
 }
 
@@ -59,7 +60,7 @@ pub(super) fn without_probes(state: &State) -> SiteView {
             scopes.filter(|(_, one)| !one.repeated.is_empty()).filter_map(|(scope, _)| member(scope)).collect()
         };
     }
-    for (name, cluster) in state.engine().cluster_states() {
+    for (name, cluster) in state.engine().facts().cluster_states() {
         if let Some(site) = view.sites.get_mut(cluster.site.as_ref().unwrap_or(roster.name())) {
             site.clusters.push(name.clone());
         }

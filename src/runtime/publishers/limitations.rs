@@ -36,7 +36,7 @@ fn limitations(
     has_dns_endpoints: bool,
     policy: &NamespacedName,
 ) -> BTreeSet<Limitation> {
-    let Some(governing) = engine.policy(policy) else { return BTreeSet::new() };
+    let Some(governing) = engine.facts().policy(policy) else { return BTreeSet::new() };
     let mut names: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for view in engine.served() {
         for (apex, more) in view.records_governed_by(policy).iter().flat_map(|record| view.names_by_zone(record)) {
@@ -81,8 +81,10 @@ impl Subscriber for LimitationReporter {
         // Whether anybody reads DNSEndpoints is unknown, so they get a condition but no finding.
         let settings = self.runtime.policy.get().map(PolicyStore::load);
         let has_outputs = self.runtime.publishing().is_some()
-            || settings.is_some_and(|settings| engine.apexes().any(|apex| has_secondaries(settings.zone(apex))));
+            || settings
+                .is_some_and(|settings| engine.inspect().apexes().any(|apex| has_secondaries(settings.zone(apex))));
         let all = engine
+            .traffic()
             .policy_names()
             .take_while(|_| has_outputs)
             .flat_map(|policy| limitations(&self.runtime, engine, false, policy));
@@ -91,7 +93,7 @@ impl Subscriber for LimitationReporter {
             return;
         }
         let changed = all.symmetric_difference(&self.reported).map(|limitation| &limitation.policy);
-        let records = changed.filter_map(|name| Some(engine.policy(name)?.records())).flatten();
+        let records = changed.filter_map(|name| Some(engine.facts().policy(name)?.records())).flatten();
         self.runtime.submit(Input::Refresh(records.collect()));
         self.runtime.report_status(SOURCE, SourceStatus::with_findings(all.iter().map(Limitation::diagnostic)));
         self.reported = all;

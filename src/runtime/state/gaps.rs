@@ -139,10 +139,10 @@ impl State {
     pub(super) fn update_engine_gaps(&mut self, now: Timestamp) {
         if self.addresses != AddressWait::Over {
             self.addresses =
-                if self.engine.waits_for_addresses() { AddressWait::Waiting } else { AddressWait::Syncing };
+                if self.engine.inspect().waits_for_addresses() { AddressWait::Waiting } else { AddressWait::Syncing };
         }
         let lacks_sites = self.sites.roster.awaits_link() || self.sites.lacks_statements();
-        let list = self.engine.unknown_lists().next().or(lacks_sites.then_some(&UnknownList::OtherSites));
+        let list = self.engine.facts().unknown_lists().next().or(lacks_sites.then_some(&UnknownList::OtherSites));
         let gap = list.map(|list| Gap::List(list.to_string()));
         if gap != self.unknown_list {
             self.unknown_list = gap;
@@ -159,7 +159,12 @@ impl State {
         self.startup.has_other_servers = !self.reports.is_host_only() && self.sites.roster.servers().next().is_some();
         self.startup.lags = self.has_read_links() && self.has_gap(&Gap::Sites);
         self.change_gaps(|Self { startup, engine, .. }| {
-            startup.update(sync, has_zones, || engine.probe_results().any(|(_, result)| result.is_none()), now);
+            startup.update(
+                sync,
+                has_zones,
+                || engine.traffic().probe_results().any(|(_, result)| result.is_none()),
+                now,
+            );
         });
     }
 

@@ -139,7 +139,7 @@ impl SharedConfig {
 
     /// Replaces the local copies among these observations with the winning copies.
     pub fn observe(&mut self, roster: &Roster, engine: &Engine, local: &mut Vec<Observation>, now: Timestamp) {
-        let namespace = &engine.options().system_namespace;
+        let namespace = &engine.facts().options().system_namespace;
         if local.iter().any(|observation| {
             observation.key.kind == ResourceKind::Cluster || shared_key(&observation.key, namespace).is_some()
         }) {
@@ -173,8 +173,8 @@ impl SharedConfig {
 
     /// Records the results of the deletion guard: releases, and the original creation times of restored objects.
     pub fn review(&mut self, engine: &Engine, update: &Update) {
-        if self.context.links.is_server && self.releases.len() != engine.released_checksums().len() {
-            self.releases.clone_from(engine.released_checksums());
+        if self.context.links.is_server && self.releases.len() != engine.guard().released_checksums().len() {
+            self.releases.clone_from(engine.guard().released_checksums());
             self.changed.insert(Key::Releases);
         }
         for Observation { key, object } in &update.accepted {
@@ -291,7 +291,7 @@ impl SharedConfig {
             let both = [Observation { key, object: effective.map(|content| content.object) }].into_iter().chain(rules);
             observations.extend(both.filter(|observation| {
                 observed.contains(&observation.key)
-                    || engine.existing_object(&observation.key) != observation.object.as_ref()
+                    || engine.guard().existing_object(&observation.key) != observation.object.as_ref()
             }));
         }
     }
@@ -300,7 +300,7 @@ impl SharedConfig {
         if links == self.context.links {
             return;
         }
-        let objects = engine.shared_objects().filter(|(_, object)| links.is_server || needs_merge(object));
+        let objects = engine.guard().shared_objects().filter(|(_, object)| links.is_server || needs_merge(object));
         let keys = objects.map(|(key, _)| key).chain(self.objects.keys().cloned());
         self.dirty.extend(keys.map(|key| (key, LocalChange::Unobserved)));
         self.context.links = links;
@@ -308,12 +308,12 @@ impl SharedConfig {
 
     /// Removes the observations that need a merge, stores them as local copies, and returns their keys.
     fn take_local(&mut self, engine: &Engine, observations: &mut Vec<Observation>) -> BTreeSet<ObjectKey> {
-        let namespace = &engine.options().system_namespace;
+        let namespace = &engine.facts().options().system_namespace;
         for Observation { key, object } in &*observations {
             let Some(key) = shared_key(key, namespace) else { continue };
             if self.context.links.is_server
                 || self.objects.contains_key(&key)
-                || object.iter().chain(engine.existing_object(&key)).any(|object| needs_merge(object))
+                || object.iter().chain(engine.guard().existing_object(&key)).any(|object| needs_merge(object))
             {
                 self.dirty.entry(key).or_default();
             }

@@ -66,7 +66,7 @@ impl SharedObject {
         if std::mem::replace(&mut self.is_loaded, true) {
             return;
         }
-        let object = engine.existing_object(key);
+        let object = engine.guard().existing_object(key);
         (self.local, self.rules) = match object.and_then(|object| object.sharing.as_deref()) {
             Some(Sharing { displaced: Some(local), .. }) => (Some(local.object.clone()), local.rules.clone()),
             Some(Sharing { site: Some(_), .. }) => (None, None),
@@ -115,7 +115,7 @@ impl SharedObject {
         engine: &Engine,
         now: Timestamp,
     ) -> Decision {
-        let (links, current) = (&context.links, engine.existing_object(key));
+        let (links, current) = (&context.links, engine.guard().existing_object(key));
         let local = self.local.clone().map(|object| Content { key: key.clone(), object, rules: self.rules.clone() });
         // Only the leader remembers tombstones, because those of a follower would never reach a report.
         let statements = context.leads.then_some(&self.statement).into_iter().chain(self.reported.values());
@@ -143,7 +143,7 @@ impl SharedObject {
         // Find the local copy's stamp. It is provisional until the annotation or the report has it.
         let mut is_provisional = false;
         let own = local.as_ref().map(|local| {
-            if change == LocalChange::Unobserved && engine.is_restored(key, &local.object) {
+            if change == LocalChange::Unobserved && engine.guard().is_restored(key, &local.object) {
                 change = LocalChange::Restored;
             }
             let content = self.spec_of(local, reported.as_ref()).created_at(created);
@@ -275,7 +275,7 @@ fn desired_stamp(own: &Stamp, winner: Option<&Stamp>, superseded: Option<&Stamp>
 
 /// Returns the copy of another site that the engine has. It is used while that site's report is missing or incomplete.
 fn saved_copy(key: &ObjectKey, engine: &Engine) -> Option<(SiteName, SiteCopy)> {
-    let object = engine.existing_object(key)?;
+    let object = engine.guard().existing_object(key)?;
     let (site, stamp) = (object.site()?.clone(), object.stamp()?.clone());
     let content = Content { key: key.clone(), object: object.clone(), rules: rules_in(engine, key) };
     Some((site, SiteCopy { content: content.normalized(), stamp }))
@@ -328,5 +328,5 @@ pub(super) fn rules_of(object: &Object) -> Option<Arc<DomainRules>> {
 }
 
 fn rules_in(engine: &Engine, key: &ObjectKey) -> Option<Arc<DomainRules>> {
-    rules_of(engine.existing_object(&rules_key(key)?)?)
+    rules_of(engine.guard().existing_object(&rules_key(key)?)?)
 }

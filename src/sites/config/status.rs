@@ -40,7 +40,8 @@ impl ReportedStatus {
 
     /// Adds a new serial to the report. Returns false if the Domain is in the host, and must be annotated instead.
     pub fn publish_serial(&mut self, engine: &Engine, domain: &str, serial: Serial, digest: u128) -> bool {
-        let (key, is_remote) = (Key::Serial(domain.into()), engine.is_remote_object(&domain_key(engine, domain)));
+        let (key, is_remote) =
+            (Key::Serial(domain.into()), engine.facts().is_remote_object(&domain_key(engine, domain)));
         // A pending report already assigns this serial to earlier content, and a serial must not be reused.
         if matches!(self.current().get(&key), Some(Statement::Serial(desired, _)) if serial <= *desired) {
             return true;
@@ -64,15 +65,15 @@ impl ReportedStatus {
                 Key::Verdicts(name) => Some(name),
                 _ => None,
             });
-            policies.extend(reported.chain(engine.policy_names()).cloned());
+            policies.extend(reported.chain(engine.traffic().policy_names()).cloned());
         }
         for name in policies {
             let key = Key::Verdicts(name.clone());
             // After a local copy is created, the report keeps the verdicts until that copy has a status.
-            let awaits_status =
-                self.current().contains_key(&key) && engine.host_resource(ResourceKind::PolicyStatus, &name).is_none();
-            let object = engine.policy_object(&name).filter(|object| object.is_remote() || awaits_status);
-            let status = object.and_then(|_| engine.policy_health(&name)).filter(|status| !status.is_empty());
+            let awaits_status = self.current().contains_key(&key)
+                && engine.facts().host_resource(ResourceKind::PolicyStatus, &name).is_none();
+            let object = engine.facts().policy_object(&name).filter(|object| object.is_remote() || awaits_status);
+            let status = object.and_then(|_| engine.inspect().policy_health(&name)).filter(|status| !status.is_empty());
             let verdicts = status.map(|PolicyStatus { records, views }| {
                 Arc::new(Verdicts {
                     records: records.into_iter().map(|health| (health.record, health.view)).collect(),
@@ -85,7 +86,7 @@ impl ReportedStatus {
             Key::Serial(domain) => Some(domain),
             _ => None,
         });
-        let gone: Vec<_> = domains.filter(|domain| engine.apex_of(domain).is_none()).cloned().collect();
+        let gone: Vec<_> = domains.filter(|domain| engine.inspect().apex_of(domain).is_none()).cloned().collect();
         for domain in gone {
             self.set_desired(Key::Serial(domain), None);
         }
@@ -138,7 +139,7 @@ impl ReportedStatus {
 }
 
 fn domain_key(engine: &Engine, domain: &str) -> ObjectKey {
-    ObjectKey::host(ResourceKind::Domain, &engine.options().system_namespace, domain)
+    ObjectKey::host(ResourceKind::Domain, &engine.facts().options().system_namespace, domain)
 }
 
 #[cfg(test)]

@@ -171,7 +171,7 @@ impl Server {
     }
 
     fn web(&self) -> Option<&Arc<Object>> {
-        self.engine.existing_object(&key("web"))
+        self.engine.guard().existing_object(&key("web"))
     }
 
     fn ttl(&self) -> Option<i64> {
@@ -585,7 +585,9 @@ fn explain_shows_the_superseded_copies_that_concern_a_name() {
     for Server { config, engine, .. } in servers {
         let mut sites = crate::Sites::default();
         sites.config = config;
-        let hints = |name: &str| sites.explain(&engine, engine.explain(&name.parse().unwrap())).hints.concat();
+        let hints = |name: &str| {
+            sites.explain(&engine.inspect(), engine.inspect().explain(&name.parse().unwrap())).hints.concat()
+        };
         for words in ["IngressDNSRecord shop/web: no copy is in force", "at site ohio, edit this copy"] {
             assert!(hints("web.example.com").contains(words) && !hints("blog.example.com").contains(words));
         }
@@ -601,7 +603,7 @@ fn only_a_site_without_a_copy_writes_a_record_to_the_system_namespace() {
         servers[0].observe(vec![object]);
         settle(&mut servers, &ALL);
         let id = RecordId::of(&key(&name)).unwrap();
-        let written = |site: usize| servers[site].engine.records_written_to(&id.system_endpoint_name());
+        let written = |site: usize| servers[site].engine.inspect().records_written_to(&id.system_endpoint_name());
         assert_eq!([written(0), written(1)], [Vec::new(), vec![id.clone()]]);
     }
 }
@@ -649,8 +651,8 @@ fn a_domain_is_shared_with_its_rules_and_survives_an_invalid_edit() {
         settle(&mut servers, &ALL);
         for server in &mut servers {
             for has_state in [true, false, true] {
-                assert!(server.engine.apex_of("galactic").is_some());
-                let rules = server.engine.existing_object(&rules_key(&domain_key()).unwrap());
+                assert!(server.engine.inspect().apex_of("galactic").is_some());
+                let rules = server.engine.guard().existing_object(&rules_key(&domain_key()).unwrap());
                 assert_eq!(rules.is_some_and(|object| rules_of(object).unwrap().reserve_service_names), reserves);
                 server.restart(has_state);
             }
@@ -682,11 +684,11 @@ fn a_mass_deletion_is_held_and_one_release_applies_at_all_sites() {
     settle(&mut servers, &ALL);
     servers[0].observe(keys().map(|key| Observation { key, object: None }).collect());
     settle(&mut servers, &ALL);
-    assert_eq!(servers.each_ref().map(|server| server.engine.record_ids().count()), [10; 3]);
-    let checksum = servers[2].engine.holds()[0].checksum.clone();
+    assert_eq!(servers.each_ref().map(|server| server.engine.inspect().record_ids().count()), [10; 3]);
+    let checksum = servers[2].engine.guard().holds()[0].checksum.clone();
     servers[2].engine.release(&checksum, None).unwrap();
     settle(&mut servers, &ALL);
-    assert_eq!(servers.each_ref().map(|server| server.engine.record_ids().count()), [0; 3]);
+    assert_eq!(servers.each_ref().map(|server| server.engine.inspect().record_ids().count()), [0; 3]);
 }
 
 #[test]

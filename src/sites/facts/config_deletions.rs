@@ -138,9 +138,9 @@ impl ConfigDeletions {
             take(&mut self.unconfirmed).into_iter().partition(|id| self.is_final_at_peer(*id));
         self.unconfirmed = unconfirmed;
         self.add_final(confirmed);
-        let mut keys: BTreeSet<ObjectKey> = engine.pending_deletions().cloned().collect();
+        let mut keys: BTreeSet<ObjectKey> = engine.guard().pending_deletions().cloned().collect();
         for key in take(&mut self.with_deleted_copy) {
-            if engine.existing_object(&key).is_some() {
+            if engine.guard().existing_object(&key).is_some() {
                 keys.insert(key);
             } else if !keys.contains(&key) {
                 self.copies.remove(&key);
@@ -159,14 +159,14 @@ impl ConfigDeletions {
 
     /// Updates this server's three lists after a step of the engine.
     pub(super) fn review(&mut self, engine: &Engine, update: &Update) {
-        let namespace = &engine.options().system_namespace;
+        let namespace = &engine.facts().options().system_namespace;
         let (mut removed, mut existing) = (Vec::new(), BTreeSet::new());
         for observation in update
             .accepted
             .iter()
             .filter(|observation| observation.key.is_shared(namespace) && !observation.key.kind.is_attached())
         {
-            if engine.existing_object(&observation.key).is_some() {
+            if engine.guard().existing_object(&observation.key).is_some() {
                 existing.insert(hash(&observation.key));
             } else if let Some(id) = self.copy_id(&observation.key).filter(|_| observation.object.is_none()) {
                 self.recovered.remove(&id.0);
@@ -183,12 +183,17 @@ impl ConfigDeletions {
         if !existing.is_empty() {
             self.forget_deletions(&existing);
         }
-        if self.holds_revision.replace(engine.holds_revision()) != self.holds_revision {
+        if self.holds_revision.replace(engine.guard().holds_revision()) != self.holds_revision {
             self.review_holds(engine);
         }
         let is_own = |key: &&ObjectKey| self.copies.get(*key).is_some_and(|all| all.iter().any(|copy| copy.is_own));
-        let settling =
-            engine.settling_deletions().filter(is_own).filter_map(|key| self.copy_id(key)).take(MAX_LISTED).collect();
+        let settling = engine
+            .guard()
+            .settling_deletions()
+            .filter(is_own)
+            .filter_map(|key| self.copy_id(key))
+            .take(MAX_LISTED)
+            .collect();
         if std::mem::replace(&mut self.settling, settling) != self.settling {
             self.changed.insert(Key::Settling);
         }
@@ -224,8 +229,8 @@ impl ConfigDeletions {
     }
 
     fn review_holds(&mut self, engine: &Engine) {
-        let holds = engine.objects_by_hold().into_iter().filter_map(|(checksum, keys)| {
-            let keys = keys.into_iter().filter(|key| key.is_shared(&engine.options().system_namespace));
+        let holds = engine.guard().objects_by_hold().into_iter().filter_map(|(checksum, keys)| {
+            let keys = keys.into_iter().filter(|key| key.is_shared(&engine.facts().options().system_namespace));
             let held: BTreeSet<_> = keys.filter_map(|key| self.copy_id(key)).take(MAX_LISTED).collect();
             (!held.is_empty()).then(|| (checksum.to_owned(), held))
         });
@@ -234,7 +239,7 @@ impl ConfigDeletions {
             return;
         }
         for (checksum, ended) in std::mem::replace(&mut self.holds, holds) {
-            if engine.is_released(&checksum) {
+            if engine.guard().is_released(&checksum) {
                 // Holds that share a copy concern the same loss, even if each server saw a different part of it.
                 let same = self.peer_holds().filter(|(_, held)| !held.is_disjoint(&ended));
                 let same: Vec<_> = same.map(|(checksum, _)| checksum.clone()).collect();

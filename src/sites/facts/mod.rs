@@ -103,8 +103,8 @@ impl Facts {
             return;
         }
         let mut keys = self.apply_reports(roster, engine, changes, now);
-        self.own_readings = engine.own_readings();
-        self.own_addresses.clone_from(&engine.options().advertise);
+        self.own_readings = engine.facts().own_readings();
+        self.own_addresses.clone_from(&engine.facts().options().advertise);
         let (mut remote, findings) = cluster_selection::select_clusters(roster, &self.own_readings, &self.sites);
         let selected_sites: BTreeMap<_, _> =
             remote.clusters.iter().map(|(name, cluster)| (name.clone(), cluster.site.clone())).collect();
@@ -142,13 +142,13 @@ impl Facts {
         }
         let checksums = self.sites.values().filter_map(SiteEntries::checksum);
         let released: Vec<String> =
-            checksums.filter(|checksum| engine.is_released(checksum)).map(str::to_owned).collect();
+            checksums.filter(|checksum| engine.guard().is_released(checksum)).map(str::to_owned).collect();
         for checksum in &released {
             self.release(checksum);
         }
         if update.all_records && self.is_server {
-            self.is_dirty |=
-                self.own_addresses != engine.options().advertise || self.own_readings != engine.own_readings();
+            self.is_dirty |= self.own_addresses != engine.facts().options().advertise
+                || self.own_readings != engine.facts().own_readings();
         }
     }
 
@@ -245,7 +245,7 @@ impl Facts {
             let (peer, had_report) = (roster.peers().get(site).filter(|_| self.is_server), entries.has_report());
             let is_released =
                 |checksum: &str| self.released.contains(checksum) || pending.is_released(engine, checksum);
-            let changes = entries.update(site, roster, engine.deletion_guard().threshold(), is_released, now);
+            let changes = entries.update(site, roster, engine.guard().deletion_guard().threshold(), is_released, now);
             self.changed.extend(forgotten_keys(site, entries).filter(|_| changes.forgotten));
             // Report an expired hold as released, so that a server that returns later does not start it again.
             if let Some(ended) = changes.ended.filter(|_| entries.checksum().is_none()) {
@@ -286,7 +286,7 @@ impl Facts {
 
     fn current_host_lists(&self, roster: &Roster, engine: &Engine) -> HostLists {
         let mut lists = HostLists::default();
-        let own = engine.own_lists().iter().take_while(|(list, _)| list.scope == Scope::Host);
+        let own = engine.facts().own_lists().iter().take_while(|(list, _)| list.scope == Scope::Host);
         for (list, _) in own.filter(|(_, state)| **state == ListState::Current) {
             lists.sites.insert((list.kind, roster.name().clone()));
             lists.clusters.extend(self.own_readings.keys().map(|cluster| (list.kind, cluster.clone())));

@@ -12,14 +12,14 @@ use crate::Roster;
 
 /// Returns this site's name server addresses for the header of its report.
 pub fn own_name_servers(roster: &Roster, engine: &Engine) -> NameServers {
-    NameServers { addresses: engine.options().advertise.clone(), has_joined: roster.options().join }
+    NameServers { addresses: engine.facts().options().advertise.clone(), has_joined: roster.options().join }
 }
 
 pub(super) fn of_all_sites(roster: &Roster, engine: &Engine) -> SiteServers {
     // Prefer the report: a command or a host-only server does not run with the settings of its site.
     let own =
         roster.own_header().map_or_else(|| own_name_servers(roster, engine), |header| header.name_servers.clone());
-    let keeps_setting = !own.has_joined && !engine.options().advertise.is_empty();
+    let keeps_setting = !own.has_joined && !engine.facts().options().advertise.is_empty();
     let peers = roster.servers().filter_map(|(site, peer)| Some((site, &peer.header()?.name_servers)));
     let mut all: BTreeMap<&SiteName, &NameServers> = peers.chain([(roster.name(), &own)]).collect();
     all.retain(|_, servers| !servers.addresses.is_empty());

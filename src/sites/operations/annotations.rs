@@ -149,12 +149,13 @@ impl Operations {
         observations: &[Observation],
         now: Timestamp,
     ) {
-        let namespace = &engine.options().system_namespace;
-        let known = engine.own_readings().into_iter().map(|(name, reading)| {
+        let namespace = &engine.facts().options().system_namespace;
+        let known = engine.facts().own_readings().into_iter().map(|(name, reading)| {
             let key = ObjectKey::host(ResourceKind::Cluster, namespace, &name);
             (
                 name,
                 engine
+                    .guard()
                     .existing_object(&key)
                     .filter(|object| object.origin.is_some())
                     .cloned()
@@ -256,7 +257,7 @@ impl Operations {
     /// Returns the writes that correct restored annotations on this host's KubeFedClusters.
     pub(super) fn annotation_tasks(&self, engine: &Engine) -> BTreeMap<ClusterName, Task> {
         let own = self.annotations.reverted.iter().filter(|((site, name), edit)| {
-            *site == self.context.own && engine.own_cordon_annotation(name) == Some(!edit.cordoned)
+            *site == self.context.own && engine.facts().own_cordon_annotation(name) == Some(!edit.cordoned)
         });
         let tasks = own.map(|((_, name), edit)| {
             let order = self.orders.get(&Subject::Cordon(name.clone()));

@@ -135,12 +135,18 @@ impl Operations {
         last.retain(|name, copy| {
             let key = (own.clone(), name.clone());
             // A Drain is not missing if it is unreadable and kept from saved state, or if a file overrides it.
-            let kept =
-                engine.existing_object(&ObjectKey::host(ResourceKind::Drain, &engine.options().system_namespace, name));
+            let kept = engine.guard().existing_object(&ObjectKey::host(
+                ResourceKind::Drain,
+                &engine.facts().options().system_namespace,
+                name,
+            ));
             let is_missing = !local.contains_key(name) && kept.is_none_or(|object| object.is_remote());
             let known = tombstones.get(&key).copied();
-            let may_be_deleted =
-                is_missing && leads && self.is_synced && !engine.awaits_restore() && !engine.has_pending_deletions();
+            let may_be_deleted = is_missing
+                && leads
+                && self.is_synced
+                && !engine.guard().awaits_restore()
+                && !engine.guard().has_pending_deletions();
             copy.due = may_be_deleted.then(|| copy.due.unwrap_or_else(|| now.plus_seconds(TOMBSTONE_DELAY_SECONDS)));
             if copy.due.is_none_or(|due| due > now) {
                 return !is_missing || known < Some(copy.tombstone);

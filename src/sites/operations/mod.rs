@@ -189,7 +189,7 @@ impl Operations {
         engine: &Engine,
         changes: &mut EngineChanges,
     ) {
-        let context = SiteContext::of(roster, config, &engine.options().system_namespace);
+        let context = SiteContext::of(roster, config, &engine.facts().options().system_namespace);
         if std::mem::take(&mut self.is_dirty) || context != self.context {
             (self.context, self.reviewed) = (context, None);
             self.merge_deletions();
@@ -215,7 +215,7 @@ impl Operations {
         if !self.is_dirty {
             self.review_deletions(engine, leads, now);
             self.review_orders(roster, engine, leads);
-            let state = (engine.drains_revision(), leads);
+            let state = (engine.traffic().drains_revision(), leads);
             if self.reviewed.replace(state) != Some(state) {
                 self.review_drains(engine, leads, now);
             }

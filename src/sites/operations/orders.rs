@@ -127,9 +127,9 @@ impl Operations {
             let is_cordon = order.reason.is_some();
             if self.accept_restored(&cluster, is_cordon) {
                 tasks.remove(&cluster);
-            } else if engine.own_cordon_annotation(&cluster) == Some(!is_cordon) {
+            } else if engine.facts().own_cordon_annotation(&cluster) == Some(!is_cordon) {
                 tasks.insert(cluster.clone(), Task::Annotate(cluster, order.reason));
-            } else if engine.has_cordon_annotation(&cluster) == is_cordon {
+            } else if engine.facts().has_cordon_annotation(&cluster) == is_cordon {
                 if self.is_fulfilled_everywhere(roster, &cluster, &order) {
                     self.changed.insert(Key::Order(order.subject.clone()));
                     self.orders.insert(order.subject.clone(), Order { is_settled: true, ..order });

@@ -51,14 +51,14 @@ impl Operations {
     /// Updates this site's progress with each drain. The leader also issues the schedules that are due.
     pub(super) fn review_drains(&mut self, engine: &Engine, leads: bool, now: Timestamp) {
         let (mut progress, mut known) = (BTreeMap::new(), std::mem::take(&mut self.deliveries));
-        for drain in engine.shared_drains() {
+        for drain in engine.traffic().shared_drains() {
             let delivered = known.remove(drain.name).filter(|(at, _)| Some(at) == drain.checkpoint.as_ref());
             if let Some(schedule) = leads.then(|| self.next_schedule(engine, &drain, now)).flatten() {
                 progress.insert(drain.name.clone(), Arc::new(Progress { schedule, deliveries: None }));
                 self.is_dirty = true;
             } else if let Some(schedule) = self.schedule(drain.name).cloned() {
                 let deliveries = delivered.as_ref().map(|(_, deliveries)| deliveries.clone());
-                let deliveries = deliveries.or_else(|| (!engine.awaits_publishers()).then(Vec::new));
+                let deliveries = deliveries.or_else(|| (!engine.traffic().awaits_publishers()).then(Vec::new));
                 let deliveries = deliveries.filter(|_| drain.checkpoint.is_some() && schedule.spec == *drain.spec);
                 progress.insert(drain.name.clone(), Arc::new(Progress { schedule, deliveries }));
             }
@@ -115,7 +115,7 @@ impl Operations {
             _ => {
                 let current = current.filter(|current| current.spec == *drain.spec);
                 let confirmation = current.and_then(|current| self.confirmation(drain.name, current).ok());
-                let next = engine.advance_drain(drain.name, confirmation, now)?;
+                let next = engine.inspect().advance_drain(drain.name, confirmation, now)?;
                 let is_known = |current: &Schedule| {
                     current.copies == copies
                         && current.revisions == revisions

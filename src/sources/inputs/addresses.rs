@@ -106,7 +106,7 @@ impl Source for ResolverSource {
 impl Subscriber for HostNames {
     fn commit(&mut self, commit: &Commit, state: &State) {
         if commit.initial || commit.updates.iter().any(|update| update.host_names_changed) {
-            let names: BTreeSet<String> = state.engine().host_names().map(ToString::to_string).collect();
+            let names: BTreeSet<String> = state.engine().inspect().host_names().map(ToString::to_string).collect();
             if **self.0.borrow() != names {
                 self.0.send_replace(Arc::new(names));
             }

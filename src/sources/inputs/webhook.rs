@@ -170,7 +170,7 @@ impl RecordStore for Records {
                 // What looks missing would be created again, over the records of other owners.
                 return Err(KeepError::NotHere("initial sync of the host cluster is incomplete".to_owned()));
             }
-            let objects = state.engine().dns_endpoints();
+            let objects = state.engine().facts().dns_endpoints();
             let named = objects.filter_map(|(key, entries)| {
                 let owner = owner_of(key, entries, &system_namespace)?;
                 // Outside these zones, only ownership records are stored.

@@ -58,12 +58,12 @@ fn federation() -> Federation {
 }
 
 fn held(federation: &Federation) -> Vec<String> {
-    let holds = federation.engine.holds().into_iter();
+    let holds = federation.engine.guard().holds().into_iter();
     holds.map(|hold| hold.message.split(" vanished").next().expect("a text").to_owned()).collect()
 }
 
 fn release(federation: &mut Federation) {
-    let checksum = federation.engine.holds()[0].checksum.clone();
+    let checksum = federation.engine.guard().holds()[0].checksum.clone();
     federation.engine.release(&checksum, federation.now).expect("a hold");
 }
 
@@ -87,7 +87,7 @@ fn slices_are_released_with_the_services_that_they_were_held_for() {
     federation.load(all_gone(&slices(0..112, "a")));
     federation.load(all_gone(&services(0..112, true)));
     assert_eq!(held(&federation), ["12 Service objects of c1", "12 EndpointSlice objects of c1"]);
-    let explained = federation.engine.explain(&NAME.parse().unwrap()).record.expect("a record").conditions;
+    let explained = federation.engine.inspect().explain(&NAME.parse().unwrap()).record.expect("a record").conditions;
     assert_eq!(explained.iter().filter(|condition| condition.starts_with("Held=")).count(), 2);
     release(&mut federation);
     assert_eq!((held(&federation).len(), federation.served().len()), (0, 0));
@@ -119,9 +119,9 @@ fn a_domain_and_a_cluster_are_held_for_discovered_names(#[values(0, 1)] lost: us
     assert_eq!((held(&federation).len(), federation.served()), (1, served.clone()));
 
     let mut replica = empty();
-    replica.engine.adopt_holds_with_next_batch(federation.engine.shared_holds().for_server(false));
+    replica.engine.adopt_holds_with_next_batch(federation.engine.inspect().shared_holds().for_server(false));
     replica.load(if lost == 0 { objects().split_off(1) } else { domain_and_cluster()[..1].to_vec() });
-    assert_eq!((replica.engine.holds(), replica.served()), (federation.engine.holds(), served));
+    assert_eq!((replica.engine.guard().holds(), replica.served()), (federation.engine.guard().holds(), served));
 
     release(&mut federation);
     assert_eq!((held(&federation).len(), federation.served().len()), (0, 0));
@@ -140,14 +140,14 @@ fn holds_survive_a_restart_and_reach_a_new_replica() {
     restarted.load(deleted);
     let mut new = empty();
     new.load(domain_and_cluster());
-    let shared = first.engine.shared_holds();
+    let shared = first.engine.inspect().shared_holds();
     assert_eq!(shared.clone().for_server(true).checksums().count(), 0);
     new.engine.adopt_shared_holds(serde_json::from_value(serde_json::json!(shared)).unwrap(), new.now);
     for replica in [&restarted, &new] {
-        assert_eq!((replica.engine.holds(), replica.served()), (first.engine.holds(), first.served()));
+        assert_eq!((replica.engine.guard().holds(), replica.served()), (first.engine.guard().holds(), first.served()));
     }
 
     release(&mut new);
-    first.engine.adopt_shared_holds(new.engine.shared_holds(), first.now);
+    first.engine.adopt_shared_holds(new.engine.inspect().shared_holds(), first.now);
     assert_eq!((held(&first).len(), first.served().len()), (0, 0));
 }

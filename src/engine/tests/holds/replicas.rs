@@ -35,7 +35,7 @@ fn old_and_new(kind: ResourceKind) -> (Federation, Federation) {
 }
 
 fn shared(from: &Federation, host_only: bool) -> SharedHolds {
-    let text = serde_json::to_string(&from.engine.shared_holds()).expect("JSON");
+    let text = serde_json::to_string(&from.engine.inspect().shared_holds()).expect("JSON");
     serde_json::from_str::<SharedHolds>(&text).expect("JSON").for_server(host_only)
 }
 
@@ -53,15 +53,15 @@ fn a_new_replica_serves_and_releases_what_the_others_hold(
     assert!(new.served().len() < 2);
     for _ in 0..2 {
         assert_eq!(adopt(&mut new, shared(&old, false)), 13);
-        assert_eq!((new.served(), new.engine.holds()), (old.served(), old.engine.holds()));
+        assert_eq!((new.served(), new.engine.guard().holds()), (old.served(), old.engine.guard().holds()));
     }
-    assert_eq!(new.engine.shared_holds(), old.engine.shared_holds());
+    assert_eq!(new.engine.inspect().shared_holds(), old.engine.inspect().shared_holds());
 
-    let (stale, checksum) = (shared(&old, false), new.engine.holds()[0].checksum.clone());
+    let (stale, checksum) = (shared(&old, false), new.engine.guard().holds()[0].checksum.clone());
     new.engine.release(&checksum, new.now).unwrap();
     assert!(adopt(&mut new, stale) < 2, "a released hold is not adopted again");
     assert!(adopt(&mut old, shared(&new, false)) < 2);
-    assert_eq!((old.served(), old.engine.holds()), (new.served(), Vec::new()));
+    assert_eq!((old.served(), old.engine.guard().holds()), (new.served(), Vec::new()));
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn losing_the_shared_holds_releases_nothing() {
 #[test]
 fn an_annotation_releases_a_hold_that_is_adopted_after_it() {
     let (old, mut new) = old_and_new(ResourceKind::IngressRecord);
-    new.load(vec![released_by_domain(&old.engine.holds()[0].checksum)]);
+    new.load(vec![released_by_domain(&old.engine.guard().holds()[0].checksum)]);
     assert_eq!(adopt(&mut new, shared(&old, false)), 1);
 }
 
@@ -81,7 +81,7 @@ fn objects_that_exist_are_not_held_and_an_ended_hold_stays_ended() {
     let (mut old, _) = old_and_new(ResourceKind::IngressRecord);
     let (stale, mut restored) = (shared(&old, false), replica(everything()));
     adopt(&mut restored, stale.clone());
-    assert_eq!(restored.engine.holds(), []);
+    assert_eq!(restored.engine.guard().holds(), []);
     step(&mut old, 30_000, records([1]));
     assert_eq!(step(&mut old, 90_000, Vec::new()), 2);
     assert_eq!(adopt(&mut old, stale), 2);
@@ -97,7 +97,7 @@ fn replicas_that_saw_different_batches_converge() {
     adopt(&mut at_once, shared(&split, false));
     let merged = shared(&split, false).merged(shared(&at_once, false), |_| true);
     assert_eq!(adopt(&mut split, merged), 13);
-    assert_eq!(split.engine.holds(), at_once.engine.holds());
+    assert_eq!(split.engine.guard().holds(), at_once.engine.guard().holds());
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn a_server_that_sees_only_the_host_gets_the_targets_of_held_records() {
     let (mut old, _) = old_and_new(ResourceKind::IngressRecord);
     let mut edge = replica([domain("galactic", "example.com"), cluster_at("c1", "us/us1", ConditionStatus::True)]);
     assert_eq!(adopt(&mut edge, shared(&old, true)), 12);
-    assert_eq!(edge.engine.holds(), old.engine.holds());
-    old.engine.release(&edge.engine.holds()[0].checksum, old.now).unwrap();
+    assert_eq!(edge.engine.guard().holds(), old.engine.guard().holds());
+    old.engine.release(&edge.engine.guard().holds()[0].checksum, old.now).unwrap();
     assert_eq!(edge.engine.adopt_shared_holds(shared(&old, true), edge.now).accepted.len(), 24, "records and statuses");
 }

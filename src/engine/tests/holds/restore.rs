@@ -63,7 +63,7 @@ fn wait(federation: &mut Federation, seconds: i64) {
 }
 
 fn region(federation: &Federation) -> Option<&str> {
-    federation.engine.cluster_states().next()?.1.locality.region.as_deref()
+    federation.engine.facts().cluster_states().next()?.1.locality.region.as_deref()
 }
 
 proptest! {
@@ -81,18 +81,18 @@ proptest! {
         for object in missing {
             wait(&mut federation, 100);
             prop_assert_eq!(&federation.served(), &served);
-            prop_assert!(!federation.engine.awaits_restore());
+            prop_assert!(!federation.engine.guard().awaits_restore());
             federation.load(restored(object, federation.now));
         }
         wait(&mut federation, 120);
-        prop_assert_eq!((federation.served(), federation.engine.holds()), (served, Vec::new()));
+        prop_assert_eq!((federation.served(), federation.engine.guard().holds()), (served, Vec::new()));
         prop_assert_eq!(region(&federation), Some("us"));
     }
 
     #[test]
     fn a_new_replica_takes_ages_from_the_backup(order in Just(host()).prop_shuffle(), is_late: bool) {
         let before = running();
-        let backup: SharedHolds = serde_json::from_value(serde_json::json!(before.engine.shared_holds())).unwrap();
+        let backup: SharedHolds = serde_json::from_value(serde_json::json!(before.engine.inspect().shared_holds())).unwrap();
         let mut federation = replica(1000);
         if !is_late {
             federation.engine.adopt_shared_holds(backup.clone(), federation.now);
@@ -100,13 +100,13 @@ proptest! {
         for object in &order {
             federation.load(restored(object, federation.now));
             wait(&mut federation, 1);
-            prop_assert!(federation.engine.awaits_restore());
+            prop_assert!(federation.engine.guard().awaits_restore());
         }
         federation.engine.adopt_shared_holds(backup.clone(), federation.now);
         wait(&mut federation, 120);
-        prop_assert!(!federation.engine.awaits_restore());
+        prop_assert!(!federation.engine.guard().awaits_restore());
         prop_assert_eq!((federation.served(), region(&federation)), (before.served(), Some("us")));
-        prop_assert_eq!(federation.engine.shared_holds(), backup);
+        prop_assert_eq!(federation.engine.inspect().shared_holds(), backup);
     }
 }
 
@@ -135,13 +135,16 @@ fn a_release_ends_the_restore_on_every_replica_and_a_restart_does_not() {
     let mut second = Federation { now: first.now, ..Federation::default() };
     second.engine.remember(serde_json::from_value(memory).unwrap());
     second.load(host());
-    assert!(second.engine.awaits_restore());
-    let checksum = first.engine.holds()[0].checksum.clone();
+    assert!(second.engine.guard().awaits_restore());
+    let checksum = first.engine.guard().holds()[0].checksum.clone();
     first.engine.release(&checksum, first.now).expect("a hold");
-    second.engine.adopt_shared_holds(first.engine.shared_holds(), second.now);
+    second.engine.adopt_shared_holds(first.engine.inspect().shared_holds(), second.now);
     for federation in [&mut first, &mut second] {
         federation.load(objects.clone());
-        assert_eq!((federation.engine.awaits_restore(), federation.engine.holds()), (false, Vec::new()));
+        assert_eq!(
+            (federation.engine.guard().awaits_restore(), federation.engine.guard().holds()),
+            (false, Vec::new())
+        );
     }
 }
 
@@ -149,7 +152,7 @@ fn a_release_ends_the_restore_on_every_replica_and_a_restart_does_not() {
 fn the_label_gives_no_age_that_the_object_never_had() {
     let mut federation = running();
     let adopt = |federation: &mut Federation| {
-        federation.engine.adopt_shared_holds(federation.engine.shared_holds(), federation.now)
+        federation.engine.adopt_shared_holds(federation.engine.inspect().shared_holds(), federation.now)
     };
     adopt(&mut federation);
     // The winner is created anew, without a restore, and so gives up its age.
@@ -174,7 +177,7 @@ fn a_label_outside_the_system_namespace_delays_nothing_in_other_namespaces() {
     let mut federation = replica(100);
     labelled_by_tenant(&mut federation, 0);
     federation.load(host());
-    assert!(!federation.engine.awaits_restore());
+    assert!(!federation.engine.guard().awaits_restore());
     assert!(federation.report().contains("deletions in namespace tenant wait"), "{}", federation.report());
     federation.load(all_gone(&host()[2..3]));
     wait(&mut federation, 30);

@@ -30,7 +30,7 @@ pub(super) fn step(federation: &mut Federation, time: i64, batch: Vec<Observatio
 }
 
 fn is_held(federation: &Federation) -> bool {
-    !federation.engine.holds().is_empty()
+    !federation.engine.guard().holds().is_empty()
 }
 
 fn endpoint(key: ObjectKey, owner: &str) -> Observation {
@@ -65,7 +65,7 @@ fn ten_objects_that_are_80_percent_of_a_kind_are_held(#[case] deleted: usize, #[
 fn a_deletion_settles_for_a_second_unless_no_hold_is_possible() {
     let (mut many, _) = federation(12);
     assert_eq!(step(&mut many, 0, all_gone(&records([0]))), 12);
-    let conditions = many.engine.explain(&"web0.example.com".parse().unwrap()).record.unwrap().conditions;
+    let conditions = many.engine.inspect().explain(&"web0.example.com".parse().unwrap()).record.unwrap().conditions;
     assert!(conditions.iter().any(|one| one.starts_with("Held=True Settling")), "{conditions:?}");
     assert_eq!([999, 1000].map(|time| step(&mut many, time, Vec::new())), [12, 11]);
     assert_eq!(step(&mut federation(9).0, 0, all_gone(&records([0]))), 8);
@@ -87,7 +87,7 @@ fn steady_turnover_is_neither_held_nor_delayed() {
     let (mut federation, _) = federation(12);
     for (time, index) in (0..).step_by(300).zip(0..100) {
         step(&mut federation, time, [all_gone(&records([index])), records([index + 12])].concat());
-        assert!(federation.engine.record_ids().count() <= 12 + 5 && !is_held(&federation), "{index}");
+        assert!(federation.engine.inspect().record_ids().count() <= 12 + 5 && !is_held(&federation), "{index}");
     }
 }
 
@@ -139,7 +139,7 @@ fn a_domain_may_go_if_another_serves_its_names() {
     step(&mut federation, 0, vec![gone(domain("galactic", "example.com").key)]);
     assert!(is_held(&federation));
     assert_eq!(step(&mut federation, 5000, vec![domain("stellar", "example.com")]), 12);
-    assert_eq!((is_held(&federation), federation.engine.domain_statuses().len()), (false, 1));
+    assert_eq!((is_held(&federation), federation.engine.inspect().domain_statuses().len()), (false, 1));
 }
 
 #[test]
@@ -161,8 +161,8 @@ fn refused_objects_do_not_dilute_the_share() {
     federation.load(endpoints.iter().cloned().chain((0..20).map(invalid)).collect());
     federation.load((0..20).map(|index| ingress_record(&format!("junk{index}"), &["no host"])).collect());
     federation.load(all_gone(&[records(0..12), endpoints].concat()));
-    assert_eq!(federation.engine.holds().len(), 2);
-    let hints = federation.engine.explain(&"e.example.com".parse().unwrap()).hints;
+    assert_eq!(federation.engine.guard().holds().len(), 2);
+    let hints = federation.engine.inspect().explain(&"e.example.com".parse().unwrap()).hints;
     assert!(hints.iter().any(|hint| hint.contains("12 DNSEndpoint objects")), "{hints:?}");
 }
 
@@ -209,8 +209,9 @@ fn deletions_through_the_webhook_take_effect_at_once() {
 fn a_hold_in_a_member_is_explained_and_released_by_checksum() {
     let (mut federation, ingresses) = federation(12);
     federation.load(all_gone(&ingresses));
-    let checksum = federation.engine.holds()[0].checksum.clone();
-    let conditions = federation.engine.explain(&"web0.example.com".parse().unwrap()).record.unwrap().conditions;
+    let checksum = federation.engine.guard().holds()[0].checksum.clone();
+    let conditions =
+        federation.engine.inspect().explain(&"web0.example.com".parse().unwrap()).record.unwrap().conditions;
     assert!(conditions.iter().any(|one| one.ends_with(&format!("mcdns release {checksum}"))), "{conditions:?}");
     assert!(federation.engine.release("0", None).is_none());
     assert_eq!(federation.engine.release(&checksum, None).unwrap().changes.len(), 12);
@@ -248,6 +249,6 @@ proptest! {
             prop_assert!(served <= before);
             (deleted, before) = (next, served);
         }
-        prop_assert_eq!(before, size - deleted + federation.engine.held_record_ids().len());
+        prop_assert_eq!(before, size - deleted + federation.engine.guard().held_record_ids().len());
     }
 }

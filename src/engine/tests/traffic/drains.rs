@@ -32,7 +32,7 @@ impl Federation {
     }
 
     fn drain_status(&self, name: &str) -> DrainStatus {
-        self.engine.report_drain(name, self.now).expect("a drain").status.expect("it has started")
+        self.engine.inspect().report_drain(name, self.now).expect("a drain").status.expect("it has started")
     }
 
     fn ttl(&self) -> String {
@@ -135,7 +135,7 @@ fn a_drain_with_a_misspelt_name_never_reports_success() {
     for drain in [drain("aa"), drain_to("a", "bb"), Drain { records: vec!["test/ngnix".into()], ..drain("a") }] {
         let mut federation = federation(THREE, vec![in_file(host_drain(drain.clone()))]);
         federation.wait_until(1000);
-        let report = federation.engine.report_drain(&drain.cluster, federation.now).unwrap();
+        let report = federation.engine.inspect().report_drain(&drain.cluster, federation.now).unwrap();
         assert!(report.status.is_none() && report.conditions.iter().all(|one| !one.status), "{report:?}");
         assert_eq!(
             (federation.content(""), federation.ttl(), federation.findings().len()),
@@ -158,19 +158,19 @@ fn an_edit_keeps_the_cluster_out_and_waits_again() {
 #[test]
 fn a_drain_waits_for_publishers_and_their_fixed_ttl() {
     let mut federation = Federation { now: Some(Timestamp(0)), ..Federation::default() };
-    federation.engine = Engine::new(federation.engine.options().clone())
+    federation.engine = Engine::new(federation.engine.facts().options().clone())
         .with_traffic_options(TrafficOptions { awaits_publishers: true, ..TrafficOptions::default() });
     federation.load([base_objects(THREE), vec![nginx()]].concat());
     federation.start_drain(drain("a"));
     let confirm = |federation: &mut Federation, checkpoint| {
         federation.engine.confirm_checkpoint(&checkpoint, Confirmation { fixed_ttl: 60 }, federation.now.unwrap());
     };
-    let first = federation.engine.drain_checkpoints().next().unwrap();
+    let first = federation.engine.traffic().drain_checkpoints().next().unwrap();
     confirm(&mut federation, first.clone());
     federation.wait_until(1000);
     confirm(&mut federation, first);
     assert_eq!(federation.drain_status("a").answer_expiry, None, "an old checkpoint confirms nothing");
-    let second = federation.engine.drain_checkpoints().next().unwrap();
+    let second = federation.engine.traffic().drain_checkpoints().next().unwrap();
     confirm(&mut federation, second);
     federation.wait_until(1060);
     assert_eq!(federation.drain_status("a").phase, DrainPhase::Waiting);
@@ -184,7 +184,7 @@ fn a_local_drain_continues_after_a_restart() {
     before.start_drain(drain("c"));
     before.wait_until(200);
     let mut after = Federation { now: Some(Timestamp(240_000)), ..Federation::default() };
-    after.engine.remember_traffic(serde_json::from_value(serde_json::json!(before.engine.traffic_memory())).unwrap());
+    after.engine.remember_traffic(serde_json::from_value(serde_json::json!(before.engine.traffic().memory())).unwrap());
     after.load([base_objects(THREE), vec![nginx()]].concat());
     assert_eq!(after.answers(""), "60%: a=1 b=2; 40%: a=1 b=2 c=3");
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use mcdns_answer::{clients::ClientMap, explain_steering};
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_engine::{EmptyLevels, NameState, Options, Scenario, SimulatedOutcome, TrafficEventKind};
+use mcdns_engine::{EmptyLevels, NameState, Options, Scenario, SimulatedOutcome, Simulator, TrafficEventKind};
 use mcdns_model::{
     RecordKind, Timestamp,
     traffic::{AddressVerdict, Drain, DrainPhase, Failover, ProbeResult, TrafficPolicy},
@@ -33,12 +33,18 @@ fn drain(federation: &mut Federation, cluster: &str, to: Option<&str>) {
 }
 
 fn phase(federation: &Federation) -> DrainPhase {
-    federation.engine.report_drain("a", federation.now).and_then(|report| report.status).expect("a drain").phase
+    federation
+        .engine
+        .inspect()
+        .report_drain("a", federation.now)
+        .and_then(|report| report.status)
+        .expect("a drain")
+        .phase
 }
 
 /// `TYPE pool percent` for each pool that queries for the global name choose from.
 fn shares(federation: &Federation) -> Vec<String> {
-    let snapshot = federation.engine.snapshot();
+    let snapshot = federation.engine.default_view().snapshot();
     let shares = explain_steering(snapshot.steering().get(&global()).expect("steered"), snapshot.clients(), None);
     shares.iter().map(|share| format!("{} {} {:.0}", share.record_type, share.pool, share.percent)).collect()
 }
@@ -60,9 +66,9 @@ fn tiers_and_fail_open_hold_for_each_family(
     let mut federation = with_policy(clusters, tiered());
     federation.fail(failing);
     assert_eq!(federation.content(""), content);
-    assert_eq!(federation.engine.summary_of(&record()).unwrap().usage.state, state);
+    assert_eq!(federation.engine.inspect().summary_of(&record()).unwrap().usage.state, state);
     assert!(federation.policy_conditions("web").ends_with(&format!("Healthy:{state:?}")));
-    assert_eq!(federation.engine.traffic_counts().failed_open, u64::from(state == NameState::FailedOpen));
+    assert_eq!(federation.engine.inspect().traffic_counts().failed_open, u64::from(state == NameState::FailedOpen));
 }
 
 #[test]
@@ -73,7 +79,7 @@ fn every_output_follows_the_failure_of_one_family() {
     let endpoints = federation.endpoints(RecordKind::Service).join("\n");
     assert!(!endpoints.contains("fd::1") && endpoints.matches("fd::2").count() == 4, "{endpoints}");
     assert_eq!(federation.engine.take_traffic_update().events[&record()].kind, TrafficEventKind::Failover);
-    let steps = federation.engine.explain_traffic(&global(), &ClientMap::default(), None).unwrap().steps;
+    let steps = federation.engine.inspect().explain_traffic(&global(), &ClientMap::default(), None).unwrap().steps;
     assert_eq!(steps[3].summary, "IPv4: tier 1 is active; IPv6: tier 2 is active");
     federation.fail(&["fd::1", "fd::2", "fd::3"]);
     assert!(federation.report().contains("no IPv6 address passes its health check"), "{}", federation.report());
@@ -99,7 +105,7 @@ fn each_family_has_its_own_failback_delay_across_a_restart(#[case] failing: &str
     let mut before = with_policy(DUAL, policy.clone());
     before.fail(&[failing]);
     before.fail(&[]);
-    let memory = serde_json::to_string(&before.engine.traffic_memory()).unwrap();
+    let memory = serde_json::to_string(&before.engine.traffic().memory()).unwrap();
     let mut after = Federation { now: Some(Timestamp(0)), ..Federation::default() };
     after.engine.remember_traffic(serde_json::from_str(&memory).unwrap());
     after.load([base_objects(DUAL), vec![nginx(), file_policy(policy)]].concat());
@@ -159,18 +165,20 @@ fn a_simulation_names_a_lost_family(
     #[case] lost: Option<&str>,
 ) {
     let failure = Scenario::Fail { clusters: vec!["a".to_owned()], regions: Vec::new() };
-    let names = with_policy(clusters, tiered()).engine.simulator().simulate(&failure, Duration::ZERO).unwrap().names;
+    let names =
+        Simulator::new(&with_policy(clusters, tiered()).engine).simulate(&failure, Duration::ZERO).unwrap().names;
     assert_eq!((names[0].outcome, names[0].lost_type.as_deref()), (outcome, lost));
 }
 
 #[test]
 fn publishers_see_a_simulated_failure_although_no_leader_writes_a_status() {
     let addresses = |policy| {
-        let mut simulator = federation(DUAL, vec![policy]).engine.simulator();
+        let mut simulator = Simulator::new(&federation(DUAL, vec![policy]).engine);
         let failure = Scenario::Fail { clusters: vec!["a".to_owned()], regions: Vec::new() };
         let names = simulator.apply(&failure, Duration::ZERO, &mut |_| {}).unwrap().names;
         let engine = simulator.engine();
-        let wanted = engine.apexes().find_map(|apex| engine.wanted_name(apex, &names[0].name)).unwrap();
+        let wanted =
+            engine.inspect().apexes().find_map(|apex| engine.default_view().wanted_name(apex, &names[0].name)).unwrap();
         assert!(wanted.targets.iter().all(|target| &*target.cluster != "a"), "{wanted:?}");
         wanted.rrsets
     };
@@ -183,14 +191,14 @@ fn publishers_see_a_simulated_failure_although_no_leader_writes_a_status() {
 fn a_held_down_address_ranks_between_passing_and_failing(#[case] failing: &[&str], #[case] content: &str) {
     let mut federation = with_policy(DUAL, tiered());
     federation.fail(failing);
-    let mut keys = federation.engine.probe_results().map(|(key, _)| key.clone());
+    let mut keys = federation.engine.traffic().probe_results().map(|(key, _)| key.clone());
     let key = keys.find(|probe| probe.key.address == IpAddr::from([10, 0, 0, 2])).unwrap();
     drop(keys);
     let results = vec![(key.clone(), ProbeResult::new(AddressVerdict::Failing))];
     federation.engine.apply_probes(results.clone(), &BTreeSet::new(), federation.now);
     let dead = federation.content("");
     federation.engine.apply_probes(results.clone(), &[key].into(), federation.now);
-    assert_eq!((federation.content(""), federation.engine.traffic_counts().failed_open), (content.into(), 0));
+    assert_eq!((federation.content(""), federation.engine.inspect().traffic_counts().failed_open), (content.into(), 0));
     federation.engine.apply_probes(results, &BTreeSet::new(), federation.now);
     assert_eq!(federation.content(""), dead);
 }
@@ -253,7 +261,7 @@ proptest! {
                     prop_assert!(rrset.is_some() || content[0].starts_with("CNAME"), "{at}: {content:?}");
                     let is_failing = |address: &str| failing.iter().any(|one| one == address);
                     prop_assert!(!passes(family) || !rrset.unwrap_or_default().split(' ').any(is_failing));
-                    let steered = federation.engine.snapshot().steering().get(&level(at).parse().unwrap());
+                    let steered = federation.engine.default_view().snapshot().steering().get(&level(at).parse().unwrap());
                     for stage in steered.iter().flat_map(|steered| &steered.stages) {
                         let mut rrsets = stage.pools.iter().flat_map(|pool| &pool.rrsets);
                         prop_assert!(rrsets.any(|one| [record_type, RecordType::CNAME].contains(&one.record_type)));

@@ -69,13 +69,13 @@ fn an_unready_cluster_stays_while_it_passes_until_max_stale() {
     assert_eq!(federation.content(""), "A 1 2 3");
     assert!(federation.message(RecordKind::Service, "Degraded").contains("kept while they pass"));
     assert_eq!(federation.status(RecordKind::Service)[3], "c eu/eu1: ");
-    assert_eq!(federation.engine.pools_of(&record()).unwrap().len(), 3);
+    assert_eq!(federation.engine.inspect().pools_of(&record()).unwrap().len(), 3);
     for (verdict, expected) in [(AddressVerdict::Unknown, "A 1 2"), (AddressVerdict::Passing, "A 1 2 3")] {
         federation.probe(|address| (address.to_string() == "10.0.0.3").then_some(verdict));
         assert_eq!(federation.content(""), expected);
     }
     federation.wait_until(3600);
-    assert_eq!((federation.content(""), federation.engine.probe_results().count()), ("A 1 2".into(), 2));
+    assert_eq!((federation.content(""), federation.engine.traffic().probe_results().count()), ("A 1 2".into(), 2));
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn the_failback_delay_ends_when_the_active_tier_fails() {
 #[test]
 fn a_restart_keeps_verdicts_until_new_results_arrive() {
     let before = delayed();
-    let memory = serde_json::to_string(&before.engine.traffic_memory()).unwrap();
+    let memory = serde_json::to_string(&before.engine.traffic().memory()).unwrap();
     let mut after = Federation { now: before.now, ..Federation::default() };
     after.engine.remember_traffic(serde_json::from_str(&memory).unwrap());
     let failover = Failover { failback_delay: Duration::from_secs(30), ..tiers("a | b | c") };
@@ -197,12 +197,15 @@ fn a_forbidden_address_is_reported_and_stays_in_the_answers() {
     let limits =
         ProbeLimits { allow_loopback: true, networks: vec!["127.0.0.0/8".parse().unwrap()], ports: vec![80..=80] };
     let mut federation = Federation::default();
-    federation.engine = Engine::new(federation.engine.options().clone())
+    federation.engine = Engine::new(federation.engine.facts().options().clone())
         .with_traffic_options(TrafficOptions { limits, ..TrafficOptions::default() });
     let objects = vec![nginx(), file_policy(checked())];
     federation.load([base_objects("a us/us1: 127.0.0.1; b us/us2: 10.0.0.2"), objects].concat());
     federation.fail(&[]);
-    assert_eq!((federation.content(""), federation.engine.probe_results().count()), ("A 2 127.0.0.1".into(), 1));
+    assert_eq!(
+        (federation.content(""), federation.engine.traffic().probe_results().count()),
+        ("A 2 127.0.0.1".into(), 1)
+    );
     assert_eq!(federation.policy_conditions("web"), "Degraded:ProbeForbidden Healthy:Healthy");
     assert!(federation.report().contains("outside probes.allowedNetworks"), "{}", federation.report());
 }
@@ -224,7 +227,7 @@ fn a_failing_address_stays_out_when_an_edit_moves_it_to_a_slower_probe() {
     let mut federation = federation(THREE, vec![service_record("test", "other", ServiceRecordFact::default()), other]);
     set(&mut federation, "nginx", Some(300));
     federation.fail(&[]);
-    let probes: Vec<_> = federation.engine.probe_results().map(|(probe, _)| probe.clone()).collect();
+    let probes: Vec<_> = federation.engine.traffic().probe_results().map(|(probe, _)| probe.clone()).collect();
     assert_eq!((probes.len(), &probes[0].key), (4, &probes[1].key));
     let failure = (probes[1].clone(), ProbeResult::new(AddressVerdict::Failing));
     federation.engine.apply_probes(vec![failure], &[].into(), federation.now);

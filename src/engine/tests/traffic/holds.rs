@@ -35,9 +35,9 @@ fn a_policy_that_is_deleted_alone_goes_after_settling() {
 fn a_policy_stays_until_the_hold_of_its_record_ends() {
     let mut federation = emptied();
     assert_eq!(federation.content(""), "A 1");
-    let checksum = federation.engine.holds()[0].checksum.clone();
+    let checksum = federation.engine.guard().holds()[0].checksum.clone();
     federation.engine.release(&checksum, federation.now);
-    assert_eq!(federation.engine.policy_names().count(), 0);
+    assert_eq!(federation.engine.traffic().policy_names().count(), 0);
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn a_new_replica_adopts_the_policies_of_held_records() {
     let holder = emptied();
     let mut replica = Federation { now: holder.now, ..Federation::default() };
     replica.load(base_objects(THREE));
-    replica.engine.adopt_shared_holds(holder.engine.shared_holds().for_server(false), holder.now);
+    replica.engine.adopt_shared_holds(holder.engine.inspect().shared_holds().for_server(false), holder.now);
     replica.load(Vec::new());
     assert_eq!(replica.content(""), "A 1");
 }

@@ -95,7 +95,7 @@ fn level(level: &str) -> String {
 impl Federation {
     /// Reports results for all probes: `verdict` returns that of an address, if there is one yet.
     fn probe(&mut self, verdict: impl Fn(IpAddr) -> Option<AddressVerdict>) {
-        let results = self.engine.probe_results().filter_map(|(probe, _)| {
+        let results = self.engine.traffic().probe_results().filter_map(|(probe, _)| {
             let result = ProbeResult {
                 reason: "connection refused".to_owned(),
                 ..ProbeResult::new(verdict(probe.key.address)?)
@@ -136,7 +136,9 @@ impl Federation {
     /// `pool*weight=data` for each pool, and `N%: …` for each stage if there are several.
     fn answers_at(&self, name: &str) -> String {
         let name = OwnerName::parse(name).expect("a name");
-        let Some(steered) = self.engine.snapshot().steering().get(&name) else { return "unsteered".to_owned() };
+        let Some(steered) = self.engine.default_view().snapshot().steering().get(&name) else {
+            return "unsteered".to_owned();
+        };
         let stages = steered.stages.iter().map(|stage| {
             let pools = stage.pools.iter().map(|pool| {
                 let data = pool
@@ -154,7 +156,7 @@ impl Federation {
 
     /// `Type:Reason` of the true conditions of a policy in test, and `!Healthy:Reason`.
     fn policy_conditions(&self, name: &str) -> String {
-        let report = self.engine.report_policy(&NamespacedName::new("test", name)).expect("a policy");
+        let report = self.engine.inspect().report_policy(&NamespacedName::new("test", name)).expect("a policy");
         let shown = report.conditions.iter().filter(|one| one.status || one.condition_type == "Healthy");
         let shown =
             shown.map(|one| format!("{}{}:{}", if one.status { "" } else { "!" }, one.condition_type, one.reason));

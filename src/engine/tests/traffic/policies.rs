@@ -22,7 +22,7 @@ fn the_oldest_policy_wins_until_it_is_deleted() {
     assert_eq!(federation.engine.take_traffic_update().policies.len(), 2);
     federation.load(vec![gone(tiered("new", "a", 20).key)]);
     assert_eq!((federation.content(""), federation.answers("")), ("A 1 2 3".into(), "unsteered".into()));
-    assert_eq!(federation.engine.pools_of(&record()), None);
+    assert_eq!(federation.engine.inspect().pools_of(&record()), None);
 }
 
 fn external(name: &str, address: &str) -> TrafficPolicy {
@@ -65,7 +65,7 @@ fn a_mistake_names_its_field_and_removes_no_answer(
     let federation = federation(THREE, vec![file_policy(policy)]);
     assert_eq!(federation.content(""), "A 1 2 3");
     assert!(federation.policy_conditions("web").starts_with(&format!("Degraded:{reason}")));
-    let [finding] = &federation.engine.diagnose()[..] else { panic!("{}", federation.report()) };
+    let [finding] = &federation.engine.inspect().diagnose()[..] else { panic!("{}", federation.report()) };
     assert_eq!((finding.field.as_deref(), finding.object.as_deref()), (Some(field), Some("TrafficPolicy test/web")));
 }
 
@@ -78,8 +78,8 @@ fn a_selector_that_matches_is_not_reported() {
 fn every_mistake_is_a_finding_but_the_condition_stays_short() {
     let weights = Some(Weights::Static((0..100).map(|number| (format!("x{number}").into(), 1)).collect()));
     let federation = federation(THREE, vec![file_policy(TrafficPolicy { weights, ..policy() })]);
-    assert_eq!(federation.engine.diagnose().len(), 100);
-    let report = federation.engine.report_policy(&NamespacedName::new("test", "web")).unwrap();
+    assert_eq!(federation.engine.inspect().diagnose().len(), 100);
+    let report = federation.engine.inspect().report_policy(&NamespacedName::new("test", "web")).unwrap();
     assert!(report.conditions.iter().any(|one| one.message.ends_with("; and 80 more")));
 }
 
@@ -98,7 +98,8 @@ fn probes_ask_for_a_host_of_the_record(#[case] hosts: &[&str], #[case] expected:
     let target_refs = vec![TargetRef { kind: RecordKind::Ingress, name: "nginx".into() }];
     let policy = file_policy(TrafficPolicy { target_refs, ..checked() });
     let mut federation = federation(THREE, vec![ingress_record("nginx", hosts), policy]);
-    let sent: Vec<_> = federation.engine.probe_results().map(|(probe, _)| probe.key.check.host.as_deref()).collect();
+    let sent: Vec<_> =
+        federation.engine.traffic().probe_results().map(|(probe, _)| probe.key.check.host.as_deref()).collect();
     assert_eq!(sent, [Some(expected); 3]);
     federation.fail(&["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
     assert!(federation.report().contains(&format!("{expected} as the host, which spec.healthCheck.host sets")));

@@ -7,7 +7,7 @@ use std::{
 };
 
 use mcdns_answer::clients::ClientMap;
-use mcdns_engine::{NameState, RecordUsage, Scenario};
+use mcdns_engine::{NameState, RecordUsage, Scenario, Simulator};
 use mcdns_model::{
     ConditionStatus, Observation, Resource, ResourceKind,
     traffic::{AddressVerdict, Drain, ExternalTarget, Failover, TrafficPolicy, Weights},
@@ -94,7 +94,7 @@ proptest! {
             prop_assert_eq!(incremental.served(), full.served());
             prop_assert_eq!(LEVELS.map(|at| incremental.answers(at)), LEVELS.map(|at| full.answers(at)));
             prop_assert_eq!(incremental.report(), full.report());
-            prop_assert!(incremental.engine.probe_results().eq(full.engine.probe_results()));
+            prop_assert!(incremental.engine.traffic().probe_results().eq(full.engine.traffic().probe_results()));
         }
     }
 
@@ -108,19 +108,19 @@ proptest! {
         fail(&mut federation, failing);
         federation.wait_until(seconds);
         let engine = &federation.engine;
-        let summary = engine.summary_of(&record()).unwrap();
-        let routing = engine.routing(&summary.names[0], &ClientMap::default(), None).unwrap();
+        let summary = engine.inspect().summary_of(&record()).unwrap();
+        let routing = engine.inspect().routing(&summary.names[0], &ClientMap::default(), None).unwrap();
         let used: Vec<_> = routing.shares.iter().filter(|share| share.actual > 0.0).map(|share| share.pool.clone()).collect();
         prop_assert_eq!(BTreeSet::from_iter(&used), BTreeSet::from_iter(&routing.levels[0].answering));
         prop_assert_eq!(used.is_empty(), summary.usage.state == NameState::NoAddresses);
         let parts: u32 = summary.usage.pools.iter().map(|pool| pool.parts).sum();
         let wanted: f64 = routing.shares.iter().map(|share| share.wanted).sum();
         prop_assert!(used.is_empty() || parts.abs_diff(RecordUsage::WHOLE) < 5 && (wanted - 100.0).abs() < 0.001);
-        let drains: Vec<_> = engine.drain_names().cloned().collect();
+        let drains: Vec<_> = engine.traffic().drain_names().cloned().collect();
         for cluster in summary.usage.pools.iter().map(|pool| pool.name.clone()) {
             let failure = Scenario::Fail { clusters: vec![cluster.to_string()], regions: Vec::new() };
             for scenario in [failure, Scenario::Undrain(cluster, drains.clone())] {
-                prop_assert_eq!(engine.simulator_for(&scenario).simulate(&scenario, Duration::ZERO), engine.simulator().simulate(&scenario, Duration::ZERO));
+                prop_assert_eq!(Simulator::for_scenario(&engine, &scenario).simulate(&scenario, Duration::ZERO), Simulator::new(&engine).simulate(&scenario, Duration::ZERO));
             }
         }
     }
@@ -148,7 +148,7 @@ proptest! {
                 }
             }
             prop_assert!(plain.content("").is_empty() || managed.content("").starts_with("A "));
-            let steering = managed.engine.snapshot().steering();
+            let steering = managed.engine.default_view().snapshot().steering();
             for steered in steering.names().filter_map(|name| steering.get(name)) {
                 prop_assert_eq!(steered.stages.iter().map(|stage| stage.percent).sum::<u8>(), 100);
                 let mut pools = steered.stages.iter().flat_map(|stage| &stage.pools);

@@ -8,7 +8,7 @@ use super::{THREE, checked, federation, host_policy, in_host, nginx, record, tie
 use crate::federation::{Federation, cluster_at, domain, resolves};
 
 fn published_by(leader: &Federation) -> Observation {
-    let status = leader.engine.report_policy(&NamespacedName::new("test", "web")).expect("a policy").status;
+    let status = leader.engine.inspect().report_policy(&NamespacedName::new("test", "web")).expect("a policy").status;
     in_host(ResourceKind::PolicyStatus, "web", Resource::PolicyStatus(status))
 }
 
@@ -46,7 +46,7 @@ fn a_new_replica_starts_from_the_verdicts_of_the_leader() {
 #[test]
 fn a_server_that_sees_only_the_host_probes_the_pools_in_the_status() {
     let leader = federation("a us/us1: 10.0.0.1; c !eu/eu1: a9.lb.test", vec![host_policy("web", checked())]);
-    let pools = Resource::Pools(leader.engine.pools_of(&record()).unwrap());
+    let pools = Resource::Pools(leader.engine.inspect().pools_of(&record()).unwrap());
     let mut server = Federation { now: Some(Timestamp(0)), ..Federation::default() };
     server.load(vec![
         domain("galactic", "example.com"),

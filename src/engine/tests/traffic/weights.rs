@@ -48,7 +48,7 @@ fn answers_follow_ready_endpoints_and_the_status_skips_small_changes() {
     let mut federation = with_policy("a us/us1: 10.0.0.1; b us/us2: 10.0.0.2", policy);
     let mut scale = |a: usize, b: usize| {
         federation.load(vec![slice("a", "nginx-1", &vec![true; a]), slice("b", "nginx-1", &vec![true; b])]);
-        let pools = federation.engine.pools_of(&record()).unwrap();
+        let pools = federation.engine.inspect().pools_of(&record()).unwrap();
         (federation.answers(""), pools.iter().map(|pool| pool.ready_endpoints.total.unwrap()).collect::<Vec<_>>())
     };
     assert_eq!(scale(30, 20), ("a*300=1 b*200=2 vm*10=9".into(), vec![30, 20]));
@@ -76,6 +76,10 @@ fn each_host_of_an_ingress_weighs_the_services_behind_it() {
     assert_eq!(federation.answers_at("www.example.com"), "a*30=1 b*10=2");
     assert_eq!(federation.answers_at("api.example.com"), "a*20=1 b*10=2");
     assert!(
-        federation.engine.probe_results().all(|(probe, _)| probe.key.check.host.as_deref() == Some("www.example.com"))
+        federation
+            .engine
+            .traffic()
+            .probe_results()
+            .all(|(probe, _)| probe.key.check.host.as_deref() == Some("www.example.com"))
     );
 }

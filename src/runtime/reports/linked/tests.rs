@@ -176,7 +176,7 @@ fn a_server_says_that_a_mistyped_limit_excludes_an_agent() {
         let mut world = World::new();
         let hints = |world: &World, service| {
             let state = &world.sites[OHIO].state;
-            state.sites().explain(state.engine(), state.engine().explain(&name(service))).hints.concat()
+            state.sites().explain(&state.engine().inspect(), state.engine().explain(&name(service))).hints.concat()
         };
         assert!(!world.has_finding(OHIO, Reason::OutsideSite) && !hints(&world, "web").contains("Site factory"));
         let link = world.links.get_mut("factory").unwrap();

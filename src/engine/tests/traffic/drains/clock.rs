@@ -88,7 +88,7 @@ fn a_clock_that_is_set_back_without_notice_or_during_a_restart_gives_no_traffic_
     let (mut running, mut restarted) = (federation(THREE, vec![]), Federation::default());
     running.start_drain(drain("c"));
     running.elapse(240);
-    restarted.engine.remember_traffic(running.engine.traffic_memory());
+    restarted.engine.remember_traffic(running.engine.traffic().memory());
     for mut server in [running, restarted] {
         server.now = Some(Timestamp(-3_600_000));
         server.load([base_objects(THREE), vec![nginx()]].concat());

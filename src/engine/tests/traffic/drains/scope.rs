@@ -39,13 +39,13 @@ proptest! {
             federation.load(vec![if exists { record } else { gone(record.key) }]);
             federation.start_drain(drain.clone());
             let engine = &federation.engine;
-            let covered: Vec<_> = engine.record_ids().filter(|key| drain.applies_to(key)).collect();
+            let covered: Vec<_> = engine.inspect().record_ids().filter(|key| drain.applies_to(key)).collect();
             let namespaces = drain.namespaces.iter().filter(|one| covered.iter().all(|key| key.name.namespace != **one));
             let records = drain.records.iter().filter(|one| !covered.iter().any(|key| Drain::names(one, key)));
-            prop_assert_eq!(engine.diagnose_drain(&drain).len(), namespaces.chain(records).count());
+            prop_assert_eq!(engine.inspect().diagnose_drain(&drain).len(), namespaces.chain(records).count());
             // Only the records in `test` have something in the cluster.
             let expected: BTreeSet<_> = covered.into_iter().filter(|key| &*key.name.namespace == "test").collect();
-            let report = engine.report_drain("a", None).unwrap();
+            let report = engine.inspect().report_drain("a", None).unwrap();
             prop_assert_eq!(report.records.iter().map(|(key, _)| key).collect::<BTreeSet<_>>(), expected);
         }
     }

@@ -1,0 +1,126 @@
+//! Inputs other than observations that take effect at once.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_answer::{Patch, PatchError};
+use mcdns_dns::{OwnerName, Soa};
+use mcdns_model::{
+    ClusterName, InventoryReport, Timestamp,
+    traffic::{Confirmation, Drain, Probe, ProbeResult},
+};
+
+use super::Engine;
+use crate::{
+    guard::SharedHolds,
+    layer::{Affected, DynamicRecords},
+    options::Options,
+    traffic::{DrainCheckpoint, TrafficChanges},
+    update::{Causes, Update},
+};
+
+impl Engine {
+    /// Replaces the options, for instance when a master file has changed. Everything is recomputed.
+    pub fn replace_options(&mut self, options: Options, now: Option<Timestamp>) -> Update {
+        self.set_clock(now);
+        self.facts.replace_options(options);
+        self.rebuild();
+        Update { all_records: true, ..self.patch(Affected::All) }
+    }
+
+    /// Replaces the dynamic records of a zone.
+    pub fn replace_dynamic_records(&mut self, apex: &OwnerName, records: &Arc<DynamicRecords>) -> Update {
+        let names = self.layers.replace_dynamic_records(&self.facts, &self.traffic, apex, records);
+        let cause = format!("a dynamic update of {apex}");
+        Update { causes: Causes::all(&cause), asked: Some(cause), ..self.patch(Affected::Names(names)) }
+    }
+
+    /// Sets the SOA of a zone, both in the snapshots and in `patch`, which led to them.
+    ///
+    /// # Errors
+    ///
+    /// There is no such zone.
+    pub fn set_serial(&mut self, patch: &mut Patch, apex: &OwnerName, soa: Soa) -> Result<(), PatchError> {
+        self.layers.set_soa(apex, soa.clone())?;
+        if let Some(zone) = patch.zones.get_mut(apex) {
+            zone.soa = Some(soa);
+        }
+        Ok(())
+    }
+
+    /// Removes the objects of the hold with this checksum. Returns `None` if there is no such hold.
+    pub fn release(&mut self, checksum: &str, now: Option<Timestamp>) -> Option<Update> {
+        self.guard().holds().iter().find(|hold| hold.checksum == checksum)?;
+        self.guard.adopt_releases([checksum.to_owned()].into());
+        Some(self.apply(&[], &InventoryReport::default(), now))
+    }
+
+    /// Adopts the holds and releases of other replicas. Call it after the first objects of the host are observed.
+    pub fn adopt_shared_holds(&mut self, shared: SharedHolds, now: Option<Timestamp>) -> Update {
+        self.guard.adopt_holds_with_next_batch(shared);
+        self.apply(&[], &InventoryReport::default(), now)
+    }
+
+    /// Cordons or uncordons a cluster, whatever its annotation says, until the host reports the KubeFedCluster again.
+    pub fn request_cordon(&mut self, cluster: &ClusterName, cordoned: bool, now: Option<Timestamp>) -> Update {
+        self.facts.request_cordon(cluster, cordoned);
+        let what = if cordoned { "cordon" } else { "uncordon" };
+        Update { asked: Some(format!("{what} of {cluster} at the admin port")), ..self.update_clusters(now) }
+    }
+
+    /// Restores what [`Facts::asked_cordons`] returned before a restart. Call it after the saved objects are observed.
+    pub fn restore_cordons(&mut self, asked: BTreeMap<ClusterName, bool>, now: Option<Timestamp>) -> Update {
+        self.facts.preset_cordons(asked);
+        self.update_clusters(now)
+    }
+
+    /// Applies the results of probes, and ignores those that no record uses. `held_down` has the probes that fail only
+    /// because they have flapped.
+    pub fn apply_probes(
+        &mut self,
+        results: Vec<(Probe, ProbeResult)>,
+        held_down: &BTreeSet<Probe>,
+        now: Option<Timestamp>,
+    ) -> Update {
+        self.facts.advance_clock(now);
+        let (touched, reason) = self.traffic.apply_probes(results, held_down);
+        Update { asked: Some(reason), causes: Causes::all("health checks"), ..self.update(&touched, &[]) }
+    }
+
+    /// Starts, changes or ends (`None`) a drain at this server only.
+    pub fn set_local_drain(&mut self, name: &Arc<str>, drain: Option<Drain>, now: Option<Timestamp>) -> Update {
+        self.facts.advance_clock(now);
+        let reason = format!("{} {name} at the admin port", if drain.is_some() { "drain" } else { "undrain" });
+        self.traffic.set_local_drain(name, drain);
+        self.update_drains(reason)
+    }
+
+    /// Notes that the publishers hold the content of a checkpoint. One that is out of date is ignored.
+    pub fn confirm_checkpoint(
+        &mut self,
+        checkpoint: &DrainCheckpoint,
+        confirmation: Confirmation,
+        now: Timestamp,
+    ) -> Update {
+        self.facts.advance_clock(Some(now));
+        self.traffic.confirm_checkpoint(checkpoint, confirmation, self.facts.now().unwrap_or(now));
+        self.update_drains(format!("drain {} has advanced", checkpoint.name))
+    }
+
+    /// Takes what the updates since the last call have changed beside names and records.
+    pub fn take_traffic_update(&mut self) -> TrafficChanges {
+        self.traffic.take_changes()
+    }
+
+    fn update_clusters(&mut self, now: Option<Timestamp>) -> Update {
+        self.set_clock(now);
+        let (clusters, _) = self.facts.refresh_clusters();
+        Update { all_records: true, causes: Causes::of_clusters(&clusters), ..self.update(&BTreeSet::new(), &clusters) }
+    }
+
+    fn update_drains(&mut self, reason: String) -> Update {
+        Update { asked: Some(reason), causes: Causes::all("drains"), ..self.update(&BTreeSet::new(), &[]) }
+    }
+}

@@ -1,0 +1,141 @@
+//! Owns the parts, and calls them in order.
+
+mod commands;
+mod memory;
+mod staged;
+mod step;
+
+use std::{
+    any::Any,
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::{Arc, OnceLock},
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{RecordId, discovery::DiscoveryOptions, view::View};
+
+pub use self::memory::Memory;
+use crate::{
+    facts::Facts,
+    guard::{Guard, GuardReader},
+    inspect::Inspector,
+    layer::{DynamicRecords, Layers},
+    options::Options,
+    output::ServedView,
+    traffic::{Traffic, TrafficOptions},
+};
+
+/// Computes names and answers from observations.
+#[derive(Debug)]
+pub struct Engine {
+    guard: Guard,
+    facts: Facts,
+    traffic: Traffic,
+    layers: Layers,
+    /// False until the first observations.
+    started: bool,
+    /// A cache of what the released methods return by reference. Every update clears it.
+    pub(crate) released_views: OnceLock<Box<dyn Any + Send + Sync>>,
+}
+
+impl Engine {
+    /// Creates an engine without observations. Call the `with_` methods before it observes or remembers anything.
+    pub fn new(options: Options) -> Self {
+        Self::of_parts(Facts::new(options), Traffic::default())
+    }
+
+    fn of_parts(facts: Facts, traffic: Traffic) -> Self {
+        let (guard, layers, released_views) = Default::default();
+        Self { guard, facts, traffic, layers, started: false, released_views }
+    }
+
+    /// Copies the inputs that `records` need, or all. Nothing is computed until the copy takes a step.
+    pub(crate) fn copy_for_simulation(&self, records: Option<&BTreeSet<RecordId>>) -> Self {
+        let traffic = self.traffic.copy_for_simulation(&self.facts);
+        let mut copy = Self::of_parts(self.facts.copy_for_simulation(records), traffic);
+        copy.layers.set_views(self.views().to_vec());
+        copy
+    }
+
+    /// Enables discovery.
+    #[must_use]
+    pub fn with_discovery(mut self, options: DiscoveryOptions) -> Self {
+        self.facts.enable_discovery(options);
+        self
+    }
+
+    /// Sets the options of traffic management.
+    #[must_use]
+    pub fn with_traffic_options(mut self, options: TrafficOptions) -> Self {
+        self.traffic.set_options(options);
+        self
+    }
+
+    /// Sets `serve.views`.
+    #[must_use]
+    pub fn with_views(mut self, views: &[View]) -> Self {
+        self.traffic.set_views(views);
+        self.layers.set_views(views.iter().cloned().map(Arc::new).collect());
+        self
+    }
+
+    /// Names the zones whose RRsets must leave room for signatures.
+    #[must_use]
+    pub fn with_signed_zones(mut self, zones: impl IntoIterator<Item = OwnerName>) -> Self {
+        self.layers.add_signed_zones(zones);
+        self
+    }
+
+    /// Sets which zones accept dynamic updates, with their records.
+    #[must_use]
+    pub fn with_dynamic_records(mut self, zones: BTreeMap<OwnerName, Arc<DynamicRecords>>) -> Self {
+        self.layers.preset_dynamic_records(zones);
+        self
+    }
+
+    /// Returns the deletion guard.
+    pub fn guard(&self) -> GuardReader<'_> {
+        self.guard.read(&self.facts)
+    }
+
+    /// Returns the objects, clusters and settings.
+    pub fn facts(&self) -> &Facts {
+        &self.facts
+    }
+
+    /// Returns the policies, health checks and drains.
+    pub fn traffic(&self) -> &Traffic {
+        &self.traffic
+    }
+
+    /// Returns findings, statuses and explanations for all views together.
+    pub fn inspect(&self) -> Inspector<'_> {
+        Inspector::new(&self.facts, self.guard(), &self.traffic, &self.layers)
+    }
+
+    /// Returns `serve.views`.
+    pub fn views(&self) -> &[Arc<View>] {
+        self.layers.views()
+    }
+
+    /// Returns the view that a source address selects.
+    pub fn view_of(&self, client: IpAddr) -> Option<&View> {
+        self.views().iter().map(|view| &**view).find(|view| view.has_client(client))
+    }
+
+    /// Returns what clients get in each view. An engine without views has one, which has no name.
+    pub fn served(&self) -> impl Iterator<Item = ServedView<'_>> {
+        self.inspect().served().map(ServedView)
+    }
+
+    /// Returns the one of [`Engine::served`] that has this name.
+    pub fn in_view(&self, name: Option<&str>) -> Option<ServedView<'_>> {
+        self.served().find(|served| served.view().map(|view| &*view.name) == name)
+    }
+
+    /// Returns the last of [`Engine::served`], which commands and DNSEndpoints use unless they name another.
+    pub fn default_view(&self) -> ServedView<'_> {
+        ServedView(self.inspect().each_view().last().unwrap_or_else(|| self.inspect()))
+    }
+}

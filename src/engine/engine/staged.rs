@@ -1,0 +1,80 @@
+//! Inputs that take effect together with the next observations, in one update.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ClusterName, NamespacedName, ObjectKey,
+    report::{SiteReport, Substitution},
+    traffic::PolicyStatus,
+};
+
+use super::Engine;
+use crate::{
+    guard::{DeletionGuard, SharedHolds},
+    store::{Remote, RemoteEntry},
+    traffic::SharedDrain,
+};
+
+impl Engine {
+    /// Sets the thresholds for later deletions. Existing holds stay.
+    pub fn set_deletion_guard(&mut self, guard: DeletionGuard) {
+        self.guard.set_deletion_guard(guard);
+    }
+
+    /// Like [`Engine::adopt_shared_holds`], as part of the next update, so that no snapshot lacks the held objects.
+    pub fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
+        self.guard.adopt_holds_with_next_batch(shared);
+    }
+
+    /// Replaces the deletions that wait for the verdict of another site. Those that already settle here go on.
+    pub fn postpone_deletions(&mut self, keys: BTreeSet<ObjectKey>) {
+        self.guard.postpone_deletions(keys);
+    }
+
+    /// Tells the next update which deletions are final at other sites, and which are held there.
+    pub fn follow_deletions(&mut self, confirmed: BTreeSet<ObjectKey>, held: BTreeSet<ObjectKey>) {
+        self.guard.follow_deletions(confirmed, held);
+    }
+
+    /// Releases the holds with these checksums in the next update.
+    pub fn adopt_releases(&mut self, checksums: BTreeSet<String>) {
+        self.guard.adopt_releases(checksums);
+    }
+
+    /// Sets which lists are taken from the report. That takes effect with the next observations, in one update.
+    pub fn substitute(&mut self, substitution: Substitution) {
+        self.facts.substitute(substitution);
+    }
+
+    /// Takes every list from a report, except the inventories that clusters have been observed from. For commands.
+    pub fn substitute_all(&mut self, report: Arc<SiteReport>) {
+        self.facts.substitute_all(report);
+    }
+
+    /// Sets the cordons (true) and uncordons that linked sites have ordered, for the next update. Returns whether they
+    /// have changed.
+    pub fn set_ordered_cordons(&mut self, ordered: BTreeMap<ClusterName, bool>) -> bool {
+        self.facts.set_ordered_cordons(ordered)
+    }
+
+    /// Sets the status of a policy that has none in the host, from the site's report. It applies with the next update.
+    pub fn set_reported_status(&mut self, name: NamespacedName, status: Option<PolicyStatus>) {
+        self.traffic.set_reported_status(name, status);
+    }
+
+    /// Sets the drains of linked sites for the next update; `None` without a link. Returns whether that changes any.
+    pub fn set_shared_drains(&mut self, shared: Option<BTreeMap<Arc<str>, SharedDrain>>) -> bool {
+        self.traffic.set_shared_drains(shared)
+    }
+
+    /// Sets what other sites contribute, and the entries that have changed.
+    pub fn set_remote(&mut self, remote: Remote, entries: impl IntoIterator<Item = (ObjectKey, Vec<RemoteEntry>)>) {
+        if remote.holds != self.facts.model().reported.remote.holds {
+            self.guard.note_remote_change();
+        }
+        self.facts.set_remote(remote, entries);
+    }
+}

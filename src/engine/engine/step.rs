@@ -1,0 +1,153 @@
+//! One step, from observations to an update. Its cost is proportional to what changed.
+//!
+//! ```text
+//!   guard ─► facts ─► traffic ─► touched ─┬─ Domain, new level ──► everything
+//!                                         ├─ cluster ────────────► the records in it
+//!                                         ├─ record, host name ──► those records
+//!                                         └─ DNSEndpoint ────────► its names
+//!   layers: recomputed records ─► names that may differ ─► composed and compared ─► Patch
+//! ```
+//!
+//! Deadlines are in wall-clock time, because they are compared with conditions and survive a restart. If that clock is
+//! set back, every deadline moves with it, so that no wait gets longer.
+
+use std::collections::BTreeSet;
+
+use mcdns_model::{ClusterName, InventoryReport, Observation, Timestamp};
+
+use super::Engine;
+use crate::{
+    layer::{Affected, Events, Recomputed},
+    store::Touched,
+    update::Update,
+};
+
+impl Engine {
+    /// Applies observations and returns what changed; an empty slice only lets time pass. Without a clock (`now` is
+    /// none), every grace period counts as over.
+    ///
+    /// Every observed cluster counts as reported by its inventory; see [`Engine::apply`].
+    pub fn load(&mut self, observations: &[Observation], now: Option<Timestamp>) -> Update {
+        self.apply(observations, &InventoryReport::of(observations), now)
+    }
+
+    /// Like [`Engine::load`], for a source that also observes clusters by probing them.
+    pub fn apply(&mut self, observations: &[Observation], report: &InventoryReport, now: Option<Timestamp>) -> Update {
+        let is_set_back = self.set_clock(now);
+        let is_first = !std::mem::replace(&mut self.started, true);
+        let mut accepted = self.guard.filter(observations, report, &self.facts, &self.layers);
+        let (mut touched, events) = self.store(&mut accepted);
+        // The first objects come in bulk, from a directory or the saved state.
+        if is_first {
+            self.facts.repack();
+        }
+        let reranked = [self.guard.take_newly_held(), self.layers.returned_records(&accepted, self.guard())];
+        touched.extend(reranked.into_iter().flatten().chain(self.layers.take_ended_waits(now)).map(Touched::Record));
+        self.traffic.touch(&self.facts, &mut touched, is_set_back);
+
+        // Clusters are examined only if one may have changed, so that a change of endpoints costs the same however
+        // many clusters there are.
+        let clusters_touched = self.overrule_cordons(report)
+            || is_set_back
+            || self.facts.is_grace_over()
+            || touched.iter().any(|touched| matches!(touched, Touched::Cluster(_)));
+        let (clusters, levels_changed) =
+            if is_first || clusters_touched { self.facts.refresh_clusters() } else { (Vec::new(), false) };
+        let zones_changed = self.facts.review_cluster_set(&clusters)
+            || levels_changed
+            || touched.iter().any(|touched| matches!(touched, Touched::Domain(_)));
+
+        let update = if is_first || zones_changed {
+            self.rebuild();
+            if is_first {
+                self.layers.repack();
+            }
+            let update = self.patch(Affected::All);
+            // `all_records` does not cover deleted records.
+            let records =
+                touched.into_iter().filter_map(|one| if let Touched::Record(key) = one { Some(key) } else { None });
+            Update { records: records.collect(), all_records: true, ..update }
+        } else {
+            // The status of every record has an entry for each cluster.
+            Update { all_records: clusters_touched, ..self.update(&touched, &clusters) }
+        };
+        let causes = events.into_causes(&clusters, self.served().map(|view| (view.layer, view.own_part(&update))));
+        Update { accepted, causes, ..update }
+    }
+
+    /// Returns when to call [`Engine::load`] again even if nothing is observed. If the clock
+    /// [is set back](Facts::is_set_back), call it at once.
+    pub fn next_deadline(&self) -> Option<Timestamp> {
+        let Self { guard, facts, traffic, layers, .. } = self;
+        let deadlines = [guard.next_deadline(), facts.next_deadline(), traffic.next_deadline(), layers.next_deadline()];
+        deadlines.into_iter().flatten().min()
+    }
+
+    /// Notes that the clock has stepped by `millis`, so that drains and failback delays take as long as without it.
+    pub fn step_clock(&mut self, millis: i64, now: Timestamp) -> Update {
+        // `set_clock` accounts for the part of a step that leads to before the last observation.
+        let visible = self.facts.now().map_or(0, |before| now.0.saturating_sub(before.0).min(0));
+        self.facts.stage(self.traffic.shift(millis.saturating_sub(visible)));
+        self.load(&[], Some(now))
+    }
+
+    /// Sets the time. Returns whether the clock was set back.
+    pub(super) fn set_clock(&mut self, now: Option<Timestamp>) -> bool {
+        let Some(millis) = self.facts.set_clock(now) else { return false };
+        self.guard.shift(millis);
+        self.facts.stage(self.traffic.shift(millis));
+        self.layers.shift(millis);
+        true
+    }
+
+    /// Updates the facts. Returns what that touches, and why.
+    fn store(&mut self, accepted: &mut [Observation]) -> (BTreeSet<Touched>, Events) {
+        let mut events = self.layers.collect_events();
+        let mut touched = self.facts.store(accepted, |observation, touched| match touched {
+            Touched::Resource => self.traffic.note_changed(&observation.key),
+            _ => events.note(observation, touched),
+        });
+        let derived = self.facts.run_adapters(&mut touched);
+        (touched, events.finish(derived, accepted, &self.facts))
+    }
+
+    /// Drops the local cordons of the clusters that the host reports now, unless their deletion is held. Returns
+    /// whether there were any.
+    fn overrule_cordons(&mut self, report: &InventoryReport) -> bool {
+        let requested = self.facts.asked_cordons().keys().filter(|cluster| report.reported.contains(*cluster));
+        let overruled: BTreeSet<_> =
+            requested.filter(|cluster| !self.guard().is_cluster_held(cluster)).cloned().collect();
+        self.facts.overrule_cordons(|cluster| overruled.contains(cluster))
+    }
+
+    /// Computes all zones and records.
+    pub(super) fn rebuild(&mut self) {
+        self.layers.rebuild(&self.facts, self.guard.read(&self.facts), &mut self.traffic);
+        self.recompute(&BTreeSet::new(), &[]);
+    }
+
+    /// Recomputes what depends on `touched` and `clusters`, and patches the snapshots.
+    pub(super) fn update(&mut self, touched: &BTreeSet<Touched>, clusters: &[ClusterName]) -> Update {
+        let Recomputed { names, records } = self.recompute(touched, clusters);
+        Update { records, ..self.patch(Affected::Names(names)) }
+    }
+
+    fn recompute(&mut self, touched: &BTreeSet<Touched>, clusters: &[ClusterName]) -> Recomputed {
+        let Self { guard, facts, traffic, layers, .. } = self;
+        let mut all = layers.recompute(facts, guard.read(facts), traffic, touched, clusters);
+        // The progress of a drain depends on its records, and they depend on it.
+        while let Some(touched) = traffic.review_drains(layers.drain_inputs(facts)) {
+            all.add(layers.recompute(facts, guard.read(facts), traffic, &touched, &[]));
+        }
+        all
+    }
+
+    /// Composes the affected names, and applies the differences to the snapshots.
+    pub(super) fn patch(&mut self, affected: Affected) -> Update {
+        self.released_views.take();
+        self.traffic.settle_probes();
+        let imports = self.facts.take_changed_imports(matches!(affected, Affected::All), self.layers.views());
+        let update = self.layers.patch(&self.facts, &mut self.traffic, affected, imports);
+        Update { exporters: self.facts.take_changed_exporters(), asked: self.facts.take_remote_change(), ..update }
+    }
+}

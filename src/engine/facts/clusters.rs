@@ -1,0 +1,181 @@
+//! The clusters of the federation as records see them, and the level names that follow from them.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_answer::Levels;
+use mcdns_model::{
+    ClusterFact, ClusterName, Locality, Object, Resource, ResourceKind, Timestamp,
+    health::{Health, Standing},
+    site::SiteName,
+};
+
+use crate::{
+    adapters::Placement,
+    options::Options,
+    store::{Model, stale_kinds},
+};
+
+/// One cluster that the host knows.
+#[derive(Debug, Clone)]
+pub struct ClusterState {
+    /// Its entry in the inventory.
+    pub object: Arc<Object>,
+    /// Its health, as the host reports it.
+    pub health: Health,
+    /// How steering treats its targets.
+    pub standing: Standing,
+    /// Taken out of all answers, by the annotation or by a request to this replica.
+    pub cordoned: bool,
+    /// Where it is.
+    pub locality: Locality,
+    /// True if the member cluster itself is observed.
+    pub observed: bool,
+    /// The other site whose reading counts, if any.
+    pub site: Option<SiteName>,
+}
+
+/// All clusters that the host knows.
+#[derive(Debug, Default)]
+pub(crate) struct Clusters {
+    pub(crate) states: BTreeMap<ClusterName, ClusterState>,
+    /// Every region with its availability zones.
+    pub(crate) levels: Levels,
+    /// When a cluster was first seen unready; for those whose conditions carry no time.
+    pub(crate) first_unready: BTreeMap<ClusterName, Timestamp>,
+    /// Last known places of clusters that are not Ready and report none now.
+    pub(crate) last_localities: BTreeMap<ClusterName, Locality>,
+    /// Requests to this replica: true for a cordon, false for none. They override the annotation until the
+    /// KubeFedCluster is read again.
+    pub(crate) asked_cordons: BTreeMap<ClusterName, bool>,
+    /// Orders of linked sites, which override the annotation too.
+    pub(crate) ordered_cordons: BTreeMap<ClusterName, bool>,
+}
+
+impl ClusterState {
+    /// The contents of its entry.
+    pub fn fact(&self) -> &ClusterFact {
+        static NOTHING: std::sync::LazyLock<ClusterFact> = std::sync::LazyLock::new(ClusterFact::default);
+        match &self.object.resource {
+            Resource::Cluster(fact) => fact,
+            _ => &NOTHING,
+        }
+    }
+
+    /// Whether a placement includes this cluster. A workload without a placement is placed everywhere.
+    pub(crate) fn is_placed(&self, name: &str, placement: Option<&Placement<'_>>) -> bool {
+        placement.is_none_or(|placement| placement.clusters.includes(name, &self.fact().labels))
+    }
+
+    /// Describes which of the `needed` kinds cannot be read in the cluster, if any.
+    pub(crate) fn unreadable_for(&self, needed: &[ResourceKind]) -> Option<String> {
+        let missing: Vec<&str> = stale_kinds(self.fact(), needed).map(ResourceKind::as_str).collect();
+        // The message does not say why, because that may change often, and every record would be written each time.
+        (!missing.is_empty())
+            .then(|| format!("{} objects cannot be read, so their cached state may be stale", missing.join(" and ")))
+    }
+
+    /// True if records that use this cluster are the same with either state.
+    fn alike(&self, other: &Self) -> bool {
+        let steps = |state: &Self| match state.standing {
+            Standing::Counted => 0,
+            Standing::InGrace { .. } => 1,
+            Standing::Withdrawn => 2,
+            Standing::Cordoned => 3,
+        };
+        steps(self) == steps(other)
+            && self.locality == other.locality
+            && self.observed == other.observed
+            && self.fact().labels == other.fact().labels
+            && self.fact().is_under_traffic_control == other.fact().is_under_traffic_control
+    }
+}
+
+impl Clusters {
+    /// Brings all states up to date; returns the clusters whose records must be computed again, and whether
+    /// the level names changed.
+    pub(super) fn refresh(
+        &mut self,
+        model: &Model,
+        options: &Options,
+        now: Option<Timestamp>,
+    ) -> (Vec<ClusterName>, bool) {
+        let (mut states, mut last_localities) = (BTreeMap::new(), BTreeMap::new());
+        for (name, object) in &model.cluster_entries(&options.system_namespace) {
+            let Resource::Cluster(cluster) = &object.resource else { continue };
+            let readiness = cluster.readiness();
+            let health = Health::from_readiness(readiness);
+            if health == Health::Ready {
+                self.first_unready.remove(name);
+            } else if let Some(now) = now {
+                // The clock may have been set back meanwhile, and the grace must not begin anew with every look.
+                let first = self.first_unready.entry(name.clone()).or_insert(now);
+                *first = now.min(*first);
+            }
+            let first_unready = self.first_unready.get(name).copied();
+            let nodes = model.members.get(name).filter(|_| !model.reported.elsewhere.contains(name));
+            let mut locality = Locality::of_cluster(cluster, nodes);
+            if health != Health::Ready && locality.written_region.is_none() {
+                // KubeFed leaves region and zones out while it cannot reach a cluster, which is still where it was.
+                let before = self.states.get(name).map(|state| &state.locality);
+                let known = before.or_else(|| self.last_localities.get(name));
+                if let Some(last) = known.filter(|last| last.written_region.is_some()) {
+                    locality = last.clone();
+                    last_localities.insert(name.clone(), last.clone());
+                }
+            }
+            let cordoned =
+                self.asked_cordons.get(name).or(self.ordered_cordons.get(name)).copied().unwrap_or(cluster.cordoned);
+            let state = ClusterState {
+                object: object.clone(),
+                health,
+                standing: if cordoned {
+                    Standing::Cordoned
+                } else {
+                    Standing::from_readiness(readiness, first_unready, now, options.grace_seconds)
+                },
+                cordoned,
+                locality,
+                observed: model.is_listed(name, ResourceKind::Member),
+                site: model.reported.remote.clusters.get(name).map(|cluster| cluster.site.clone()),
+            };
+            states.insert(name.clone(), state);
+        }
+        self.first_unready.retain(|name, _| states.contains_key(name));
+        let changed = changed(&self.states, &states);
+        let levels = levels(&states);
+        let levels_changed = levels != self.levels;
+        self.states = states;
+        self.last_localities = last_localities;
+        self.levels = levels;
+        (changed, levels_changed)
+    }
+
+    /// When the first grace period ends.
+    pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        let ends = self.states.values().filter_map(|state| match state.standing {
+            Standing::InGrace { until } => Some(until),
+            Standing::Counted | Standing::Withdrawn | Standing::Cordoned => None,
+        });
+        ends.min()
+    }
+}
+
+fn changed(
+    before: &BTreeMap<ClusterName, ClusterState>,
+    after: &BTreeMap<ClusterName, ClusterState>,
+) -> Vec<ClusterName> {
+    let gone = before.keys().filter(|name| !after.contains_key(*name));
+    let other = after.iter().filter(|(name, state)| before.get(*name).is_none_or(|before| !before.alike(state)));
+    gone.chain(other.map(|(name, _)| name)).cloned().collect()
+}
+
+fn levels(states: &BTreeMap<ClusterName, ClusterState>) -> Levels {
+    let mut levels = Levels::default();
+    for state in states.values() {
+        if let Some(region) = &state.locality.region {
+            let availability_zones = levels.regions.entry(region.clone()).or_default();
+            availability_zones.extend(state.locality.availability_zones.iter().cloned());
+        }
+    }
+    levels
+}

@@ -1,0 +1,64 @@
+//! Tracks which ServiceImports of `sources.clusterSet` have been read, and which have changed.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{ClusterName, ResourceKind, discovery::ClusterSetOptions, view::View};
+
+use super::Facts;
+
+/// The names that may have changed in each cluster.
+pub(crate) type ChangedImports = BTreeMap<ClusterName, BTreeSet<OwnerName>>;
+
+impl Facts {
+    /// Whether the ServiceImports of the default cluster have been read.
+    pub(crate) fn has_default_view(&self) -> bool {
+        self.has_default_view
+    }
+
+    pub(crate) fn cluster_set(&self) -> Option<&ClusterSetOptions> {
+        self.discovery.options.cluster_set.as_ref()
+    }
+
+    /// Whether a cluster exists and its imports are known.
+    pub(crate) fn has_read_imports(&self, cluster: &ClusterName) -> bool {
+        self.clusters.states.contains_key(cluster) && self.model.is_listed(cluster, ResourceKind::ServiceImport)
+    }
+
+    /// Notes clusters that have changed. True if the zone of the cluster set must be added or removed.
+    pub(crate) fn review_cluster_set(&mut self, clusters: &[ClusterName]) -> bool {
+        let Some(options) = self.cluster_set() else { return false };
+        let is_read = self.has_read_imports(&options.cluster);
+        for cluster in clusters {
+            self.discovery.imports.changed.entry(cluster.clone()).or_default();
+        }
+        std::mem::replace(&mut self.has_default_view, is_read) != is_read
+    }
+
+    /// Takes the changes of imports since the last update.
+    pub(crate) fn take_changed_imports(&mut self, all: bool, views: &[Arc<View>]) -> ChangedImports {
+        if all {
+            self.discovery.imports.change_all();
+        }
+        let mut changed = std::mem::take(&mut self.discovery.imports.changed);
+        // The addresses of a service decide which of `serve.views` have its other names.
+        if let Some(options) = self.cluster_set().filter(|_| !views.is_empty()) {
+            for (cluster, names) in &mut changed {
+                let imports: BTreeSet<_> = names.iter().filter_map(|name| options.import_of(name)).collect();
+                let imports = imports.iter().filter_map(|import| self.discovery.imports.get(cluster, import));
+                names.extend(imports.flat_map(BTreeMap::keys).cloned());
+            }
+        }
+        changed
+    }
+
+    /// Returns all names of the default view.
+    pub(crate) fn default_view_names(&self) -> impl Iterator<Item = &OwnerName> {
+        let default = self.cluster_set().map(|options| &options.cluster);
+        let imports = self.discovery.imports.iter().filter(move |(cluster, ..)| Some(*cluster) == default);
+        imports.flat_map(|(.., names)| names.keys())
+    }
+}

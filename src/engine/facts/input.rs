@@ -1,0 +1,180 @@
+//! Applies observations, settings and the time to the facts, and says what that touches.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ClusterName, DomainFact, DomainRules, Locality, ObjectKey, Observation, RecordId, Resource, ResourceKind,
+    Timestamp, discovery::DiscoveryOptions,
+};
+
+use super::Facts;
+use crate::{
+    adapters::Discovery,
+    options::Options,
+    store::{Model, Touched},
+};
+
+impl Facts {
+    pub(crate) fn enable_discovery(&mut self, options: DiscoveryOptions) {
+        self.discovery.options = options;
+    }
+
+    pub(crate) fn replace_options(&mut self, options: Options) {
+        self.options = options;
+        self.discovery.review_deadlines();
+        self.discovery.refresh(&mut self.model, &self.options, self.now);
+        self.refresh_clusters();
+    }
+
+    /// Stores observations, after adding to each what it keeps from the object's previous version. Calls `on_change`
+    /// for each one that changes the store. Returns everything that was touched since the last call.
+    pub(crate) fn store(
+        &mut self,
+        accepted: &mut [Observation],
+        mut on_change: impl FnMut(&Observation, &Touched),
+    ) -> BTreeSet<Touched> {
+        keep_zones(accepted, &self.model);
+        Discovery::carry_over(accepted, &self.model, self.now);
+        let mut all = std::mem::take(&mut self.staged);
+        for observation in &*accepted {
+            let key = &observation.key;
+            let parent = Discovery::parent_of(key, &self.model);
+            let moves = self.model.slice_moves(observation);
+            let left = moves.then(|| self.model.apply(&Observation { key: key.clone(), object: None }));
+            for touched in left.flatten().into_iter().chain(self.model.apply(observation)) {
+                on_change(observation, &touched);
+                if self.model.reported.link.is_some() {
+                    self.discovery.changed_exporters.extend(touched.entry_of(key));
+                }
+                if key.kind == ResourceKind::Cluster {
+                    self.discovery.note_cluster(key);
+                } else if key.kind == ResourceKind::DomainRules {
+                    all.insert(Touched::Domain(key.namespaced_name()));
+                }
+                if touched == Touched::Resource {
+                    self.discovery.note_changed(key, parent.clone(), &self.model);
+                } else {
+                    all.insert(touched);
+                }
+            }
+        }
+        all
+    }
+
+    /// Runs the adapters whose inputs have changed, and adds their results to `touched`. Returns the records among
+    /// those, each with the object that caused its change.
+    pub(crate) fn run_adapters(&mut self, touched: &mut BTreeSet<Touched>) -> BTreeMap<RecordId, ObjectKey> {
+        let mut changed = self.discovery.refresh(&mut self.model, &self.options, self.now);
+        for key in self.discovery.refresh_backends(&mut self.model) {
+            let one = Touched::by_entry(&key);
+            if let Touched::Record(record) = &one {
+                changed.insert(record.clone(), key);
+            }
+            touched.insert(one);
+        }
+        touched.extend(changed.keys().cloned().map(Touched::Record));
+        changed
+    }
+
+    /// Has the next step recompute these.
+    pub(crate) fn stage(&mut self, touched: impl IntoIterator<Item = Touched>) {
+        self.staged.extend(touched);
+    }
+
+    /// Frees the spare room in the large indices.
+    pub(crate) fn repack(&mut self) {
+        self.model.repack();
+        self.discovery.repack();
+    }
+
+    /// Updates the states of all clusters. Returns those whose records must be recomputed, and whether the set of
+    /// regions and availability zones has changed.
+    pub(crate) fn refresh_clusters(&mut self) -> (Vec<ClusterName>, bool) {
+        self.clusters.refresh(&self.model, &self.options, self.now)
+    }
+
+    /// Restores what was known about unready clusters before a restart.
+    pub(crate) fn recover_clusters(
+        &mut self,
+        first_unready: BTreeMap<ClusterName, Timestamp>,
+        last_localities: BTreeMap<ClusterName, Locality>,
+    ) {
+        (self.clusters.first_unready, self.clusters.last_localities) = (first_unready, last_localities);
+    }
+
+    /// Takes the objects whose entries in the site report may have changed.
+    pub(crate) fn take_changed_exporters(&mut self) -> BTreeSet<ObjectKey> {
+        std::mem::take(&mut self.discovery.changed_exporters)
+    }
+
+    /// Takes the description of what other sites have changed.
+    pub(crate) fn take_remote_change(&mut self) -> Option<String> {
+        self.discovery.remote_change.take()
+    }
+
+    /// Sets the time. If the clock was set back, grace periods move with it, and the negative step is returned in
+    /// milliseconds.
+    pub(crate) fn set_clock(&mut self, now: Option<Timestamp>) -> Option<i64> {
+        let (before, now) = std::mem::replace(&mut self.now, now).zip(now).filter(|(before, now)| now < before)?;
+        let millis = now.0.saturating_sub(before.0);
+        self.clusters.first_unready.values_mut().for_each(|time| time.0 = time.0.saturating_add(millis));
+        self.discovery.review_deadlines();
+        Some(millis)
+    }
+
+    /// Sets the time, unless it is earlier than the current one.
+    pub(crate) fn advance_clock(&mut self, now: Option<Timestamp>) {
+        self.now = self.now.max(now);
+    }
+
+    /// Returns when the next grace period ends.
+    pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
+        self.clusters.next_deadline().into_iter().chain(self.discovery.next_deadline()).min()
+    }
+
+    /// True if `now` is before the last observation. [`Engine::load`] is due then.
+    pub fn is_set_back(&self, now: Timestamp) -> bool {
+        self.now.is_some_and(|before| now < before)
+    }
+
+    /// True if a grace period has ended, as all have without a clock.
+    pub(crate) fn is_grace_over(&self) -> bool {
+        self.clusters.next_deadline().is_some_and(|deadline| self.now.is_none_or(|now| deadline <= now))
+    }
+}
+
+/// Lets each Domain keep its zone when its `domain` becomes invalid: a typo must not cost every name of the zone. The
+/// same goes for its rules.
+fn keep_zones(observations: &mut [Observation], model: &Model) {
+    let is_valid = |domain: &str| OwnerName::parse_host(domain, false).is_ok();
+    for observation in observations {
+        let Some(object) = &observation.object else { continue };
+        if let Some((_, Resource::DomainRules(before))) = model.resource_at(&observation.key)
+            && (before.invalid.is_none() || before.is_previous)
+            && let Resource::DomainRules(new) = &object.resource
+            && new.invalid.is_some()
+            && !new.is_previous
+        {
+            let rules = DomainRules { invalid: new.invalid.clone(), is_previous: true, ..DomainRules::clone(before) };
+            let fact = Resource::DomainRules(rules.into());
+            observation.object = Some(Arc::new(object.with_resource(fact)));
+            continue;
+        }
+        let Resource::Domain(fact) = &object.resource else { continue };
+        let before = model.host_object(&observation.key).map(|before| &before.resource);
+        if let Some(Resource::Domain(before)) = before
+            && let domain = &before.domain
+            && is_valid(domain)
+            && !is_valid(&fact.domain)
+        {
+            let refused = Some(fact.domain.clone());
+            let fact =
+                Resource::Domain(DomainFact { domain: domain.clone(), refused, ..DomainFact::clone(fact) }.into());
+            observation.object = Some(Arc::new(object.with_resource(fact)));
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! What is known: the stored objects, the exports that adapters derive from them, the clusters, and the reports of sites.
+
+mod clusters;
+mod cordon;
+mod imports;
+mod input;
+mod remote;
+mod report;
+mod unknown;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_answer::clients::{ClientMap, ClientOptions, GeoTable, Member};
+use mcdns_model::{
+    ClusterName, EndpointEntry, EndpointId, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope,
+    Timestamp, WorkloadRef,
+    discovery::DiscoveryOptions,
+    traffic::{Location, Policy},
+};
+
+use self::clusters::Clusters;
+pub(crate) use self::imports::ChangedImports;
+pub use self::{clusters::ClusterState, cordon::CORDON_ANNOTATION, remote::OwnReading};
+use crate::{
+    adapters::Discovery,
+    options::Options,
+    store::{Model, Touched},
+};
+
+/// The inputs of all names, which are the same in every view.
+#[derive(Debug)]
+pub struct Facts {
+    options: Options,
+    model: Model,
+    discovery: Discovery,
+    clusters: Clusters,
+    /// Whether the ServiceImports of the default cluster of `sources.clusterSet` have been read.
+    has_default_view: bool,
+    /// The time of the last input; `None` without a clock.
+    now: Option<Timestamp>,
+    /// What inputs other than observations have touched since the last step.
+    staged: BTreeSet<Touched>,
+}
+
+impl Facts {
+    pub(crate) fn new(options: Options) -> Self {
+        let (model, discovery, clusters, staged) = Default::default();
+        Self { options, model, discovery, clusters, has_default_view: false, now: None, staged }
+    }
+
+    /// Copies the objects and cordons for a simulation: those that `records` need, or all.
+    pub(crate) fn copy_for_simulation(&self, records: Option<&BTreeSet<RecordId>>) -> Self {
+        let mut model = records.map_or_else(|| self.model.clone(), |records| self.model.subset(records));
+        // A simulation changes the entries of clusters, so they must not come from a report.
+        let namespace = &self.options.system_namespace;
+        let entry = |(name, entry): (ClusterName, _)| (NamespacedName::new(namespace, &name), entry);
+        model.clusters = self.model.cluster_entries(namespace).into_iter().map(entry).collect();
+        model.reported.clusters.clear();
+        model.reported.remote.clusters.clear();
+        model.reported.remote.displaced.clear();
+        model.reported.lists.retain(|list| list.kind.inventory().is_none());
+        let clusters = Clusters {
+            last_localities: self.clusters.last_localities.clone(),
+            asked_cordons: self.clusters.asked_cordons.clone(),
+            ordered_cordons: self.clusters.ordered_cordons.clone(),
+            ..Clusters::default()
+        };
+        Self { model, clusters, ..Self::new(self.options.clone()) }
+    }
+
+    pub(crate) fn model(&self) -> &Model {
+        &self.model
+    }
+
+    pub(crate) fn discovery(&self) -> &Discovery {
+        &self.discovery
+    }
+
+    pub(crate) fn clusters(&self) -> &Clusters {
+        &self.clusters
+    }
+
+    pub(crate) fn now(&self) -> Option<Timestamp> {
+        self.now
+    }
+
+    /// Returns a TrafficPolicy with its object.
+    pub(crate) fn policy_with_object(&self, name: &NamespacedName) -> Option<(&Arc<Object>, &Arc<Policy>)> {
+        match self.model.resource(ResourceKind::TrafficPolicy, &Scope::Host, name)? {
+            (object, Resource::TrafficPolicy(policy)) => Some((object, policy)),
+            _ => None,
+        }
+    }
+
+    /// Returns the spec in force of a policy.
+    pub fn policy(&self, name: &NamespacedName) -> Option<&Arc<Policy>> {
+        Some(self.policy_with_object(name)?.1)
+    }
+
+    /// Returns [`PolicyReport::object`] without computing the status.
+    pub fn policy_object(&self, name: &NamespacedName) -> Option<&Arc<Object>> {
+        Some(self.policy_with_object(name)?.0)
+    }
+
+    /// The options in force.
+    pub fn options(&self) -> &Options {
+        &self.options
+    }
+
+    /// The options of discovery.
+    pub fn discovery_options(&self) -> &DiscoveryOptions {
+        &self.discovery.options
+    }
+
+    /// Every cluster that the host knows, by name.
+    pub fn cluster_states(&self) -> impl Iterator<Item = (&ClusterName, &ClusterState)> {
+        self.clusters.states.iter()
+    }
+
+    /// Returns the object that asks for a record's names: its record object, or the oldest object of its workload.
+    /// That is the same in every view.
+    pub fn record_object(&self, key: &RecordId) -> Option<&Arc<Object>> {
+        match key.object_key() {
+            Some(key) => self.model.host_object(&key),
+            None => Some(&self.model.discovered.get(key)?.oldest()?.object),
+        }
+    }
+
+    /// Returns an attached or a discovered resource of the host as last observed.
+    pub fn host_resource(&self, kind: ResourceKind, name: &NamespacedName) -> Option<&Resource> {
+        Some(self.model.resource(kind, &Scope::Host, name)?.1)
+    }
+
+    /// Whether a TrafficPolicy or a Drain comes from the host rather than from a file or another site.
+    pub fn host_manages_traffic(&self) -> bool {
+        let of_kind = |kind| self.model.objects_of_kind(kind, &Scope::Host);
+        of_kind(ResourceKind::TrafficPolicy)
+            .chain(of_kind(ResourceKind::Drain))
+            .any(|(_, one)| one.origin.is_none() && !one.is_remote())
+    }
+
+    /// Whether an object in effect comes from other sites alone.
+    pub fn is_remote_object(&self, key: &ObjectKey) -> bool {
+        key.scope == Scope::Host && self.model.host_object(key).is_some_and(|object| object.is_remote())
+    }
+
+    /// Returns all DNSEndpoints as observed.
+    pub fn dns_endpoints(&self) -> impl Iterator<Item = (&EndpointId, &[EndpointEntry])> {
+        self.model.foreign.iter().filter_map(|(key, object)| match &object.resource {
+            Resource::DnsEndpoint(rrsets) => Some((key, &rrsets[..])),
+            _ => None,
+        })
+    }
+
+    /// Returns the discovered workloads that are known only by their DNSEndpoints, because no member was read.
+    pub fn unread_workloads(&self) -> impl Iterator<Item = WorkloadRef> {
+        self.model.stand_ins().map(|(workload, _)| workload)
+    }
+
+    /// Builds the client map from the settings and the members' Nodes. This visits all Nodes.
+    pub fn client_map(&self, options: &ClientOptions, geoip: Option<Arc<GeoTable>>) -> ClientMap {
+        let mut members = self.members();
+        for (cluster, member) in &mut members {
+            member.networks = self.model.networks(cluster).to_vec();
+        }
+        ClientMap::new(options, &members, geoip)
+    }
+
+    /// Returns the clusters, without their networks.
+    pub(crate) fn members(&self) -> BTreeMap<ClusterName, Member> {
+        let member = |location: Location| (location.cluster.clone(), Member { location, networks: Vec::new() });
+        let clusters = self.clusters.states.iter().map(|(name, state)| Location {
+            cluster: name.clone(),
+            region: state.locality.region.clone(),
+            availability_zones: state.locality.availability_zones.clone(),
+        });
+        clusters.map(member).collect()
+    }
+}

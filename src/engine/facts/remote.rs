@@ -1,0 +1,103 @@
+//! The clusters of other sites in the engine. The caller decides whose reading of a cluster counts.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ClusterName, NamespacedName, Object, ObjectKey, Resource, ResourceKind, Scope,
+    report::{ListId, ListState},
+    site::SiteName,
+};
+
+use super::Facts;
+use crate::{
+    adapters::Workload,
+    store::{Remote, RemoteEntry, Touched},
+};
+
+/// How well this site knows one of its clusters.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OwnReading {
+    /// Its inventory entry, as the report has it.
+    pub object: Arc<Object>,
+    /// Whether its Services have ever been listed.
+    pub is_observed: bool,
+    /// The state of its worst list.
+    pub state: ListState,
+}
+
+impl Facts {
+    /// Sets what other sites contribute, and the entries that have changed. That takes effect with the next observations.
+    pub(crate) fn set_remote(
+        &mut self,
+        remote: Remote,
+        entries: impl IntoIterator<Item = (ObjectKey, Vec<RemoteEntry>)>,
+    ) {
+        for (key, entries) in entries {
+            self.discovery.set_remote(key, entries);
+        }
+        if remote == self.model.reported.remote {
+            return;
+        }
+        let unknown: Vec<_> = self.model.reported.all_unknown().cloned().collect();
+        let before = std::mem::take(&mut self.model.reported.remote);
+        let elsewhere: BTreeSet<_> = remote.clusters.keys().chain(&remote.displaced).cloned().collect();
+        let moved = &elsewhere ^ &self.model.reported.elsewhere;
+        let marked =
+            &(&before.cordoned ^ &remote.cordoned) | &(&before.under_traffic_control ^ &remote.under_traffic_control);
+        let names = before.clusters.keys().chain(remote.clusters.keys());
+        let changed = names.filter(|name| before.clusters.get(*name) != remote.clusters.get(*name));
+        for name in changed.chain(&moved).chain(&marked) {
+            self.discovery.remote_change.get_or_insert_with(|| format!("cluster {name} of another site changed"));
+            self.staged.insert(Touched::Cluster(name.clone()));
+        }
+        if moved.iter().any(|name| self.is_own_cluster(name) || self.model.members.contains_key(name)) {
+            self.review_own_entries(|key| matches!(&key.scope, Scope::Member(name) if moved.contains(name)));
+        }
+        if before.displaced_registries != remote.displaced_registries {
+            self.review_own_entries(|key| key.kind == ResourceKind::NacosService);
+        }
+        if before.servers != remote.servers {
+            // Zones are built again whichever Domain is touched.
+            self.staged.insert(Touched::Domain(NamespacedName::new("", "")));
+        }
+
+        (self.model.reported.remote, self.model.reported.elsewhere) = (remote, elsewhere);
+        self.review_unknown(&unknown);
+    }
+
+    /// Whether an inventory of this site lists a cluster.
+    pub fn is_own_cluster(&self, name: &ClusterName) -> bool {
+        self.model.cluster_entry(&self.options.system_namespace, name).is_some()
+    }
+
+    /// Returns the state of each list that this site reports.
+    pub fn own_lists(&self) -> &BTreeMap<ListId, ListState> {
+        &self.model.reported.states
+    }
+
+    /// Returns the clusters that the inventories of this site list.
+    pub fn own_readings(&self) -> BTreeMap<ClusterName, OwnReading> {
+        let reading = |(name, object): (ClusterName, Arc<Object>)| {
+            let key = ObjectKey::observed_member(&name);
+            let first = ListId { scope: key.scope.clone(), kind: ResourceKind::Domain };
+            let lists = self.own_lists().range(first..).take_while(|(list, _)| list.scope == key.scope);
+            let state = lists.map(|(_, state)| *state).max().unwrap_or(ListState::Current);
+            let is_observed = self.model.contains(&key) || self.discovery.is_substituted(&key);
+            let object = self.as_reported(&name, &object);
+            (name, OwnReading { object, is_observed, state })
+        };
+        self.model.own_cluster_entries(&self.options.system_namespace).into_iter().map(reading).collect()
+    }
+
+    /// Returns the other site that the facts about a workload in a pool come from.
+    pub(crate) fn site_of(&self, workload: Option<Workload<'_>>, pool: &ClusterName) -> Option<&SiteName> {
+        let exports = workload.into_iter().flat_map(Workload::stored_exports);
+        let mut exports =
+            exports.filter(|one| one.export.cluster == *pool && one.object.resource == Resource::Reported);
+        let of_export = exports.find_map(|one| self.discovery.site_of(&one.key, pool));
+        of_export.or_else(|| self.clusters.states.get(pool)?.site.as_ref())
+    }
+}

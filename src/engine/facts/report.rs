@@ -1,0 +1,141 @@
+//! The site's report in the engine: what the leader writes to it, and what stands in for lists that are not read.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_model::{
+    ClusterFact, ClusterName, Locality, Object, ObjectKey, Resource, ResourceKind,
+    check::{Diagnostic, Reason, Severity},
+    report::{Entry, ListId, Shard, SiteReport, Substitution, UnknownList},
+};
+
+use super::Facts;
+use crate::store::Touched;
+
+impl Facts {
+    /// Sets which lists are taken from the report. That takes effect with the next observations, in one update.
+    pub(crate) fn substitute(&mut self, Substitution { report, lists, unknown, states, link }: Substitution) {
+        let (was_unknown, was_own): (Vec<_>, _) =
+            (self.model.reported.all_unknown().cloned().collect(), self.own_record_lists());
+        let namespace = self.options.system_namespace.clone();
+        let clusters = self.model.own_cluster_entries(&namespace);
+        self.model.reported.clusters = report.clusters().map(|(name, entry)| (name.clone(), entry.clone())).collect();
+        let before = std::mem::replace(&mut self.model.reported.lists, lists);
+        self.discovery.use_report(report, &before, &self.model);
+        let after = self.model.own_cluster_entries(&namespace);
+        for name in clusters.keys().chain(after.keys()).filter(|name| clusters.get(*name) != after.get(*name)) {
+            self.discovery.note_cluster(&ObjectKey::host(ResourceKind::Cluster, &namespace, name));
+            self.staged.insert(Touched::Cluster(name.clone()));
+        }
+        let unknown = unknown.into_iter().map(UnknownList::One).collect();
+        (self.model.reported.unknown, self.model.reported.states) = (unknown, states);
+        self.review_unknown(&was_unknown);
+        let switched = &was_own ^ &self.own_record_lists();
+        if link != self.model.reported.link {
+            self.model.reported.link = link;
+            self.review_own_entries(|_| true);
+            self.staged.extend(after.into_keys().map(Touched::Cluster));
+        } else if !switched.is_empty() {
+            self.review_own_entries(|key| switched.contains(&ListId::of(key)));
+        }
+    }
+
+    /// Returns the lists for record objects that the site reports from this server's own reading.
+    fn own_record_lists(&self) -> BTreeSet<ListId> {
+        let lists = self.model.reported.states.keys().filter(|list| list.kind.is_for_records());
+        lists.filter(|list| !self.model.reported.lists.contains(list)).cloned().collect()
+    }
+
+    /// Has the next update look at some of this site's objects again, and report them.
+    pub(super) fn review_own_entries(&mut self, is_wanted: impl Fn(&ObjectKey) -> bool) {
+        let keys = self.discovery.exporters().cloned().chain(self.model.own_entry_keys());
+        for key in keys.filter(is_wanted).collect::<Vec<_>>() {
+            self.discovery.mark_stale(key);
+        }
+    }
+
+    /// Takes every list from a report, except the inventories that clusters have been observed from. For commands.
+    pub(crate) fn substitute_all(&mut self, report: Arc<SiteReport>) {
+        let read: BTreeSet<ListId> = self.model.clusters.values().map(|entry| ListId::of_cluster(entry)).collect();
+        let lists = report.lists().map(|(list, _)| list).filter(|list| !read.contains(list));
+        let (lists, unknown) = lists.partition(|list| report.knows(list));
+        let states = report.lists().collect();
+        self.substitute(Substitution { report, lists, unknown, states, link: None });
+    }
+
+    /// Whether the engine has been given a report.
+    pub fn has_report(&self) -> bool {
+        !self.model.reported.clusters.is_empty()
+    }
+
+    /// Returns the Domain of the three-level names of workloads; empty if there is none.
+    pub fn discovery_domain(&self) -> &Arc<str> {
+        self.discovery.domain()
+    }
+
+    /// Returns the objects that may have an entry in the report.
+    pub fn exporters(&self) -> BTreeSet<ObjectKey> {
+        let backends = self.model.own_entry_keys().take_while(|_| self.model.reported.link.is_some());
+        self.discovery.exporters().cloned().chain(backends).collect()
+    }
+
+    /// Returns the entry of an object in the report, if it has one.
+    pub fn report_entry(&self, key: &ObjectKey) -> Option<Arc<Entry>> {
+        self.discovery.entry(key, &self.model).filter(|entry| self.violation(key, entry).is_none())
+    }
+
+    /// Returns the entries of this site's clusters in the report.
+    pub fn report_clusters(&self) -> Shard {
+        self.cluster_report_entries().filter(|(key, entry)| self.violation(key, entry).is_none()).collect()
+    }
+
+    fn cluster_report_entries(&self) -> impl Iterator<Item = (ObjectKey, Arc<Entry>)> {
+        let clusters = self.model.own_cluster_entries(&self.options.system_namespace).into_iter();
+        clusters.filter(|(_, object)| object.origin.is_none()).map(|(name, object)| {
+            let key = ObjectKey::host(ResourceKind::Cluster, &self.options.system_namespace, &name);
+            (key, Arc::new(Entry::Cluster(self.as_reported(&name, &object))))
+        })
+    }
+
+    /// Returns the inventory entry of an own cluster as the report has it.
+    pub(super) fn as_reported(&self, name: &ClusterName, object: &Arc<Object>) -> Arc<Object> {
+        let Resource::Cluster(fact) = &object.resource else { return Arc::clone(object) };
+        let state = self.clusters.states.get(name).filter(|state| state.site.is_none());
+        let locality = state
+            .map_or_else(|| Locality::of_cluster(fact, self.model.members.get(name)), |state| state.locality.clone());
+        let identity = fact.identity.clone().filter(|_| self.model.reported.link.is_some()).or_else(|| {
+            match &self.model.reported.clusters.get(name)?.resource {
+                Resource::Cluster(reported) => reported.identity.clone(),
+                _ => None,
+            }
+        });
+        let fact = ClusterFact {
+            region: locality.written_region,
+            availability_zones: locality.written_availability_zones,
+            release: None,
+            unreadable: [].into(),
+            identity,
+            ..(**fact).clone()
+        };
+        Arc::new(Object { created: object.created, ..Object::new(Resource::Cluster(fact.into())) })
+    }
+
+    fn violation(&self, key: &ObjectKey, entry: &Entry) -> Option<&'static str> {
+        entry.violation(key, self.model.reported.link.as_ref()?)
+    }
+
+    /// Returns a finding for each cluster, and each object with names, that an agent may not report.
+    pub(crate) fn left_out_findings(&self) -> Vec<Diagnostic> {
+        if !self.model.reported.is_agent() {
+            return Vec::new();
+        }
+        let keys = self.discovery.exporters().filter(|key| !key.kind.is_for_records());
+        let entries = keys.filter_map(|key| Some((key.clone(), self.discovery.entry(key, &self.model)?)));
+        let finding = |(key, entry): (ObjectKey, Arc<Entry>)| {
+            let message = format!("is not reported, because its entry {}", self.violation(&key, &entry)?);
+            let help = "to publish it, run `mcdns link --agent` again with its cluster and namespace";
+            let finding = Diagnostic::new(Reason::OutsideSite, message).with_severity(Severity::Warning);
+            Some(finding.help(help).with_subject(key))
+        };
+        self.cluster_report_entries().chain(entries).filter_map(finding).collect()
+    }
+}

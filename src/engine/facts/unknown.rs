@@ -1,0 +1,66 @@
+//! The lists that may contain published names, and that this server has neither read nor found in a report.
+
+use mcdns_model::{
+    RecordId,
+    check::{Diagnostic, Reason, Severity},
+    health::Standing,
+    report::UnknownList,
+};
+
+use super::Facts;
+use crate::{
+    adapters::Workload,
+    store::{Touched, ViewedModel},
+};
+
+impl Facts {
+    /// Returns the unknown lists. Those of a cordoned cluster do not count, because it is in no answer.
+    pub fn unknown_lists(&self) -> impl Iterator<Item = &UnknownList> {
+        self.model.reported.all_unknown().filter(|list| {
+            list.member().is_none_or(|cluster| self.clusters.states.get(cluster).is_some_and(|state| !state.cordoned))
+        })
+    }
+
+    /// Whether an unknown list may have targets of a record.
+    pub(crate) fn may_lack_targets(&self, record: &RecordId) -> bool {
+        self.unknown_lists().any(|list| list.is_for_records() || record.workload().is_some())
+    }
+
+    /// Says which lists are unknown, if any are.
+    pub(crate) fn describe_unknown(&self) -> Option<String> {
+        let mut lists = self.unknown_lists();
+        let first = lists.next()?;
+        let more = if lists.next().is_some() { " and others" } else { "" };
+        Some(format!("{first}{more} have not been read"))
+    }
+
+    /// Whether all unknown lists are those of members that are unready beyond their grace period.
+    pub(crate) fn are_unknown_withdrawn(&self) -> bool {
+        let is_withdrawn = |name| self.clusters.states.get(name).is_some_and(|one| one.standing == Standing::Withdrawn);
+        self.unknown_lists().all(|list| list.member().is_some_and(is_withdrawn))
+    }
+
+    /// Has the next update compute the records again, if other lists were unknown `before`.
+    pub(super) fn review_unknown(&mut self, before: &[UnknownList]) {
+        if !self.model.reported.all_unknown().eq(before) {
+            let has_objects = before.iter().chain(self.model.reported.all_unknown()).any(UnknownList::is_for_records);
+            let all = ViewedModel::unfiltered(&self.model).workloads().filter_map(Workload::record_id);
+            self.staged.extend(all.filter(|key| has_objects || key.workload().is_some()).map(Touched::Record));
+        }
+    }
+
+    /// Returns the finding about unknown lists, if there are any.
+    pub(crate) fn unknown_finding(&self) -> Option<Diagnostic> {
+        let message = format!(
+            "{}, so queries for unknown names fail, and unknown addresses stay published",
+            self.describe_unknown()?
+        );
+        let help = if self.unknown_lists().next() == Some(&UnknownList::OtherSites) {
+            "`mcdns sites` shows which reports are missing; restore those sites, or unlink them"
+        } else {
+            "restore access, or cordon or remove the member; the SiteReport CRD and its permissions let a new \
+             replica continue from what the leader has read"
+        };
+        Some(Diagnostic::new(Reason::NamesUnknown, message).help(help).with_severity(Severity::Warning))
+    }
+}

@@ -1,0 +1,110 @@
+//! The rule for objects that are read for discovery.
+//!
+//! Most Services and slices of a cluster give no name, and one Gateway can give all. So the rule counts *users*: the
+//! objects that give names and either are deleted themselves, or have read a deleted object.
+
+use std::collections::BTreeSet;
+
+use mcdns_model::{ClusterName, ObjectKey, Observation, RecordId, ResourceKind};
+
+use super::{
+    Group, Reason, group_of,
+    rule::{Deletion, DeletionGuard, Draft},
+};
+use crate::{
+    adapters::Discovery,
+    store::{Discovered, Model},
+};
+
+impl<'a> Draft<'a> {
+    /// Whether any name relies on a discovered object.
+    pub(super) fn is_used(&self, key: &ObjectKey) -> bool {
+        is_used(key, self.discovery, self.model)
+    }
+
+    /// Returns why the deletion of discovered objects is held, if it is.
+    pub(super) fn judge_discovered(&self, guard: &DeletionGuard, deletion: &Deletion<'_>) -> Option<Reason> {
+        let deleted: BTreeSet<&ObjectKey> = deletion.keys.iter().chain(deletion.held).collect();
+        let affected = self.affected(deletion.group, &deleted) + deletion.removed;
+        if !guard.is_many(affected) {
+            return None;
+        }
+        let all: Vec<ObjectKey> = Discovery::keys_of(deletion.group.1, &deletion.group.0, self.model).collect();
+        let total = self.users(deletion.group, &all.iter().collect(), |_| true, true) + deletion.removed;
+        let own = deleted.iter().filter(|key| self.discovery.gives_names(key)).count() + deletion.removed;
+        guard.is_most(affected, total).then_some(if guard.is_many(own) { Reason::Many } else { Reason::Needed })
+    }
+
+    /// Counts the users that would lose something with the deleted objects. One slice is enough for a Service, and one
+    /// Node for the users of all Nodes.
+    pub(super) fn affected(&self, group: &Group, deleted: &BTreeSet<&ObjectKey>) -> usize {
+        let created = self.created().filter(|(key, _)| group_of(key) == *group);
+        let renewed: BTreeSet<_> =
+            created.filter_map(|(key, object)| Some((&key.namespace, Discovery::parent_of_new(object)?))).collect();
+        let loses_all_children = |key: &ObjectKey| {
+            Discovery::parent_of(key, self.model).is_some_and(|parent| {
+                let is_gone = |sibling: &ObjectKey| deleted.contains(sibling) || !self.exists(sibling);
+                !renewed.contains(&(&key.namespace, parent.clone()))
+                    && self.discovery.siblings(key, parent).iter().all(is_gone)
+            })
+        };
+        self.users(group, deleted, loses_all_children, deleted.len() >= self.count_of(group))
+    }
+
+    /// Counts the users of some objects of a group, optionally with those that read them by parent or as a whole kind.
+    fn users(
+        &self,
+        (scope, kind): &Group,
+        keys: &BTreeSet<&ObjectKey>,
+        by_parent: impl Fn(&ObjectKey) -> bool,
+        by_kind: bool,
+    ) -> usize {
+        let mut users: BTreeSet<&ObjectKey> = BTreeSet::new();
+        for &key in keys {
+            users.extend(self.discovery.gives_names(key).then_some(key));
+            users.extend(self.discovery.users_by_name(key));
+            if let Some(parent) = Discovery::parent_of(key, self.model).filter(|_| by_parent(key)) {
+                users.extend(self.discovery.users_by_parent(key, parent));
+            }
+        }
+        if by_kind {
+            users.extend(self.discovery.users_of_all(*kind, scope));
+        }
+        users.into_iter().filter(|user| self.exists(user)).count()
+    }
+
+    /// The discovered records that remain, in one cluster or in any.
+    pub(super) fn discovered(
+        &self,
+        only: Option<&ClusterName>,
+    ) -> impl Iterator<Item = (&'a RecordId, &'a Discovered)> {
+        self.model.discovered.iter().filter(move |(_, discovered)| {
+            let clusters = discovered.clusters.iter().filter(|(cluster, _)| only.is_none_or(|only| only == *cluster));
+            clusters
+                .flat_map(|(_, exports)| exports)
+                .any(|export| self.exists(&export.key) || self.discovery.is_remote(&export.key))
+        })
+    }
+
+    /// True for the first batch with discovered objects, whose users are not known yet.
+    pub(super) fn starts_discovery(&self) -> bool {
+        self.discovery.most_users() == 0 && self.created().any(|(key, _)| key.kind.is_discovered())
+    }
+
+    /// True for a new discovered object that takes the place of a held one: any Node, or a slice of the same Service.
+    pub(super) fn replaces_discovered(&self, new: &Observation, held: &BTreeSet<ObjectKey>) -> bool {
+        let parent = new.object.as_deref().and_then(Discovery::parent_of_new);
+        new.key.kind == ResourceKind::NodeAddresses
+            || parent
+                .is_some_and(|parent| self.discovery.siblings(&new.key, parent).iter().any(|one| held.contains(one)))
+    }
+}
+
+/// Whether any name relies on a discovered object.
+pub(super) fn is_used(key: &ObjectKey, discovery: &Discovery, model: &Model) -> bool {
+    let by_parent = |parent| discovery.users_by_parent(key, parent).next().is_some();
+    discovery.gives_names(key)
+        || discovery.users_by_name(key).next().is_some()
+        || Discovery::parent_of(key, model).is_some_and(by_parent)
+        || discovery.users_of_all(key.kind, &key.scope).next().is_some()
+}

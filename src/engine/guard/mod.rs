@@ -1,0 +1,335 @@
+//! The deletion guard: if 10 or more objects that are 80 % of a kind in one cluster are deleted together, they are held.
+//!
+//! ```text
+//!   deleted ─► settling (host only) ─┬─ below the thresholds ───────────────────────► removed
+//!                                    └─► held ─┬─ released ─────────────────────────► removed
+//!                                              └─ some return ─ no more for a minute ► removed
+//! ```
+//!
+//! Settling and held objects stay in the model, so no answer changes until a deletion is final. The objects of a member
+//! are held and removed with its KubeFedCluster.
+//!
+//! | File | Job |
+//! |---|---|
+//! | `rule.rs` | which objects count, and whether a deletion is held |
+//! | `discovered.rs` | the same for objects that are read for discovery |
+//! | `series.rs` | which deletions in the host count as one |
+//! | `filter.rs` | applies both to a batch |
+//! | `attached.rs` | policies and drains, which stay with what they refer to |
+//! | `restore.rs` | waits while the host or a namespace is being restored |
+//! | `originals.rs` | gives restored objects their age and locality back |
+//! | `report.rs` | findings, conditions and lists |
+//! | `replicas.rs` | agreement between replicas |
+//! | `sites.rs` | what linked sites need to share their objects and releases |
+
+mod attached;
+mod discovered;
+mod filter;
+mod originals;
+mod replicas;
+mod report;
+mod restore;
+mod rule;
+mod series;
+mod sites;
+mod stored;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ClusterName, EndpointFamily, EndpointId, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
+    hold::object_checksums,
+};
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::replicas::HeldRecords;
+use self::{originals::RestoredObjects, replicas::SharedHold, restore::Restores, series::Series, stored::Stored};
+pub use self::{replicas::SharedHolds, report::HoldSummary, rule::DeletionGuard};
+use crate::facts::Facts;
+
+/// The state of the deletion guard.
+#[derive(Debug, Default)]
+pub(crate) struct Guard {
+    holds: Holds,
+    counts: Counts,
+}
+
+/// Read access to the deletion guard.
+#[derive(Debug, Clone, Copy)]
+pub struct GuardReader<'a> {
+    holds: &'a Holds,
+    counts: &'a Counts,
+    facts: &'a Facts,
+}
+
+/// Tells the guard which objects gave no names in the previous step. Deleting those does not count towards a hold.
+pub(crate) trait UnusedObjects {
+    /// Whether a record exists and claims no name.
+    fn has_no_claims(&self, record: &RecordId) -> bool;
+    /// Whether a DNSEndpoint exists and none of its entries was admitted.
+    fn has_no_names(&self, endpoint: &EndpointId) -> bool;
+}
+
+impl Guard {
+    pub(crate) fn read<'a>(&'a self, facts: &'a Facts) -> GuardReader<'a> {
+        GuardReader { holds: &self.holds, counts: &self.counts, facts }
+    }
+
+    /// Notes that a hold in the report of another site has begun, changed or ended.
+    pub(crate) fn note_remote_change(&mut self) {
+        self.holds.local.revision += 1;
+    }
+
+    /// Returns the part of the holds that survives a restart.
+    pub(crate) fn memory(&self) -> Holds {
+        self.holds.to_keep()
+    }
+
+    /// Restores stored holds. The next batch must contain their objects.
+    pub(crate) fn recover(&mut self, stored: Holds) {
+        self.holds = Holds { local: Local { is_recovering: true, ..std::mem::take(&mut self.holds.local) }, ..stored };
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
+        self.holds.next_deadline()
+    }
+
+    /// Moves all deadlines along with a step of the clock.
+    pub(crate) fn shift(&mut self, millis: i64) {
+        self.holds.deadlines_mut().for_each(|time| time.0 = time.0.saturating_add(millis));
+    }
+
+    /// Takes the records that the last batch put on hold. They now rank last among the claimants of a name.
+    pub(crate) fn take_newly_held(&mut self) -> Vec<RecordId> {
+        std::mem::take(&mut self.holds.local.newly_held)
+    }
+
+    /// Sets the thresholds for later deletions. Existing holds stay.
+    pub(crate) fn set_deletion_guard(&mut self, guard: DeletionGuard) {
+        self.holds.local.guard = guard;
+    }
+}
+
+impl GuardReader<'_> {
+    /// Whether a KubeFedCluster is deleted and still in effect.
+    pub(crate) fn is_cluster_held(&self, cluster: &ClusterName) -> bool {
+        self.holds.is_lost(cluster, &self.facts.options().system_namespace)
+    }
+
+    /// The thresholds in force.
+    pub fn deletion_guard(&self) -> DeletionGuard {
+        self.holds.local.guard
+    }
+
+    /// Whether a hold with this checksum was released at this site.
+    pub fn is_released(&self, checksum: &str) -> bool {
+        self.holds.released.contains(checksum)
+    }
+
+    /// How many holds were released at this site.
+    pub fn release_count(&self) -> u64 {
+        self.holds.released.len() as u64
+    }
+
+    /// A number that changes whenever a hold begins, changes or ends.
+    pub fn holds_revision(&self) -> u64 {
+        self.holds.local.revision
+    }
+
+    /// True if the record is deleted, and it is not decided yet whether that is held.
+    pub fn is_record_settling(&self, key: &RecordId) -> bool {
+        key.object_key().is_some_and(|key| self.holds.is_settling(&key))
+    }
+
+    /// True if the record is gone from the host and only stays in force because its loss is held.
+    pub fn is_record_held(&self, key: &RecordId) -> bool {
+        key.object_key().is_some_and(|key| self.holds.contains(&key))
+    }
+
+    /// Every record for which [`Engine::is_record_held`] is true, except those that are still settling.
+    pub fn held_record_ids(&self) -> BTreeSet<RecordId> {
+        self.holds.of_host().filter_map(RecordId::of).collect()
+    }
+}
+
+/// Annotation that releases a hold.
+pub const RELEASE_ANNOTATION: &str = "mcdns.io/release";
+
+/// One kind in one cluster. The DNSEndpoints of all families count as one kind, [`ENDPOINTS`].
+type Group = (Scope, ResourceKind);
+
+const ENDPOINTS: ResourceKind = ResourceKind::DnsEndpoint(EndpointFamily::KubeFed);
+
+/// The number of guarded objects in each group, including settling and held ones.
+type Counts = BTreeMap<Group, usize>;
+
+/// All held deletions, and the checksums that were released.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Stored", into = "Stored")]
+pub struct Holds {
+    held: BTreeMap<Group, Hold>,
+    released: BTreeSet<String>,
+    /// Clusters that are no longer watched and whose KubeFedCluster is settling or held.
+    unwatched: BTreeSet<ClusterName>,
+    restores: Restores,
+    local: Local,
+}
+
+/// State that a restart does not need. Sources report settling deletions again.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Local {
+    guard: DeletionGuard,
+    series: BTreeMap<Group, Series>,
+    restored: RestoredObjects,
+    /// Deletions that begin to settle when the restore of their namespace ends, or another site has judged them.
+    postponed: BTreeSet<ObjectKey>,
+    /// The objects whose deletion settles at their own site.
+    settling_elsewhere: BTreeSet<ObjectKey>,
+    /// For the next batch: the objects whose deletion is final at another site.
+    confirmed: BTreeSet<ObjectKey>,
+    /// For the next batch: the objects that another site holds.
+    held_elsewhere: BTreeSet<ObjectKey>,
+    /// Deleted attached resources that are still in effect, each with the end of its wait for further deletions.
+    deferred: BTreeMap<ObjectKey, Option<Timestamp>>,
+    /// Checksums of holds that ended here without a release. Other replicas may still list them.
+    ended: BTreeSet<String>,
+    /// Holds of other replicas, for the next batch.
+    incoming: Vec<SharedHold>,
+    /// Records that were put on hold in this batch, and now rank last.
+    newly_held: Vec<RecordId>,
+    /// True from a restart until the batch with the recovered objects.
+    is_recovering: bool,
+    revision: u64,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Hold {
+    /// Shared with the last saved copy, so that an unchanged hold is neither copied nor compared key by key.
+    keys: Arc<BTreeSet<ObjectKey>>,
+    checksum: String,
+    /// Set once objects return: when the rest is removed, unless more follow.
+    until: Option<Timestamp>,
+    reason: Reason,
+}
+
+/// Why deleted objects stay in effect.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum Reason {
+    /// Their number reaches the thresholds.
+    #[default]
+    Many,
+    /// The number of their dependants does.
+    Needed,
+    /// They belong to another held object: to a KubeFedCluster, or as its status to a record.
+    #[serde(rename = "withCluster")]
+    Carried,
+    /// KubeFedClusters that were settling when an older version stored them.
+    Leaving,
+}
+
+impl Holds {
+    /// True if the object is deleted and still in effect.
+    pub fn contains(&self, key: &ObjectKey) -> bool {
+        self.hold_of(key).is_some() || self.is_settling(key)
+    }
+
+    /// The part that is stored.
+    fn to_keep(&self) -> Self {
+        let Self { held, released, unwatched, restores, local: _ } = self;
+        let clusters = held.get(&(Scope::Host, ResourceKind::Cluster)).into_iter().flat_map(|hold| &*hold.keys);
+        let unwatched = clusters.filter_map(|key| unwatched.get(&key.name)).cloned().collect();
+        Self {
+            held: held.clone(),
+            released: released.clone(),
+            unwatched,
+            restores: restores.clone(),
+            local: Local::default(),
+        }
+    }
+
+    /// When the next deletion settles, or the rest of a hold is removed.
+    fn next_deadline(&self) -> Option<Timestamp> {
+        if self.restores.host.is_some() {
+            return self.restores.next_deadline();
+        }
+        let holds = self.held.values().filter(|hold| !self.restores.covers_any(hold.keys.iter()));
+        let holds = holds.filter_map(|hold| hold.until).chain(self.restores.next_deadline());
+        let holds = holds.chain(self.local.deferred.values().flatten().copied());
+        holds.chain(self.local.series.values().filter_map(Series::deadline)).min()
+    }
+
+    /// All times, for a clock that was set back.
+    fn deadlines_mut(&mut self) -> impl Iterator<Item = &mut Timestamp> {
+        let holds = self.held.values_mut().filter_map(|hold| hold.until.as_mut());
+        let holds = holds.chain(self.local.deferred.values_mut().flatten());
+        let holds = holds.chain(self.restores.times_mut());
+        holds.chain(self.local.series.values_mut().flat_map(Series::times_mut))
+    }
+
+    /// Held objects of the host.
+    fn of_host(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.held.iter().filter(|((scope, _), _)| *scope == Scope::Host).flat_map(|(_, hold)| &*hold.keys)
+    }
+
+    /// True if the cluster's KubeFedCluster is deleted and still in effect.
+    fn is_lost(&self, cluster: &ClusterName, system_namespace: &Arc<str>) -> bool {
+        self.contains(&cluster_key(cluster, system_namespace))
+    }
+
+    fn hold_of(&self, key: &ObjectKey) -> Option<&Hold> {
+        self.held.get(&group_of(key)).filter(|hold| hold.keys.contains(key))
+    }
+
+    fn is_settling(&self, key: &ObjectKey) -> bool {
+        self.local.postponed.contains(key)
+            || self.local.series.get(&group_of(key)).is_some_and(|series| series.keys.contains(key))
+    }
+
+    /// The holds that an operator sees and can release; the others end with one of these, or by themselves.
+    fn visible(&self, system_namespace: &Arc<str>) -> impl Iterator<Item = (&Group, &Hold)> {
+        self.held.iter().filter(move |((scope, _), hold)| {
+            let is_lost = matches!(scope, Scope::Member(cluster) if self.is_lost(cluster, system_namespace));
+            matches!(hold.reason, Reason::Many | Reason::Needed) && !is_lost
+        })
+    }
+
+    /// Adds objects to the hold of a group, which gets a new checksum.
+    fn hold(&mut self, group: &Group, keys: BTreeSet<ObjectKey>, reason: Reason) -> &mut Hold {
+        self.local.revision += 1;
+        self.local.newly_held.extend(keys.iter().filter_map(RecordId::of));
+        let hold = self.held.entry(group.clone()).or_insert_with(|| Hold { reason, ..Hold::default() });
+        if reason != Reason::Carried {
+            hold.reason = reason;
+        }
+        hold.keys_mut().extend(keys);
+        let mut checksums = object_checksums(&hold.keys);
+        hold.checksum = checksums.find(|checksum| !self.released.contains(checksum)).unwrap_or_default();
+        hold
+    }
+}
+
+fn group_of(key: &ObjectKey) -> Group {
+    (key.scope.clone(), if matches!(key.kind, ResourceKind::DnsEndpoint(_)) { ENDPOINTS } else { key.kind })
+}
+
+fn cluster_key(cluster: &ClusterName, system_namespace: &Arc<str>) -> ObjectKey {
+    ObjectKey {
+        scope: Scope::Host,
+        kind: ResourceKind::Cluster,
+        namespace: system_namespace.clone(),
+        name: cluster.clone(),
+    }
+}
+
+/// The kind of a record's status, for servers that see only the host.
+fn status_kind(record: ResourceKind) -> Option<ResourceKind> {
+    match record {
+        ResourceKind::ServiceRecord => Some(ResourceKind::ServiceStatus),
+        ResourceKind::IngressRecord => Some(ResourceKind::IngressStatus),
+        _ => None,
+    }
+}

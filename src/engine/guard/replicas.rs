@@ -1,0 +1,284 @@
+//! Agreement between replicas.
+//!
+//! A replica that did not see a deletion cannot know the deleted objects. So replicas exchange their holds with the
+//! objects in them, and the checksums that were released. A hold that is missing from the exchange is not released:
+//! losing the shared copy deletes nothing.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, RecordId, Resource, ResourceKind,
+    Scope, Timestamp, stored::HoldKind, traffic::ReportedPool,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    Group, Guard, GuardReader, Holds, Reason, attached::owners, cluster_key, discovered::is_used, group_of,
+    originals::Originals, rule::Draft, status_kind,
+};
+use crate::{adapters::Discovery, store::Model};
+
+/// What another replica needs to know about held records, beside their objects.
+pub(crate) trait HeldRecords {
+    /// Returns the load balancers that a record's status lists.
+    fn load_balancers(&self, record: &RecordId) -> Option<Vec<(ClusterName, Vec<LoadBalancerItem>)>>;
+    /// Returns `status.pools` of a record.
+    fn pools(&self, record: &RecordId) -> Option<Vec<ReportedPool>>;
+}
+
+/// Holds and releases, in the form that replicas exchange.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SharedHolds {
+    holds: Vec<SharedHold>,
+    released: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "Originals::is_empty")]
+    originals: Originals,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SharedHold {
+    group: (Scope, HoldKind),
+    checksum: String,
+    reason: Reason,
+    until: Option<Timestamp>,
+    objects: Vec<Observation>,
+    /// What only the held objects lead to: the objects in a KubeFedCluster's member, or the status of a record.
+    carried: Vec<Observation>,
+    /// The policies and drains that are attached to the held objects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    attached: Vec<Observation>,
+}
+
+impl SharedHold {
+    fn full_group(&self) -> Group {
+        (self.group.0.clone(), self.group.1.resolve(self.objects.first().map(|one| &one.key)))
+    }
+}
+
+impl SharedHolds {
+    /// The checksums of the holds.
+    pub fn checksums(&self) -> impl Iterator<Item = &str> {
+        self.holds.iter().map(|hold| &*hold.checksum)
+    }
+
+    /// One line for each hold: checksum, number, kind and cluster.
+    pub fn lines(&self) -> impl Iterator<Item = String> {
+        self.holds.iter().map(|hold @ SharedHold { group: (scope, _), checksum, objects, .. }| {
+            format!("{checksum} {} {} {}", objects.len(), hold.full_group().1.as_str(), super::report::place(scope))
+        })
+    }
+
+    /// The part for a server that watches members, or for one that sees only the host.
+    #[must_use]
+    pub fn for_server(mut self, host_only: bool) -> Self {
+        self.holds.retain(|hold| {
+            !host_only || matches!(hold.full_group(), (Scope::Host, kind) if kind != ResourceKind::ServiceStatus && !kind.is_discovered())
+        });
+        for hold in &mut self.holds {
+            hold.carried.retain(|one| (one.key.scope == Scope::Host) == host_only);
+        }
+        self
+    }
+
+    /// Adds the releases of `other`, and those of its holds whose checksums are `wanted` and to which nothing has
+    /// returned.
+    #[must_use]
+    pub fn merged(mut self, other: Self, wanted: impl Fn(&str) -> bool) -> Self {
+        self.released.extend(other.released);
+        let added = other.holds.into_iter().filter(|hold| hold.until.is_none() && wanted(&hold.checksum));
+        let holds = self.holds.into_iter().chain(added).filter(|hold| !self.released.contains(&hold.checksum));
+        let by_group: BTreeMap<_, _> = holds.map(|hold| (hold.full_group(), hold)).collect();
+        Self { holds: by_group.into_values().collect(), ..self }
+    }
+}
+
+impl GuardReader<'_> {
+    /// The holds and releases of this replica. Objects from files are left out, because each replica has its own files.
+    /// `ranked` are the objects whose age decides a conflict.
+    pub(crate) fn shared_holds(&self, records: &dyn HeldRecords, ranked: Vec<ObjectKey>) -> SharedHolds {
+        let (model, namespace) = (self.facts.model(), &self.facts.options().system_namespace);
+        let mut in_members: BTreeMap<Scope, Vec<Observation>> = BTreeMap::new();
+        if self.holds.held.keys().any(|(scope, kind)| *scope != Scope::Host || *kind == ResourceKind::Cluster) {
+            for observation in member_objects(model).into_iter().chain(self.discovered_in_members()) {
+                in_members.entry(observation.key.scope.clone()).or_default().push(observation);
+            }
+        }
+        let in_member = |scope: &Scope| in_members.get(scope).into_iter().flatten();
+        let is_from_file = |key: &ObjectKey| model.host_object(key).is_some_and(|object| object.origin.is_some());
+        let holds = self.holds.visible(namespace).filter_map(|(group, hold)| {
+            let (mut objects, mut carried) = (Vec::new(), Vec::new());
+            if let Scope::Member(cluster) = &group.0 {
+                if is_from_file(&cluster_key(cluster, namespace)) {
+                    return None;
+                }
+                objects.extend(in_member(&group.0).filter(|one| hold.keys.contains(&one.key)).cloned());
+            }
+            for key in hold.keys.iter().filter(|key| key.scope == Scope::Host && !is_from_file(key)) {
+                objects.push(Observation { key: key.clone(), object: model.host_object(key).cloned() });
+                carried.extend(status_observation(key, records));
+                if key.kind == ResourceKind::Cluster {
+                    carried.extend(in_member(&Scope::Member(key.name.clone())).cloned());
+                }
+            }
+            let attached = self.attached_to(&hold.keys, records);
+            let (group, checksum) = ((group.0.clone(), group.1.into()), hold.checksum.clone());
+            let shared =
+                SharedHold { group, checksum, reason: hold.reason, until: hold.until, objects, carried, attached };
+            (!shared.objects.is_empty()).then_some(shared)
+        });
+        SharedHolds { holds: holds.collect(), released: self.holds.released.clone(), originals: self.originals(ranked) }
+    }
+
+    /// The discovered objects of members that are held, or that a name relies on.
+    fn discovered_in_members(&self) -> impl Iterator<Item = Observation> {
+        let groups = self.counts.keys().filter(|(scope, _)| *scope != Scope::Host);
+        let groups = groups.filter(|(_, kind)| kind.is_discovered());
+        let keys = groups.flat_map(|(scope, kind)| Discovery::keys_of(*kind, scope, self.facts.model()));
+        let keys =
+            keys.filter(|key| self.holds.contains(key) || is_used(key, self.facts.discovery(), self.facts.model()));
+        keys.map(|key| Observation {
+            object: self.facts.model().resource_at(&key).map(|(object, _)| object.clone()),
+            key,
+        })
+    }
+
+    /// The deleted resources that these objects keep in effect, and the `status.pools` of the records among them.
+    fn attached_to(&self, keys: &BTreeSet<ObjectKey>, records: &dyn HeldRecords) -> Vec<Observation> {
+        let is_attached = |key: &&ObjectKey| {
+            owners(key, self.facts.model(), &self.facts.options().system_namespace)
+                .iter()
+                .any(|owner| keys.contains(owner))
+        };
+        let deferred = self.holds.local.deferred.keys().filter(is_attached);
+        let deferred = deferred.filter_map(|key| Some((key.clone(), self.facts.model().resource_at(key)?.0.clone())));
+        let pools = keys.iter().filter_map(RecordId::of).filter_map(|record| {
+            Some((record.pools_key()?, Arc::new(Object::new(Resource::Pools(records.pools(&record)?)))))
+        });
+        let attached: BTreeMap<_, _> = pools.chain(deferred).filter(|(_, object)| object.origin.is_none()).collect();
+        attached.into_iter().map(|(key, object)| Observation { key, object: Some(object) }).collect()
+    }
+}
+
+impl Holds {
+    pub(super) fn adopt(&mut self, draft: &mut Draft<'_>, now: Option<Timestamp>) {
+        let incoming = std::mem::take(&mut self.local.incoming);
+        if incoming.is_empty() {
+            return;
+        }
+        for hold in incoming {
+            let group = hold.full_group();
+            let SharedHold { checksum, reason, until, objects, carried, attached, .. } = hold;
+            let is_over = self.released.contains(&checksum)
+                || self.local.ended.contains(&checksum)
+                || until.zip(now).is_some_and(|(until, now)| until <= now)
+                    && !self.restores.covers_any(objects.iter().map(|one| &one.key))
+                || matches!(&group.0, Scope::Member(name) if !draft.exists(&cluster_key(name, draft.system_namespace)));
+            if is_over {
+                continue;
+            }
+            let listed: BTreeSet<ObjectKey> = objects.iter().map(|one| one.key.clone()).collect();
+            let is_new = !self.held.contains_key(&group);
+            self.restore(objects.into_iter().filter(|one| group_of(&one.key) == group), reason, draft);
+            let Some(hold) = self.held.get_mut(&group) else { continue };
+            if is_new {
+                hold.until = until;
+            }
+            // The same checksum must work on every replica.
+            if hold.keys.is_subset(&listed) {
+                hold.checksum = checksum;
+            }
+            let is_carried = |one: &Observation| match &one.key.scope {
+                Scope::Member(cluster) => hold.keys.contains(&cluster_key(cluster, draft.system_namespace)),
+                _ => hold.keys.contains(&ObjectKey { kind: group.1, ..one.key.clone() }),
+            };
+            let carried: Vec<_> = carried.into_iter().filter(is_carried).collect();
+            self.restore(carried.into_iter(), Reason::Carried, draft);
+            self.restore_attached(attached, draft);
+        }
+        // An annotation may have been read before the hold that it releases.
+        for observation in &draft.accepted {
+            self.note_annotation(observation, draft);
+        }
+        for (kind, objects) in
+            [(ResourceKind::Domain, &draft.model.domains), (ResourceKind::Cluster, &draft.model.clusters)]
+        {
+            for (name, object) in objects {
+                let key = ObjectKey::host(kind, &name.namespace, &name.name);
+                self.note_annotation(&Observation { key, object: Some(object.clone()) }, draft);
+            }
+        }
+    }
+
+    /// Holds those of the objects that are missing or settling here. One that exists has either returned, or its
+    /// deletion is yet to be reported.
+    fn restore(&mut self, objects: impl Iterator<Item = Observation>, reason: Reason, draft: &mut Draft<'_>) {
+        let mut groups: BTreeMap<Group, BTreeSet<ObjectKey>> = BTreeMap::new();
+        for observation in objects {
+            let key = observation.key.clone();
+            let is_valid = observation.object.as_ref().is_some_and(|object| object.resource.fits(key.kind));
+            if is_valid && draft.is_guarded(&key) && !draft.exists(&key) {
+                draft.accept(observation);
+            } else if !self.local.postponed.remove(&key)
+                && !self.local.series.get_mut(&group_of(&key)).is_some_and(|series| series.keys.remove(&key))
+            {
+                continue;
+            }
+            groups.entry(group_of(&key)).or_default().insert(key);
+        }
+        for (group, keys) in groups {
+            self.hold(&group, keys, reason);
+        }
+    }
+}
+
+/// All objects of all members.
+fn member_objects(model: &Model) -> Vec<Observation> {
+    let mut objects = Vec::new();
+    let mut add = |key, object: Arc<Object>| objects.push(Observation { key, object: Some(object) });
+    for (NamespacedName { namespace, name }, facts) in &model.services {
+        for (cluster, shard) in &facts.shards {
+            let own = [(ResourceKind::Service, &shard.service), (ResourceKind::Endpoints, &shard.endpoints)];
+            let own = own.into_iter().filter_map(|(kind, object)| Some((kind, name, object.as_ref()?)));
+            let slices = shard.slices.iter().map(|(name, object)| (ResourceKind::EndpointSlice, name, object));
+            for (kind, name, object) in own.chain(slices) {
+                add(ObjectKey::member(cluster, kind, namespace, name), object.clone());
+            }
+        }
+    }
+    for (NamespacedName { namespace, name }, facts) in &model.ingresses {
+        for (cluster, object) in &facts.shards {
+            add(ObjectKey::member(cluster, ResourceKind::Ingress, namespace, name), object.clone());
+        }
+    }
+    for (cluster, member) in &model.members {
+        if member.observed {
+            add(ObjectKey::observed_member(cluster), Arc::new(Object::new(Resource::Member)));
+        }
+        for (name, node) in &member.nodes {
+            add(
+                ObjectKey::member(cluster, ResourceKind::Node, "", name),
+                Arc::new(Object::new(Resource::Node(node.clone()))),
+            );
+        }
+    }
+    objects
+}
+
+impl Guard {
+    /// Like [`Engine::adopt_shared_holds`], as part of the next update, so that no snapshot lacks the held objects.
+    pub(crate) fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
+        self.holds.released.extend(shared.released);
+        self.holds.local.incoming = shared.holds;
+        self.holds.local.restored.adopt(shared.originals);
+    }
+}
+
+/// Returns the status of a held record object, for servers that read only the host.
+fn status_observation(record: &ObjectKey, records: &dyn HeldRecords) -> Option<Observation> {
+    let key = ObjectKey { kind: status_kind(record.kind)?, ..record.clone() };
+    let status = Resource::ServiceStatus(records.load_balancers(&RecordId::of(record)?)?);
+    Some(Observation { key, object: Some(Arc::new(Object::new(status))) })
+}

@@ -1,0 +1,219 @@
+//! Findings, conditions and lists of holds.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ClusterName, ObjectKey, RecordId, Resource, ResourceKind, Scope,
+    check::{self, Diagnostic},
+    hold::RETURN_SECONDS,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{Group, GuardReader, Hold, Holds, RELEASE_ANNOTATION, Reason, cluster_key, group_of};
+use crate::{
+    condition::RecordCondition,
+    store::{Model, ViewedModel},
+};
+
+/// One hold of any kind.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct HoldSummary {
+    /// Releases this hold, once.
+    pub checksum: String,
+    /// What is held: `objects`, `skydns` or `publisher`.
+    pub kind: String,
+    /// What happened.
+    pub message: String,
+}
+
+impl HoldSummary {
+    /// A summary with these fields.
+    pub fn new(kind: &str, checksum: &str, message: String) -> Self {
+        Self { checksum: checksum.to_owned(), kind: kind.to_owned(), message }
+    }
+}
+
+impl<'a> GuardReader<'a> {
+    /// The holds that can be released.
+    pub fn holds(&self) -> Vec<HoldSummary> {
+        let holds = self.holds.visible(&self.facts.options().system_namespace);
+        let holds = holds.map(|(group, hold)| HoldSummary::new("objects", &hold.checksum, message(group, hold)));
+        let remote = self.facts.model().reported.remote.holds.iter();
+        let remote = remote.map(|hold| HoldSummary::new("objects", &hold.checksum, hold.message.clone()));
+        holds.chain(remote).chain(self.holds.restores.summaries()).collect()
+    }
+
+    /// The objects of each of [`Engine::holds`], by checksum.
+    pub fn objects_by_hold(&self) -> BTreeMap<&'a str, Vec<&'a ObjectKey>> {
+        let holds = self.holds.visible(&self.facts.options().system_namespace);
+        let remote = self.facts.model().reported.remote.holds.iter().map(|hold| (&hold.checksum, &*hold.keys));
+        let holds = holds.map(|(_, hold)| (&hold.checksum, &*hold.keys)).chain(remote);
+        holds.map(|(checksum, keys)| (checksum.as_str(), keys.iter().collect())).collect()
+    }
+
+    /// Condition `Held` of the KubeFedClusters that have one: for holds in their member, and for those in the host if no
+    /// Domain is left to show them.
+    pub fn held_members(&self) -> BTreeMap<ClusterName, RecordCondition> {
+        let (model, namespace) = (self.facts.model(), &self.facts.options().system_namespace);
+        let mut texts: BTreeMap<&ClusterName, Vec<String>> = BTreeMap::new();
+        let has_domain = self.holds.first_live(ResourceKind::Domain, namespace, model).is_some();
+        for (group, hold) in self.holds.visible(namespace) {
+            let clusters = match &group.0 {
+                Scope::Member(cluster) => vec![cluster],
+                _ if has_domain => continue,
+                _ => self.facts.clusters().states.keys().filter(|name| !self.holds.is_lost(name, namespace)).collect(),
+            };
+            for cluster in clusters {
+                let help = help(hold, Some(&cluster_key(cluster, namespace)), model);
+                texts.entry(cluster).or_default().push(format!("{}; {help}", message(group, hold)));
+            }
+        }
+        texts.into_iter().map(|(cluster, texts)| (cluster.clone(), condition(texts.join(". ")))).collect()
+    }
+
+    /// Conditions for the deleted objects that a record's answers rely on.
+    pub(crate) fn held_conditions(&self, record: &RecordId, model: ViewedModel<'_>) -> Vec<RecordCondition> {
+        let namespace = &self.facts.options().system_namespace;
+        let Some(workload) = model.workload(record) else { return Vec::new() };
+        let mut keys = Vec::from_iter(record.object_key());
+        let domain = workload.claim().and_then(|claim| claim.names.template());
+        keys.extend(domain.map(|names| ObjectKey::host(ResourceKind::Domain, namespace, names.domain_ref)));
+        keys.extend(workload.inputs(self.facts.discovery()));
+        for cluster in workload.clusters() {
+            keys.push(cluster_key(cluster, namespace));
+            keys.extend(workload.inputs_in(cluster));
+        }
+        self.conditions_of(&keys)
+    }
+
+    /// Conditions for the deleted Domains and DNSEndpoints that the answers at a name rely on.
+    pub(crate) fn held_conditions_at(&self, name: &OwnerName) -> Vec<RecordCondition> {
+        let relies_on = |key: &&ObjectKey| match self.facts.model().host_object(key).map(|object| &object.resource) {
+            Some(Resource::Domain(fact)) => OwnerName::parse(&fact.domain).is_ok_and(|apex| name.is_at_or_below(&apex)),
+            Some(Resource::DnsEndpoint(rrsets)) => {
+                rrsets.iter().any(|entry| OwnerName::parse(&entry.rrset.owner).is_ok_and(|owner| owner == *name))
+            }
+            _ => false,
+        };
+        self.conditions_of(self.holds.of_host().filter(relies_on))
+    }
+
+    /// One condition for each hold with any of these objects, and for each that is settling.
+    fn conditions_of<'k>(&self, keys: impl IntoIterator<Item = &'k ObjectKey>) -> Vec<RecordCondition> {
+        let (holds, model, namespace) = (&self.holds, self.facts.model(), &self.facts.options().system_namespace);
+        let mut conditions = Vec::new();
+        for key in keys {
+            let found = match holds.hold_of(key) {
+                Some(hold) if hold.reason != Reason::Carried => {
+                    let help = help(hold, holds.annotated(&key.scope, namespace, model).as_ref(), model);
+                    condition(format!("{}; {help}", message(&group_of(key), hold)))
+                }
+                None if holds.is_settling(key) => {
+                    let message = format!("{key} is deleted; it remains in effect until no more deletions follow");
+                    RecordCondition { reason: "Settling", ..condition(message) }
+                }
+                _ => continue,
+            };
+            if !conditions.contains(&found) {
+                conditions.push(found);
+            }
+        }
+        conditions
+    }
+
+    /// One finding for each hold; that of a member is about its KubeFedCluster.
+    pub(crate) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
+        let (model, system_namespace) = (self.facts.model(), &self.facts.options().system_namespace);
+        let holds = self.holds.visible(system_namespace).map(move |(group, hold)| {
+            let annotated = self.holds.annotated(&group.0, system_namespace, model);
+            let finding = Diagnostic::new(check::Reason::DeletionHeld, message(group, hold));
+            let finding = finding.help(help(hold, annotated.as_ref(), model));
+            match annotated.filter(|_| group.0 != Scope::Host) {
+                Some(cluster) => finding.with_subject(model.cluster_subject(cluster)),
+                None => finding,
+            }
+        });
+        holds.chain(self.holds.restores.findings())
+    }
+
+    /// Condition `Held` of a Domain in the system namespace, if anything is held in the host.
+    pub(crate) fn domain_condition(&self, domain: &ObjectKey) -> Option<RecordCondition> {
+        let in_host = self.holds.visible(&domain.namespace).take_while(|((scope, _), _)| *scope == Scope::Host);
+        let texts: Vec<String> = in_host
+            .map(|(group, hold)| format!("{}; {}", message(group, hold), help(hold, Some(domain), self.facts.model())))
+            .collect();
+        (!texts.is_empty()).then(|| condition(texts.join(". ")))
+    }
+}
+
+impl Holds {
+    /// An object whose annotation releases a hold in this scope.
+    fn annotated(&self, scope: &Scope, system_namespace: &Arc<str>, model: &Model) -> Option<ObjectKey> {
+        match scope {
+            Scope::Member(cluster) => Some(cluster_key(cluster, system_namespace)),
+            _ => [ResourceKind::Domain, ResourceKind::Cluster]
+                .into_iter()
+                .find_map(|kind| self.first_live(kind, system_namespace, model)),
+        }
+    }
+
+    /// The first Domain or KubeFedCluster of the system namespace that is not deleted.
+    fn first_live(&self, kind: ResourceKind, system_namespace: &Arc<str>, model: &Model) -> Option<ObjectKey> {
+        let names = if kind == ResourceKind::Domain { model.domains.keys() } else { model.clusters.keys() };
+        let names = names.filter(|name| name.namespace == *system_namespace);
+        names.map(|name| ObjectKey::host(kind, &name.namespace, &name.name)).find(|key| !self.contains(key))
+    }
+}
+
+pub(super) fn place(scope: &Scope) -> String {
+    match scope {
+        Scope::Member(cluster) => format!("of {cluster}"),
+        Scope::Host | Scope::World => "of the host".to_owned(),
+    }
+}
+
+fn message(group: &Group, hold: &Hold) -> String {
+    let (what, they_remain) = match hold.keys.first().filter(|_| hold.keys.len() == 1) {
+        Some(only) => (only.to_string(), "it remains"),
+        None => (format!("{} {} objects {}", hold.keys.len(), group.1.as_str(), place(&group.0)), "they remain"),
+    };
+    match (hold.until, hold.reason) {
+        (Some(_), _) => format!(
+            "{what} vanished and did not return with the others; {they_remain} in effect until nothing has returned \
+             for {RETURN_SECONDS} s"
+        ),
+        (None, Reason::Needed) => format!("{what} vanished; {they_remain} in effect for many dependent objects"),
+        (None, _) => format!("{what} vanished at once; {they_remain} in effect"),
+    }
+}
+
+/// How to release a hold: by annotating this object, if there is one, or by command.
+fn help(hold: &Hold, annotated: Option<&ObjectKey>, model: &Model) -> String {
+    let checksum = &hold.checksum;
+    // A cluster of another inventory has no KubeFedCluster to annotate.
+    let is_written = |key: &&ObjectKey| {
+        let fact = model.host_object(key).map(|object| &object.resource);
+        !matches!(fact, Some(Resource::Cluster(fact)) if fact.inventory.is_some())
+    };
+    let annotate = annotated.filter(is_written).map(|key| {
+        let (kind, name) = (key.kind.as_str(), &key.name);
+        match model.host_object(key).and_then(|object| object.origin.as_ref()) {
+            Some(origin) => format!(
+                "add the annotation `{RELEASE_ANNOTATION}: {checksum}` to {kind} {name} ({}:{}), or run ",
+                origin.file, origin.line
+            ),
+            None => format!(
+                "kubectl annotate {} {name} --namespace {} {RELEASE_ANNOTATION}={checksum} --overwrite, or run ",
+                kind.to_ascii_lowercase(),
+                key.namespace
+            ),
+        }
+    });
+    format!("if that is intended: {}mcdns release {checksum}", annotate.unwrap_or_default())
+}
+
+fn condition(message: String) -> RecordCondition {
+    RecordCondition { condition_type: "Held", status: true, reason: "ManyObjectsGone", message }
+}

@@ -1,0 +1,189 @@
+//! A restore of the host from a backup.
+//!
+//! Velero creates objects one at a time, so for a while the host is neither empty nor complete. Nothing says when it has
+//! finished, except that no more objects arrive. Until then, no deletion is judged and no hold ends by itself.
+//!
+//! Anyone who may create a record can set Velero's label. So a restore concerns only the namespace of its objects, unless
+//! that is the system namespace, and it ends after [`LIMIT_SECONDS`] at the latest.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ObjectKey, RecordId, ResourceKind, Restored, Scope, Timestamp,
+    check::{Diagnostic, Reason, Severity, shorten},
+    hold::restore_checksum,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{ENDPOINTS, GuardReader, Holds, report::HoldSummary, rule::Draft};
+
+/// A restore is over when it has created nothing for this long.
+const QUIET_SECONDS: i64 = 120;
+
+/// The longest duration of a restore.
+const LIMIT_SECONDS: i64 = 3600;
+
+/// The restores in progress.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Restores {
+    /// The restore of the whole host.
+    #[serde(default, rename = "restore", skip_serializing_if = "Option::is_none")]
+    pub(super) host: Option<Restore>,
+    /// Those of single namespaces, while there is none of the host.
+    #[serde(default, rename = "namespaceRestores", skip_serializing_if = "BTreeMap::is_empty")]
+    namespaces: BTreeMap<Arc<str>, Restore>,
+}
+
+/// A restore in progress.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Restore {
+    name: Arc<str>,
+    /// When it is over, unless more objects arrive.
+    until: Timestamp,
+    /// When it is over in any case. Earlier releases did not store this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    limit: Option<Timestamp>,
+    /// This replica knew no names before it began.
+    is_partial: bool,
+}
+
+impl GuardReader<'_> {
+    /// True while the host is being restored and this replica knows only the part that has arrived. It must not write
+    /// names anywhere, because a missing name would count as deleted.
+    pub fn awaits_restore(&self) -> bool {
+        let Restores { host, namespaces } = &self.holds.restores;
+        // The system namespace need not be the first to arrive.
+        let lacks_federation = self.facts.model().domains.is_empty() || self.facts.clusters().states.is_empty();
+        host.iter().chain(namespaces.values().filter(|_| lacks_federation)).any(|restore| restore.is_partial)
+    }
+
+    /// Whether a record yields its names to all that exist. During a restore, a held one is only late.
+    pub(crate) fn ranks_last(&self, key: &RecordId) -> bool {
+        key.object_key().is_some_and(|key| self.holds.contains(&key) && !self.holds.restores.covers(&key))
+    }
+}
+
+impl Holds {
+    /// Starts or extends the restore that has created an object. Call it before the batch is accepted.
+    pub(super) fn note_restored(&mut self, restored: &Restored, draft: &Draft<'_>, now: Option<Timestamp>) {
+        let Some((created, now)) = restored.created.zip(now) else { return };
+        let until = created.min(now).plus_seconds(QUIET_SECONDS);
+        if until <= now
+            || self.local.guard.min_objects == 0
+            || self.released.contains(&restore_checksum(&restored.restore))
+        {
+            return;
+        }
+        let (Restores { host, namespaces }, namespace) = (&mut self.restores, &restored.key.namespace);
+        let is_of_host = namespace == draft.system_namespace;
+        if let Some(restore) = host.as_mut().or_else(|| namespaces.get_mut(namespace).filter(|_| !is_of_host)) {
+            let limit = *restore.limit.get_or_insert(now.plus_seconds(LIMIT_SECONDS));
+            restore.until = restore.until.max(until).min(limit);
+            return;
+        }
+        let kinds = [ResourceKind::ServiceRecord, ResourceKind::IngressRecord, ENDPOINTS];
+        let is_partial = draft.model.domains.is_empty()
+            || draft.model.discovered.is_empty() && kinds.iter().all(|kind| draft.count(&Scope::Host, *kind) == 0);
+        let limit = Some(now.plus_seconds(LIMIT_SECONDS));
+        let mut restore = Restore { name: restored.restore.clone(), until, limit, is_partial };
+        if is_of_host {
+            // Objects of other namespaces may have come first.
+            for earlier in std::mem::take(namespaces).into_values() {
+                (restore.until, restore.is_partial) =
+                    (restore.until.max(earlier.until), restore.is_partial || earlier.is_partial);
+            }
+            *host = Some(restore);
+        } else {
+            namespaces.insert(namespace.clone(), restore);
+        }
+        self.rank_again();
+    }
+
+    /// Ends the restores that are released, or have been quiet for long enough. Returns true if any has ended.
+    pub(super) fn end_restores(&mut self, now: Option<Timestamp>) -> bool {
+        let is_over = |restore: &mut Restore| {
+            now.is_none_or(|now| restore.until <= now) || self.released.contains(&restore_checksum(&restore.name))
+        };
+        let of_namespaces = self.restores.namespaces.extract_if(.., |_, restore| is_over(restore)).count();
+        let has_ended = self.restores.host.take_if(is_over).is_some() || of_namespaces > 0;
+        if has_ended {
+            self.rank_again();
+        }
+        has_ended
+    }
+
+    fn rank_again(&mut self) {
+        self.local.revision += 1;
+        let settling = self.local.series.values().flat_map(|series| &series.keys).chain(&self.local.postponed);
+        let records: Vec<RecordId> = self.of_host().chain(settling).filter_map(RecordId::of).collect();
+        self.local.newly_held.extend(records);
+    }
+}
+
+impl Restores {
+    /// Whether a restore may still bring an object back.
+    pub(super) fn covers(&self, key: &ObjectKey) -> bool {
+        self.host.is_some() || key.scope == Scope::Host && self.namespaces.contains_key(&key.namespace)
+    }
+
+    /// Whether that holds for any of these objects.
+    pub(super) fn covers_any<'a>(&self, mut keys: impl Iterator<Item = &'a ObjectKey>) -> bool {
+        self.host.is_some() || !self.namespaces.is_empty() && keys.any(|key| self.covers(key))
+    }
+
+    /// Whether a checksum ends a restore.
+    pub(super) fn has_checksum(&self, wanted: &str) -> bool {
+        self.all().any(|restore| restore_checksum(&restore.name) == wanted)
+    }
+
+    /// When the first one ends.
+    pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        self.all().map(|restore| restore.until).min()
+    }
+
+    pub(super) fn times_mut(&mut self) -> impl Iterator<Item = &mut Timestamp> {
+        let all = self.host.iter_mut().chain(self.namespaces.values_mut());
+        all.flat_map(|restore| std::iter::once(&mut restore.until).chain(&mut restore.limit))
+    }
+
+    pub(super) fn summaries(&self) -> impl Iterator<Item = HoldSummary> {
+        self.messages().map(|(checksum, message)| HoldSummary::new("objects", &checksum, message))
+    }
+
+    pub(super) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
+        self.messages().map(|(checksum, message)| {
+            let help = format!("if it has finished: mcdns release {checksum}");
+            Diagnostic::new(Reason::RestoreInProgress, message).help(help).with_severity(Severity::Warning)
+        })
+    }
+
+    fn all(&self) -> impl Iterator<Item = &Restore> {
+        self.host.iter().chain(self.namespaces.values())
+    }
+
+    /// Returns the checksum and the description of each restore.
+    fn messages(&self) -> impl Iterator<Item = (String, String)> {
+        let of_host = self.host.iter().map(|restore| {
+            let effect = if restore.is_partial { "this replica writes no names" } else { "deletions in the host wait" };
+            (&restore.name, effect.to_owned())
+        });
+        let mut by_name: BTreeMap<&Arc<str>, BTreeSet<&str>> = BTreeMap::new();
+        for (namespace, restore) in &self.namespaces {
+            by_name.entry(&restore.name).or_default().insert(namespace);
+        }
+        let of_namespaces = by_name.into_iter().map(|(name, namespaces)| {
+            let namespaces = Vec::from_iter(namespaces).join(", ");
+            (name, format!("deletions in namespace {} wait", shorten(&namespaces)))
+        });
+        of_host.chain(of_namespaces).map(|(name, effect)| {
+            let message = format!(
+                "the restore {} is in progress; {effect} until no object has arrived for {QUIET_SECONDS} s",
+                shorten(name)
+            );
+            (restore_checksum(name), message)
+        })
+    }
+}

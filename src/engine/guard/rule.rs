@@ -1,0 +1,300 @@
+//! Which objects count, and whether a deletion is held.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{Object, ObjectKey, Observation, RecordId, Resource, ResourceKind, Scope, hold::Threshold};
+
+use super::{Counts, ENDPOINTS, Group, Reason, UnusedObjects, group_of};
+use crate::{adapters::Discovery, facts::Facts, store::Model};
+
+/// The thresholds of the deletion guard.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DeletionGuard {
+    /// Fewest deleted or dependent objects that are held; 0 turns the guard off.
+    pub min_objects: u32,
+    /// Share of a kind in one cluster that must be deleted.
+    pub percent: u32,
+    /// How long a deletion in the host waits for more to follow.
+    pub settle: Duration,
+    /// Deletions in the host that are at most this far apart count together.
+    pub window: Duration,
+}
+
+impl Default for DeletionGuard {
+    fn default() -> Self {
+        let Threshold { min_objects, percent } = Threshold::DEFAULT;
+        Self { min_objects, percent, settle: Duration::from_secs(1), window: Duration::from_secs(10) }
+    }
+}
+
+impl DeletionGuard {
+    /// The size from which a deletion is held.
+    #[doc(hidden)]
+    pub fn threshold(&self) -> Threshold {
+        Threshold { min_objects: self.min_objects, percent: self.percent }
+    }
+
+    /// Whether this number of objects reaches the threshold.
+    pub fn is_many(&self, count: usize) -> bool {
+        self.threshold().is_many(count)
+    }
+
+    /// Whether this share of objects reaches the threshold.
+    pub fn is_most(&self, part: usize, total: usize) -> bool {
+        self.threshold().is_most(part, total)
+    }
+}
+
+/// The model as it will be once the observations accepted so far are applied.
+pub(super) struct Draft<'a> {
+    pub(super) model: &'a Model,
+    pub(super) discovery: &'a Discovery,
+    pub(super) system_namespace: &'a Arc<str>,
+    pub(super) accepted: Vec<Observation>,
+    /// Clusters, including the host, that have lost an object.
+    pub(super) shrunk: BTreeSet<Scope>,
+    unused: &'a dyn UnusedObjects,
+    counts: &'a mut Counts,
+    /// Accepted changes in the host, and creations and deletions in members.
+    changed: BTreeMap<ObjectKey, Option<Arc<Object>>>,
+}
+
+/// A deletion to be judged.
+pub(super) struct Deletion<'a> {
+    pub(super) group: &'a Group,
+    /// The objects that are deleted and not held yet.
+    pub(super) keys: &'a BTreeSet<ObjectKey>,
+    /// The objects of the group that are held already.
+    pub(super) held: &'a BTreeSet<ObjectKey>,
+    /// How many objects were removed earlier in the same series.
+    pub(super) removed: usize,
+}
+
+impl Deletion<'_> {
+    fn contains(&self, key: &ObjectKey) -> bool {
+        self.keys.contains(key) || self.held.contains(key)
+    }
+}
+
+/// What depends on deleted Domains.
+struct DomainLoss {
+    /// Objects that would lose names.
+    affected: usize,
+    /// Objects that have names in any Domain.
+    total: usize,
+    /// No valid Domain would remain.
+    is_last: bool,
+}
+
+impl<'a> Draft<'a> {
+    pub(super) fn new(facts: &'a Facts, unused: &'a dyn UnusedObjects, counts: &'a mut Counts) -> Self {
+        let (model, discovery, system_namespace) =
+            (facts.model(), facts.discovery(), &facts.options().system_namespace);
+        let (accepted, shrunk, changed) = Default::default();
+        Self { model, discovery, system_namespace, accepted, shrunk, unused, counts, changed }
+    }
+
+    pub(super) fn exists(&self, key: &ObjectKey) -> bool {
+        self.changed.get(key).map_or_else(|| self.model.contains(key), Option::is_some)
+    }
+
+    /// The accepted objects that the model does not have.
+    pub(super) fn created(&self) -> impl Iterator<Item = (&ObjectKey, &Object)> {
+        let new = self.changed.iter().filter(|(key, _)| !self.model.contains(key));
+        new.filter_map(|(key, object)| Some((key, object.as_deref()?)))
+    }
+
+    pub(super) fn accept(&mut self, observation: Observation) {
+        let Observation { key, object } = &observation;
+        if key.scope != Scope::World {
+            let is_change = self.exists(key) != object.is_some();
+            if is_change || key.scope == Scope::Host {
+                self.changed.insert(key.clone(), object.clone());
+            }
+            if is_change && self.is_guarded(key) {
+                let count = self.counts.entry(group_of(key)).or_default();
+                *count = if object.is_some() { *count + 1 } else { count.saturating_sub(1) };
+            }
+            if is_change && object.is_none() {
+                self.shrunk.insert(key.scope.clone());
+            }
+        }
+        self.accepted.push(observation);
+    }
+
+    pub(super) fn remove(&mut self, keys: impl IntoIterator<Item = ObjectKey>) {
+        keys.into_iter().for_each(|key| self.accept(Observation { key, object: None }));
+    }
+
+    /// False for objects that never count and are never held.
+    pub(super) fn is_guarded(&self, key: &ObjectKey) -> bool {
+        match key.kind {
+            ResourceKind::Domain | ResourceKind::Cluster => key.namespace == *self.system_namespace,
+            // The webhook has a guard of its own, and acknowledges a deletion only once it is served.
+            ResourceKind::DnsEndpoint(_) => key.endpoint().is_some_and(|id| !id.is_from_webhook(self.system_namespace)),
+            kind => !kind.is_attached() && key.scope != Scope::World,
+        }
+    }
+
+    pub(super) fn count(&self, scope: &Scope, kind: ResourceKind) -> usize {
+        self.count_of(&(scope.clone(), kind))
+    }
+
+    pub(super) fn count_of(&self, group: &Group) -> usize {
+        self.counts.get(group).copied().unwrap_or_default()
+    }
+
+    /// True if deleting the rest of the group could lead to a hold. Otherwise a deletion need not settle.
+    pub(super) fn could_hold(&self, guard: &DeletionGuard, group: &Group, removed: usize) -> bool {
+        if group.1.is_discovered() {
+            return guard.is_many(self.discovery.most_users() + removed);
+        }
+        guard.is_many(self.count_of(group) + removed) || self.has_many_dependants(guard, group)
+    }
+
+    /// Returns why a deletion is held, if it is.
+    pub(super) fn judge(&self, guard: &DeletionGuard, deletion: &Deletion<'_>) -> Option<Reason> {
+        let (scope, kind) = deletion.group;
+        if kind.is_discovered() {
+            return self.judge_discovered(guard, deletion);
+        }
+        // Kubernetes is phasing out Endpoints, and they are ignored beside EndpointSlices.
+        if *kind == ResourceKind::Endpoints && self.count(scope, ResourceKind::EndpointSlice) > 0 {
+            return None;
+        }
+        let deleted = deletion.keys.len() + deletion.held.len() + deletion.removed;
+        let total = self.count(scope, *kind) + deletion.removed;
+        if guard.is_many(deleted) {
+            let (used, total_used) = self.without_ignored(deletion).unwrap_or((deleted, total));
+            if deleted >= total || guard.is_many(used) && guard.is_most(used, total_used) {
+                return Some(Reason::Many);
+            }
+        }
+        let is_needed = self.has_many_dependants(guard, deletion.group)
+            && match kind {
+                ResourceKind::Domain => {
+                    let loss = self.domain_loss(|key| deletion.contains(key));
+                    loss.is_last || guard.is_many(loss.affected) && guard.is_most(loss.affected, loss.total)
+                }
+                // One Node is enough to locate a cluster.
+                ResourceKind::Node => deleted >= total,
+                _ => guard.is_most(deleted, total),
+            };
+        is_needed.then_some(Reason::Needed)
+    }
+
+    /// True while enough objects depend on those that are held for their sake.
+    pub(super) fn is_needed(&self, guard: &DeletionGuard, group: &Group, held: &BTreeSet<ObjectKey>) -> bool {
+        if group.1.is_discovered() {
+            return guard.is_many(self.affected(group, &held.iter().collect()));
+        }
+        self.has_many_dependants(guard, group)
+            && (group.1 != ResourceKind::Domain || {
+                let loss = self.domain_loss(|key| held.contains(key));
+                loss.is_last || guard.is_many(loss.affected)
+            })
+    }
+
+    /// Whether many objects lose their names if the whole group is deleted.
+    fn has_many_dependants(&self, guard: &DeletionGuard, (scope, kind): &Group) -> bool {
+        let kinds: &[ResourceKind] = match kind {
+            ResourceKind::Domain => &[ResourceKind::ServiceRecord, ResourceKind::IngressRecord, ENDPOINTS],
+            ResourceKind::Cluster => &[ResourceKind::ServiceRecord, ResourceKind::IngressRecord],
+            ResourceKind::Member | ResourceKind::Node => &[ResourceKind::Service, ResourceKind::Ingress],
+            _ => return false,
+        };
+        let member = if let Scope::Member(cluster) = scope { Some(cluster) } else { None };
+        let discovered = self.discovered(member).take(guard.min_objects as usize).count();
+        let imports = self
+            .counts
+            .iter()
+            .filter(|((_, other), _)| *kind == ResourceKind::Cluster && *other == ResourceKind::ServiceImport);
+        let counts = kinds.iter().map(|kind| self.count(scope, *kind)).chain(imports.map(|(_, count)| *count));
+        guard.is_many(counts.sum::<usize>() + discovered)
+    }
+
+    /// Counts the deleted and all objects without those that give no names; `None` for kinds that have no such objects.
+    fn without_ignored(&self, deletion: &Deletion<'_>) -> Option<(usize, usize)> {
+        let kind = deletion.group.1;
+        matches!(
+            kind,
+            ResourceKind::Domain
+                | ResourceKind::ServiceRecord
+                | ResourceKind::IngressRecord
+                | ResourceKind::DnsEndpoint(_)
+        )
+        .then(|| {
+            self.in_use(kind).fold((deletion.removed, deletion.removed), |(deleted, total), (key, _)| {
+                (deleted + usize::from(deletion.contains(&key)), total + 1)
+            })
+        })
+    }
+
+    fn domain_loss(&self, is_deleted: impl Fn(&ObjectKey) -> bool) -> DomainLoss {
+        // For each Domain name and each apex: true if it is lost.
+        let (mut names, mut apexes) = (BTreeMap::new(), BTreeMap::new());
+        for (key, object) in self.in_use(ResourceKind::Domain) {
+            let is_lost = is_deleted(&key);
+            *apexes.entry(apex_of(object)).or_insert(true) &= is_lost;
+            names.insert(key.name, is_lost);
+        }
+        let loses = |name: &str| {
+            let above = std::iter::successors(name.parse().ok(), OwnerName::parent);
+            above.filter_map(|apex| apexes.get(&Some(apex)).copied()).reduce(|one, other| one && other)
+        };
+        let mut loss = DomainLoss { affected: 0, total: 0, is_last: names.values().all(|is_lost| *is_lost) };
+        let kinds = [ResourceKind::ServiceRecord, ResourceKind::IngressRecord, ENDPOINTS];
+        let objects = kinds.into_iter().flat_map(|kind| self.in_use(kind)).map(|(_, object)| match &object.resource {
+            Resource::ServiceRecord(record) => names.get(&record.domain_ref).copied(),
+            Resource::IngressRecord(record) => record.hosts.iter().filter_map(|host| loses(host)).max(),
+            Resource::DnsEndpoint(rrsets) => rrsets.iter().filter_map(|entry| loses(&entry.rrset.owner)).max(),
+            _ => None,
+        });
+        let discovered = self.discovered(None).filter(|(key, _)| !self.unused.has_no_claims(key));
+        let discovered =
+            discovered.map(|(_, one)| one.host.as_deref().map_or_else(|| names.get(&one.domain).copied(), loses));
+        for is_affected in objects.chain(discovered) {
+            loss.total += usize::from(is_affected.is_some());
+            loss.affected += usize::from(is_affected == Some(true));
+        }
+        loss
+    }
+
+    /// The Domains, records or DNSEndpoints that the engine does not ignore.
+    fn in_use(&self, kind: ResourceKind) -> impl Iterator<Item = (ObjectKey, &Object)> {
+        let model = self.model;
+        let key = |name| kind.key(Scope::Host, name);
+        let known: Vec<(ObjectKey, &Object)> = match kind {
+            ResourceKind::Domain => model.domains.iter().map(|(name, object)| (key(name), &**object)).collect(),
+            ResourceKind::ServiceRecord => {
+                model.services.iter().filter_map(|(name, facts)| Some((key(name), facts.record.as_deref()?))).collect()
+            }
+            ResourceKind::IngressRecord => {
+                model.ingresses.iter().filter_map(|(name, facts)| Some((key(name), facts.record.as_deref()?))).collect()
+            }
+            _ => model.foreign.iter().map(|(id, object)| (id.key(), &**object)).collect(),
+        };
+        let changed = self.changed.iter().filter(move |(key, _)| group_of(key).1 == kind);
+        let changed = changed.filter_map(|(key, object)| Some((key.clone(), object.as_deref()?)));
+        let all = known.into_iter().filter(|(key, _)| !self.changed.contains_key(key)).chain(changed);
+        all.filter(|(key, object)| self.is_guarded(key) && !self.is_ignored(key, object))
+    }
+
+    fn is_ignored(&self, key: &ObjectKey, object: &Object) -> bool {
+        match RecordId::of(key) {
+            Some(record) => self.unused.has_no_claims(&record),
+            None if key.kind == ResourceKind::Domain => apex_of(object).is_none(),
+            None => key.endpoint().is_some_and(|id| self.model.is_output(&id) || self.unused.has_no_names(&id)),
+        }
+    }
+}
+
+pub(super) fn apex_of(domain: &Object) -> Option<OwnerName> {
+    let Resource::Domain(fact) = &domain.resource else { return None };
+    OwnerName::parse_host(&fact.domain, false).ok()
+}

@@ -1,0 +1,54 @@
+//! The form of [`Holds`] in the state directory.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_model::{ClusterName, ObjectKey, Scope, Timestamp, stored::HoldKind};
+use serde::{Deserialize, Serialize};
+
+use super::{Hold, Holds, Local, Reason, restore::Restores};
+
+/// [`Holds`] in version 1 of the state directory.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Stored {
+    held: Vec<StoredHold>,
+    used: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    left: BTreeSet<ClusterName>,
+    #[serde(flatten)]
+    restores: Restores,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredHold {
+    scope: Scope,
+    kind: HoldKind,
+    keys: BTreeSet<ObjectKey>,
+    checksum: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    until: Option<Timestamp>,
+    #[serde(default)]
+    reason: Reason,
+}
+
+impl From<Stored> for Holds {
+    fn from(Stored { held, used, left, restores }: Stored) -> Self {
+        let held = held.into_iter().map(|StoredHold { scope, kind, keys, checksum, until, reason }| {
+            ((scope, kind.resolve(keys.first())), Hold { keys: keys.into(), checksum, until, reason })
+        });
+        Self { held: held.collect(), released: used, unwatched: left, restores, local: Local::default() }
+    }
+}
+
+impl From<Holds> for Stored {
+    fn from(Holds { held, released, unwatched, restores, local: _ }: Holds) -> Self {
+        let held = held.into_iter().map(|((scope, kind), Hold { keys, checksum, until, reason })| StoredHold {
+            scope,
+            kind: kind.into(),
+            keys: Arc::unwrap_or_clone(keys),
+            checksum,
+            until,
+            reason,
+        });
+        Self { held: held.collect(), used: released, left: unwatched, restores }
+    }
+}

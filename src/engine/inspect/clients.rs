@@ -1,0 +1,101 @@
+//! Findings about the settings `clients`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_answer::clients::{ClientMap, ClientOptions};
+use mcdns_model::{
+    ClusterName, Resource, ResourceKind, Scope,
+    check::{Diagnostic, FindingCode, Reason, Severity, shorten},
+    traffic::ExternalTarget,
+};
+
+use super::Inspector;
+
+impl Inspector<'_> {
+    /// Returns warnings about the settings `clients`.
+    pub fn diagnose_clients(&self, options: &ClientOptions) -> Vec<Diagnostic> {
+        [self.diagnose_networks(options), self.diagnose_regions(options)].concat()
+    }
+
+    /// Returns one warning for each region whose missing coordinates can change an answer.
+    fn diagnose_regions(&self, options: &ClientOptions) -> Vec<Diagnostic> {
+        let mut choices = BTreeMap::new();
+        for key in self.layer.tracked().keys() {
+            let regions =
+                self.layer.records().get(key).and_then(|state| Some(&state.traffic.as_ref()?.proximity_regions));
+            if let Some((regions, policy)) = regions.filter(|all| all.len() > 1).zip(self.traffic.governing_policy(key))
+            {
+                choices.entry(regions).or_insert(policy);
+            }
+        }
+        if choices.is_empty() {
+            return Vec::new();
+        }
+        let of_members: BTreeSet<_> =
+            self.facts.members().into_values().filter_map(|one| one.location.region).collect();
+        let of_networks = options.networks.iter().filter_map(|network| network.region.as_ref());
+        let of_clients: BTreeSet<_> = of_networks.chain(&of_members).collect();
+        // Between two regions, a client that is in one of them needs no distance.
+        choices.retain(|regions, _| {
+            regions.len() > 2
+                || options.geoip_database.is_some()
+                || of_clients.iter().any(|one| !regions.contains(*one))
+        });
+        let (map, mut missing) = (ClientMap::new(options, &BTreeMap::new(), None), BTreeMap::new());
+        for (regions, policy) in choices {
+            for region in regions.union(&of_members).filter(|region| !map.has_coordinates(region)) {
+                missing.entry(region).or_insert(policy);
+            }
+        }
+        let warnings = missing.into_iter().map(|(region, policy)| {
+            let message = format!(
+                "region `{region}` has no coordinates, so spec.proximity of TrafficPolicy {policy} cannot tell which \
+                 regions are near it"
+            );
+            let finding = Diagnostic::new(Reason::RegionWithoutCoordinates, message).with_severity(Severity::Warning);
+            finding.field("clients.regions").help(format!("add `{region}: {{latitude: DEGREES, longitude: DEGREES}}`"))
+        });
+        warnings.collect()
+    }
+
+    /// Returns warnings about entries of `clients.networks` that name an unknown cluster or region.
+    fn diagnose_networks(&self, options: &ClientOptions) -> Vec<Diagnostic> {
+        if options.networks.is_empty() || self.facts.clusters().states.is_empty() {
+            return Vec::new();
+        }
+        let (members, map) = (self.facts.members(), ClientMap::new(options, &BTreeMap::new(), None));
+        let external: Vec<_> = self.external_targets().collect();
+        let is_pool = |name: &ClusterName| members.contains_key(name) || external.iter().any(|one| one.name == *name);
+        let is_known = |region: &str| {
+            map.has_coordinates(region)
+                || self.facts.clusters().levels.regions.contains_key(region)
+                || external.iter().flat_map(|one| &one.region).any(|other| other.eq_ignore_ascii_case(region))
+        };
+        let mut findings = Vec::new();
+        for (index, network) in options.networks.iter().enumerate() {
+            let mut warn = |field: &str, message: String, help: &str| {
+                let finding = Diagnostic::new(FindingCode::RefusedSetting, message).with_severity(Severity::Warning);
+                findings.push(finding.field(format!("clients.networks[{index}].{field}")).help(help));
+            };
+            if let Some(cluster) = network.cluster.as_ref().filter(|cluster| !is_pool(cluster)) {
+                let message = format!("no cluster or external target is named `{}`", shorten(cluster));
+                warn("cluster", message, "`mcdns clusters` lists the clusters");
+            }
+            if let Some(region) = network.region.as_ref().filter(|region| !is_known(region)) {
+                let message = format!("region `{}` has neither a cluster nor coordinates", shorten(region));
+                warn("region", message, "correct the name, or add the region to clients.regions");
+            }
+        }
+        findings
+    }
+
+    fn external_targets(&self) -> impl Iterator<Item = &ExternalTarget> {
+        let kind = ResourceKind::TrafficPolicy;
+        self.layer.model().objects_of_kind(kind, &Scope::Host).flat_map(move |(name, _)| {
+            match self.layer.model().resource(kind, &Scope::Host, name) {
+                Some((_, Resource::TrafficPolicy(policy))) => &policy.spec.external_targets[..],
+                _ => &[],
+            }
+        })
+    }
+}

@@ -1,0 +1,77 @@
+//! Findings and hints about the zone of `sources.clusterSet`.
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ResourceKind, Scope,
+    check::{Diagnostic, FindingCode, Reason, shorten},
+    discovery::ClusterSetOptions,
+};
+
+use super::Inspector;
+
+impl Inspector<'_> {
+    /// Says which import gives a name in the default view.
+    pub(crate) fn import_at(&self, name: &OwnerName) -> Option<String> {
+        let cluster = &self.facts.cluster_set()?.cluster;
+        let (import, _) = self.layer.context().imported_by_default(name)?;
+        Some(format!("ServiceImport {import} in {cluster}"))
+    }
+
+    /// Says what else there is to know about a name below `svc` in the zone of the cluster set.
+    pub(super) fn cluster_set_hints(&self, name: &OwnerName) -> Vec<String> {
+        let Some(options) = self.facts.cluster_set().filter(|options| name.is_at_or_below(&options.zone)) else {
+            return Vec::new();
+        };
+        let mut hints = Vec::from_iter(self.cluster_set_fault().map(|fault| fault.finding.message));
+        let Some(import) = options.import_of(name) else { return hints };
+        let (context, default) = (self.layer.context(), &options.cluster);
+        let rrsets = |cluster| context.imported(cluster, name).map(|(_, rrsets)| rrsets);
+        if rrsets(default).is_none() && self.facts.has_default_view() {
+            hints.push(format!("no ServiceImport {import} gives this name in {default}, whose view is the default"));
+        }
+        for cluster in self.facts.clusters().states.keys().filter(|cluster| *cluster != default) {
+            let answer = match rrsets(cluster) {
+                _ if !self.facts.has_read_imports(cluster) => "SERVFAIL, because its ServiceImports have not been read",
+                own if own == rrsets(default) => continue,
+                Some(_) => "other records, from the ServiceImport there",
+                None => "no records",
+            };
+            hints.push(format!("clients in {cluster} get {answer}"));
+        }
+        hints
+    }
+
+    pub(super) fn cluster_set_findings(&self) -> Vec<Diagnostic> {
+        let refused = self.facts.discovery().imports.iter().filter_map(|(cluster, import, names)| {
+            let name = names.keys().find(|name| self.layer.zones().admit(&import.namespace, name).is_err())?;
+            let message = format!("{name} is omitted: a Domain above it does not admit namespace {}", import.namespace);
+            let key = ResourceKind::ServiceImport.key(Scope::Member(cluster.clone()), import);
+            let help = "allow the namespace in that Domain, or choose a sources.clusterSet.zone outside it";
+            Some(Diagnostic::new(FindingCode::NamespaceNotAllowed, message).help(help).with_subject(key))
+        });
+        refused.chain(self.cluster_set_fault()).collect()
+    }
+
+    /// Says why the default view is not served.
+    fn cluster_set_fault(&self) -> Option<Diagnostic> {
+        let ClusterSetOptions { zone, cluster } = self.facts.cluster_set()?;
+        // The host may not have been read yet.
+        if self.facts.clusters().states.is_empty() {
+            return None;
+        }
+        let (reason, field, why, help) = if let Some(domain) = self.domain_of(zone) {
+            (Reason::ZoneTaken, "zone", format!("Domain {domain} has the same zone"), "choose another zone")
+        } else if !self.facts.clusters().states.contains_key(cluster) {
+            let why = format!("no cluster is named `{}`", shorten(cluster));
+            (Reason::NoSuchCluster, "cluster", why, "`mcdns clusters` lists the clusters")
+        } else if self.facts.has_default_view() {
+            return None;
+        } else {
+            let why = format!("the ServiceImports of cluster {cluster} have not been read");
+            let help = "check that the cluster is reachable and has the MCS CRDs, and that mcdns may list them";
+            (Reason::ImportsUnread, "cluster", why, help)
+        };
+        let finding = Diagnostic::new(reason, format!("the default view of {zone} is not served: {why}"));
+        Some(finding.field(format!("sources.clusterSet.{field}")).help(help))
+    }
+}

@@ -1,0 +1,164 @@
+//! Findings about clusters, in the terms of the inventory that lists each.
+
+use std::collections::BTreeSet;
+
+use mcdns_model::{
+    ClusterName, Inventory, Locality, ObjectKey, ResourceKind, Scope,
+    check::{Diagnostic, FindingCode, Reason, nearest},
+    discovery::SourceKind,
+    health::Health,
+};
+
+use super::Inspector;
+use crate::{adapters::Workload, facts::ClusterState};
+
+const TOPOLOGY_LABELS: &str = "topology.kubernetes.io/region and topology.kubernetes.io/zone";
+
+impl Inspector<'_> {
+    pub(super) fn cluster_findings(&self) -> Vec<Diagnostic> {
+        let (mut findings, namespace) = (Vec::new(), &self.facts.options().system_namespace);
+        for (name, object) in self.layer.model().clusters.iter().filter(|(name, _)| name.namespace != *namespace) {
+            let message = "a KubeFedCluster outside the system namespace is ignored";
+            let finding =
+                Diagnostic::new(Reason::OutsideSystemNamespace, message).help(format!("move it to {namespace}"));
+            findings.push(
+                finding.at_origin(object.origin.as_ref()).with_subject(ResourceKind::Cluster.key(Scope::Host, name)),
+            );
+        }
+        let reported: BTreeSet<_> =
+            self.layer.model().workloads().flat_map(Workload::reported).map(|(name, _)| name).collect();
+        for (name, state) in &self.facts.clusters().states {
+            let unread = self.unread_records(name, state, reported.contains(name));
+            // Where an API server cannot be read, neither can the labels of its nodes.
+            let knows_nodes = unread.is_none() || is_from_file(state);
+            let missing = state.locality.missing().into_iter().filter(|_| knows_nodes);
+            let own = [
+                unready(state),
+                self.cordoned_finding(name, state),
+                unread.and_then(|count| unobserved(name, state, count)),
+            ];
+            let own =
+                own.into_iter().flatten().chain(missing.map(|message| self.locality_finding(name, state, message)));
+            let subject = self.layer.model().cluster_subject(ObjectKey::host(ResourceKind::Cluster, namespace, name));
+            findings.extend(own.map(|finding| finding.with_subject(&subject).at_origin(state.object.origin.as_ref())));
+        }
+        for (name, member) in &self.layer.model().members {
+            if member.observed && !self.facts.clusters().states.contains_key(name) && !self.facts.is_own_cluster(name) {
+                findings.push(self.unlisted_member(name).at_origin(member.origin.as_ref()));
+            }
+        }
+        findings
+    }
+
+    fn unlisted_member(&self, name: &ClusterName) -> Diagnostic {
+        let options = &self.facts.discovery().options;
+        let (message, help) = if options.has(SourceKind::Karmada) || options.inventories.argocd_namespace.is_some() {
+            let help = match nearest(name, self.facts.clusters().states.keys().map(|name| &**name)) {
+                Some(listed) => format!("if this is the cluster `{listed}`, rename its folder"),
+                None => "add the cluster to an inventory, or remove its folder".to_owned(),
+            };
+            ("no inventory lists a cluster of this name, so the member is ignored", help)
+        } else {
+            let help = format!("add a KubeFedCluster {name} in {}", self.facts.options().system_namespace);
+            ("the host has no KubeFedCluster of this name, so the member is ignored", help)
+        };
+        Diagnostic::new(FindingCode::MemberWithoutCluster, message)
+            .with_subject(ObjectKey::observed_member(name))
+            .help(help)
+    }
+
+    /// Returns `None` if a member is read, or the host reports on all its records. Otherwise returns how many records
+    /// lack a report, which is 0 if the host reports nothing at all about it.
+    fn unread_records(&self, name: &ClusterName, state: &ClusterState, is_reported: bool) -> Option<usize> {
+        if state.observed || !is_reported {
+            return (!state.observed && !self.layer.model().reported.covers(name)).then_some(0);
+        }
+        let claimed = self.layer.model().workloads().filter(|workload| workload.object().is_some());
+        let unreported = claimed.filter(|workload| workload.reported_in(name).is_none());
+        Some(unreported.filter(|one| state.is_placed(name, one.placement().as_ref())).count())
+            .filter(|count| *count > 0)
+    }
+
+    fn cordoned_finding(&self, name: &ClusterName, state: &ClusterState) -> Option<Diagnostic> {
+        let help = match self.facts.clusters().asked_cordons.get(name) {
+            _ if !state.cordoned => return None,
+            Some(true) => format!("to undo that, at each replica: mcdns uncordon {name} --admin ADDR:PORT"),
+            _ if is_from_file(state) || state.fact().inventory.is_some() => {
+                "to undo that, remove the annotation".to_owned()
+            }
+            _ => format!("to undo that: mcdns uncordon {name}"),
+        };
+        let finding =
+            Diagnostic::new(FindingCode::ClusterCordoned, "the cluster is cordoned and excluded from all answers");
+        Some(finding.field("metadata.annotations[mcdns.io/cordon]").help(help))
+    }
+
+    fn locality_finding(&self, name: &ClusterName, state: &ClusterState, message: String) -> Diagnostic {
+        let (finding, inventory) = (Diagnostic::new(FindingCode::LocalityMissing, message), state.fact().inventory);
+        if self.layer.model().members.get(name).and_then(Locality::region_of_nodes).is_some() {
+            let fields = if inventory.is_some() { "its inventory entry" } else { "the KubeFedCluster's status" };
+            return finding.help(format!(
+                "correct the labels {TOPOLOGY_LABELS} of its nodes; while one of them has a region, the fields of \
+                 {fields} do not count"
+            ));
+        }
+        match inventory {
+            None => finding
+                .field("status.region, status.zones")
+                .help(format!("label the nodes with {TOPOLOGY_LABELS}, or set the fields")),
+            Some(Inventory::ArgoCd) => finding.help(format!("label its nodes or its Secret with {TOPOLOGY_LABELS}")),
+            Some(_) => finding.field("spec").help("set the region and the availability zone"),
+        }
+    }
+}
+
+fn is_from_file(state: &ClusterState) -> bool {
+    state.object.origin.is_some()
+}
+
+fn unready(state: &ClusterState) -> Option<Diagnostic> {
+    let cluster = Some(state.fact()).filter(|_| state.health != Health::Ready)?;
+    if cluster.is_under_traffic_control {
+        let finding =
+            Diagnostic::new(Reason::TrafficControl, "a Remedy of Karmada takes traffic away from the cluster");
+        return Some(
+            finding.field("status.remedyActions").help("the cluster is used again once `TrafficControl` ends"),
+        );
+    }
+    let reason = cluster.ready.as_ref().and_then(|ready| ready.reason.as_deref());
+    let reason = reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
+    let finding = Diagnostic::new(Reason::ClusterNotReady, format!("the cluster is {}{reason}", state.health.as_str()));
+    if let Some(site) = &state.site {
+        return Some(
+            finding.help(format!("site {site} reads this cluster; `mcdns sites` shows the state of that site")),
+        );
+    }
+    Some(match cluster.inventory {
+        // Its Secret has no conditions.
+        Some(Inventory::ArgoCd) => finding,
+        Some(_) => finding.field("status.conditions"),
+        None => finding.field("status.conditions").help(if is_from_file(state) {
+            "the cluster is used again once its Ready condition is True"
+        } else {
+            "`mcdns clusters -o wide` prints the condition message"
+        }),
+    })
+}
+
+fn unobserved(name: &ClusterName, state: &ClusterState, records: usize) -> Option<Diagnostic> {
+    let message = match records {
+        0 => "no data has been read from the member, so it has no targets".to_owned(),
+        1 => "no data has been read from the member for 1 record, which has no targets there".to_owned(),
+        _ => format!("no data has been read from the member for {records} records, which have no targets there"),
+    };
+    let finding = Diagnostic::new(Reason::MemberUnread, message);
+    match state.fact().inventory {
+        // These inventories supply addresses themselves.
+        Some(Inventory::Karmada | Inventory::Flomesh) => None,
+        Some(Inventory::ArgoCd) => Some(finding),
+        None if is_from_file(state) => Some(
+            finding.help(format!("add members/{name}/ (it may be empty), or a FederatedServiceStatus that names it")),
+        ),
+        None => Some(finding.help("the member must be read at least once; `mcdns clusters -o wide` shows the error")),
+    }
+}

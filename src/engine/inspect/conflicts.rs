@@ -1,0 +1,146 @@
+//! Findings about names that several objects claim.
+
+use std::collections::BTreeSet;
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    RecordId,
+    check::{Diagnostic, Reason},
+    view::VIEW_ANNOTATION,
+};
+
+use super::{Inspector, findings::origin_of};
+use crate::{
+    layer::{Claimant, Holder, Wanted},
+    store::SharedHost,
+};
+
+impl Inspector<'_> {
+    /// Names that a record claims but another one has.
+    pub(super) fn conflict_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = Vec::new();
+        let contested = self.layer.claims().contested();
+        for name in &contested {
+            for loser in self.layer.claimants(name) {
+                if let Some(winner) = self.taken_by(loser, name) {
+                    let key = loser.key();
+                    let origin = origin_of(self.facts.record_object(&key));
+                    findings.push(self.conflict_finding(&key, name, &winner).at_origin(origin).with_subject(&key));
+                }
+            }
+        }
+        for (host, shared) in self.layer.model().shared_hosts.iter() {
+            let (lead, name) = (&shared.lead, OwnerName::parse_host(host, true).ok());
+            let is_partial = shared.members.get(lead).is_some_and(|unused| !unused.is_empty());
+            if let Some(name) = name.filter(|name| is_partial && self.owner_of(name).as_ref() == Some(lead)) {
+                findings.push(
+                    unused_addresses(lead, &name, shared)
+                        .at_origin(origin_of(self.facts.record_object(lead)))
+                        .with_subject(lead),
+                );
+            }
+        }
+        for state in self.layer.records().values() {
+            let left_out = |name: &OwnerName| {
+                let zone = self.layer.zones().zone_of(name).map(|index| &self.layer.zones().list[index]);
+                zone.is_some_and(|zone| zone.refuses(name, false).is_some())
+            };
+            let reserved =
+                |name: &OwnerName| !contested.contains(name) && !left_out(name) && self.layer.is_reserved(name);
+            for claim in state.claims().iter().filter(|claim| reserved(&claim.name)) {
+                let message = format!("{} belongs to static records or the zone itself", claim.name);
+                let finding = Diagnostic::new(Reason::NameReserved, message).with_subject(&state.claimant.key());
+                let object = self.facts.record_object(&state.claimant.key());
+                findings.push(finding.at_origin(origin_of(object)));
+            }
+        }
+        findings
+    }
+
+    /// The finding of a record that has lost a name to `holder`.
+    fn conflict_finding(&self, key: &RecordId, name: &OwnerName, holder: &str) -> Diagnostic {
+        let lost =
+            |reason, consequence: &str| Diagnostic::new(reason, format!("{name} belongs to {holder}{consequence}"));
+        if self.layer.is_reserved(name) {
+            let help = "static records and the zone's own names take precedence over records";
+            return lost(Reason::NameReserved, "").help(help);
+        }
+        if self.owner_of(name).is_some_and(|winner| !self.layer.is_present(&winner)) {
+            let help = format!("confine that object to its own views with the annotation {VIEW_ANNOTATION}");
+            return lost(Reason::NameClaimed, ", which keeps it for its namespace in every view").help(help);
+        }
+        let older = "the older object takes precedence; use a different DNS name for this one";
+        let rules = |key| self.layer.records().get(key).map(|state| state.rules);
+        let winner = self.owner_of(name).filter(|_| rules(key).is_some_and(|rules| rules.yields));
+        let Some(winner) = &winner else { return lost(Reason::NameClaimed, "").help(older) };
+        if let Some(shared) = self.layer.model().shared_host_of(key).filter(|shared| shared.lead == *winner) {
+            return unused_addresses(key, name, shared);
+        }
+        let is_dark = self.addresses_at(winner, name).is_empty() && !self.addresses_at(key, name).is_empty();
+        let consequence =
+            if is_dark { ", which has no addresses there, so those of this object are not served either" } else { "" };
+        lost(Reason::NameClaimed, consequence).help(if rules(winner).is_some_and(|rules| !rules.yields) {
+            "a record object takes precedence over a discovered name; delete it, or use another name"
+        } else if winner.name.namespace == key.name.namespace {
+            "the older object takes precedence; give both the same name, load balancer or TrafficPolicy"
+        } else {
+            older
+        })
+    }
+
+    /// Whether a record loses nothing at a name that another record has, because all its addresses are in the answer.
+    fn shares(&self, claimant: &Claimant, winner: &Claimant, name: &OwnerName) -> bool {
+        let (key, winner) = (claimant.key(), winner.key());
+        if let Some(shared) = self.layer.model().shared_host_of(&key).filter(|shared| shared.lead == winner) {
+            return shared.members.get(&key).is_some_and(BTreeSet::is_empty);
+        }
+        self.layer.records().get(&key).is_some_and(|state| state.rules.shares_names)
+            && key.name.namespace == winner.name.namespace
+            && self.addresses_at(&key, name).is_subset(&self.addresses_at(&winner, name))
+    }
+
+    fn addresses_at(&self, key: &RecordId, name: &OwnerName) -> BTreeSet<&[u8]> {
+        match self.layer.records().get(key).and_then(|state| state.wanted(name)) {
+            Some(Wanted::Addresses(rrsets)) => {
+                rrsets.iter().flat_map(|rrset| rrset.data().iter().map(|data| &data[..])).collect()
+            }
+            _ => BTreeSet::new(),
+        }
+    }
+
+    /// Who has a name instead of `claimant`, as text for people; none if `claimant` loses nothing.
+    pub(super) fn taken_by(&self, claimant: &Claimant, name: &OwnerName) -> Option<String> {
+        let layer = self.layer;
+        if layer.is_reserved(name) {
+            return Some(Holder::Zone.to_string());
+        }
+        let winner = layer.winner(name)?.claimant().clone();
+        (winner != *claimant && self.layer.is_present(&claimant.key()) && !self.shares(claimant, &winner, name))
+            .then(|| winner.key().to_string())
+    }
+
+    /// Names that the record claims but another one has, with the winner.
+    pub(super) fn conflicts(&self, key: &RecordId) -> Vec<(OwnerName, String)> {
+        let Some(state) = self.layer.records().get(key) else { return Vec::new() };
+        let mut taken = Vec::new();
+        for claim in state.claims() {
+            let beneath = self.layer.claims().beneath(&claim.name).filter(|_| claim.family);
+            for name in std::iter::once(&claim.name).chain(beneath) {
+                taken.extend(self.taken_by(&state.claimant, name).map(|winner| (name.clone(), winner)));
+            }
+        }
+        taken.sort();
+        taken.dedup();
+        taken
+    }
+}
+
+/// The finding of a member of a shared host that has addresses which the host lacks.
+fn unused_addresses(key: &RecordId, name: &OwnerName, shared: &SharedHost) -> Diagnostic {
+    let clusters: Vec<&str> = shared.members.get(key).into_iter().flatten().map(|one| &**one).collect();
+    let message = format!("{name} is shared, and does not get the addresses of this object in {}", clusters.join(", "));
+    Diagnostic::new(Reason::NameClaimed, message).help(format!(
+        "the addresses come from the older object in namespace {}; give it the same load balancer and target there",
+        shared.namespace
+    ))
+}

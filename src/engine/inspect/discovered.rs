@@ -1,0 +1,93 @@
+//! Hints about discovered workloads, which have no object and no status in the host.
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ObjectRef, RecordId, Requester, WorkloadRef,
+    check::Diagnostic,
+    discovery::{PUBLISH_LABEL, SourceKind},
+    stored,
+};
+
+use super::Inspector;
+
+/// The most lines that [`Engine::discovery_hints`] returns about single objects.
+const MAX_HINTS: usize = 10;
+
+impl Inspector<'_> {
+    /// Returns the workload whose DNSEndpoint stands in for it at a name.
+    pub(super) fn stand_in_at(&self, name: &OwnerName) -> Option<WorkloadRef> {
+        let (text, mut all) = (name.to_string(), self.layer.model().stand_ins());
+        all.find(|(_, entries)| entries.iter().any(|entry| entry.rrset.owner == text)).map(|(workload, _)| workload)
+    }
+
+    /// For `explain`: what discovery knows about a name, above all why it is not published.
+    pub(super) fn discovery_hints(&self, name: &OwnerName) -> Vec<String> {
+        let (sources, text) = (&self.facts.discovery().options.sources, name.to_string());
+        if sources.is_empty() {
+            return Vec::new();
+        }
+        let winner = self.owner_of(name);
+        let label = |index| name.labels().nth(index).map(String::from_utf8_lossy).unwrap_or_default();
+        let (service, namespace, has_levels) = (label(0), label(1), label(3) == "svc");
+        let mentions = self.layer.model().objects_mentioning(&text);
+        let is_related = |finding: &Diagnostic| {
+            let subject = finding.subject.as_ref().and_then(ObjectRef::name);
+            finding.key().is_some_and(|key| mentions.contains(key))
+                || has_levels && subject == Some((&namespace, &service))
+                || winner.as_ref().is_some_and(|key| subject == Some((&key.name.namespace, &key.name.name)))
+        };
+        let mut findings: Vec<Diagnostic> = self.facts.discovery().findings().filter(is_related).collect();
+        findings.sort_by_cached_key(|finding| finding.key().map(stored::order));
+        let show = |one: &Diagnostic| format!("{}: {}", one.object.as_deref().unwrap_or_default(), one.summary());
+        let mut hints: Vec<String> = findings.iter().map(show).take(MAX_HINTS).collect();
+        if winner.is_some() || self.layer.is_reserved(name) || self.layer.endpoints_at(name).is_some() {
+            return hints;
+        }
+        let asks = |key: &RecordId| match &key.requester {
+            Requester::Workload { host: Some(host), .. } => **host == *text,
+            Requester::Workload { host: None, .. } => {
+                has_levels && *key.name.name == *service && *key.name.namespace == *namespace
+            }
+            Requester::Object(_) => false,
+        };
+        let refused: Vec<_> = self.layer.records().iter().filter(|(key, _)| asks(key)).collect();
+        if !refused.is_empty() {
+            hints.extend(
+                refused
+                    .iter()
+                    .flat_map(|(_, state)| self.findings_of(state, false))
+                    .map(|one| show(&one))
+                    .take(MAX_HINTS),
+            );
+            return hints;
+        }
+        let silent = mentions.iter().filter(|key| !findings.iter().any(|finding| finding.key() == Some(*key)));
+        hints.extend(silent.take(MAX_HINTS).map(|key| format!("{key} mentions {text}, but no source publishes it")));
+        let ways: Vec<String> = sources.iter().filter_map(|source| requirement(*source, has_levels)).collect();
+        if !ways.is_empty() && self.layer.zones().zone_of(name).is_some() && self.wildcard_over(name).is_none() {
+            hints.push(format!("the enabled sources would find this name in: {}", ways.join("; ")));
+            let unread = self.facts.clusters().states.iter().filter(|(_, state)| !state.observed).take(MAX_HINTS);
+            hints.extend(unread.map(|(cluster, _)| format!("the objects in cluster {cluster} have not been read")));
+        }
+        hints
+    }
+}
+
+/// What a source needs in order to publish three-level names, or a host.
+fn requirement(source: SourceKind, has_levels: bool) -> Option<String> {
+    let labelled = |kind| format!("{kind} with the label {PUBLISH_LABEL}=true");
+    let what = match (source, has_levels) {
+        (SourceKind::Labels, true) => &labelled("a Service"),
+        (SourceKind::Labels, false) => &labelled("an Ingress"),
+        (SourceKind::Annotations, false) => "an object with the annotations of external-dns",
+        (SourceKind::GatewayRoutes, false) => "a route that a programmed Gateway has accepted",
+        (SourceKind::Istio, false) => "a VirtualService whose Gateway has an address",
+        (SourceKind::OpenShiftRoutes, false) => "a Route that a router has admitted",
+        (SourceKind::Traefik, false) => "an IngressRoute with an annotated target",
+        (SourceKind::ServiceExports | SourceKind::Flomesh, true) => "a valid ServiceExport",
+        (SourceKind::Karmada, _) => "an object that Karmada has placed",
+        (SourceKind::Nacos, true) => "a service in Nacos",
+        _ => return None,
+    };
+    Some(format!("{what} ({})", source.as_str()))
+}

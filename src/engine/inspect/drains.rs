@@ -1,0 +1,132 @@
+//! The statuses and findings of drains.
+
+use std::sync::Arc;
+
+use mcdns_model::{
+    Object, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
+    check::{Diagnostic, Reason, Severity},
+    traffic::{Confirmation, Drain, DrainEffect, DrainFacts, DrainPhase, DrainStatus},
+};
+
+use super::Inspector;
+use crate::{
+    condition::{RecordCondition, condition, summarize},
+    traffic::DrainState,
+};
+
+/// The progress of a drain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DrainReport {
+    /// The spec in force.
+    pub spec: Arc<Drain>,
+    /// Its object; `None` for a drain from the admin port.
+    pub object: Option<Arc<Object>>,
+    /// The status that the leader is to write now; `None` while the drain cannot start.
+    pub status: Option<DrainStatus>,
+    /// Accepted and Drained.
+    pub conditions: Vec<RecordCondition>,
+    /// The records that are in the cluster.
+    pub records: Vec<(RecordId, DrainEffect)>,
+}
+
+impl Inspector<'_> {
+    /// Returns why a drain must not start, each with the reason of its condition.
+    pub fn diagnose_drain(&self, drain: &Drain) -> Vec<(&'static str, Diagnostic)> {
+        self.traffic.diagnose_drain(self.layers.drain_inputs(self.facts), drain)
+    }
+
+    /// Returns the progress of a drain at `now`.
+    pub fn report_drain(&self, name: &str, now: Option<Timestamp>) -> Option<DrainReport> {
+        let state = self.traffic.drains().states().get(name)?;
+        let status = if state.shared.is_some() {
+            state.mirrored_status()
+        } else {
+            self.traffic.next_status(self.layers.drain_inputs(self.facts), state, now)
+        };
+        let problems = if status.is_none() { self.diagnose_drain(&state.spec) } else { Vec::new() };
+        let accepted = match problems.first() {
+            Some((reason, _)) => condition("Accepted", false, reason, summarize(problems.iter().map(|(_, one)| one))),
+            None => condition("Accepted", true, "Accepted", "the drain is valid".to_owned()),
+        };
+        Some(DrainReport {
+            spec: state.spec.clone(),
+            object: state.object.clone(),
+            conditions: vec![accepted, drained(state, status.as_ref())],
+            status,
+            records: state.records(),
+        })
+    }
+
+    /// Returns the status that follows the one in force; `None` while the drain cannot start.
+    pub fn advance_drain(&self, name: &str, confirmation: Option<Confirmation>, now: Timestamp) -> Option<DrainStatus> {
+        let state = self.traffic.drains().states().get(name)?;
+        let Some(current) = &state.status else {
+            return self.traffic.next_status(self.layers.drain_inputs(self.facts), state, Some(now));
+        };
+        let mut facts = DrainFacts { confirmation: confirmation.map(|one| (one, now)), ..state.facts() };
+        // A site that is cut off finds no healthy destination. Its pause would later restart the move at all sites.
+        facts.any_moves |= current.phase.is_withdrawn();
+        Some(state.spec.advance(current.observed_generation, Some(current), &facts, now))
+    }
+
+    /// Returns the findings about all drains.
+    pub(super) fn drain_findings(&self) -> Vec<Diagnostic> {
+        let namespace = &self.facts.options().system_namespace;
+        let mut findings = Vec::new();
+        for (name, object) in self
+            .layer
+            .model()
+            .objects_of_kind(ResourceKind::Drain, &Scope::Host)
+            .filter(|(name, _)| name.namespace != *namespace)
+        {
+            let finding =
+                Diagnostic::new(Reason::OutsideSystemNamespace, "a Drain outside the system namespace is ignored");
+            let finding = finding.at_origin(object.origin.as_ref()).help(format!("move it to {namespace}"));
+            findings.push(finding.with_subject(ObjectKey::host(ResourceKind::Drain, &name.namespace, &name.name)));
+        }
+        for state in self.traffic.drains().states().values() {
+            // A drain that has started continues, but an edit or a deletion may have left a name without a match.
+            let severity = if state.status.is_some() { Severity::Warning } else { Severity::Error };
+            let mut own: Vec<_> = self
+                .diagnose_drain(&state.spec)
+                .into_iter()
+                .map(|(_, finding)| finding.with_severity(severity))
+                .collect();
+            if matches!(state.phase(), Some(DrainPhase::Paused | DrainPhase::Blocked)) {
+                let finding = Diagnostic::new(Reason::DrainBlocked, drained(state, state.status.as_ref()).message);
+                own.push(
+                    finding.help("give these names a healthy pool elsewhere for each address family, or cordon the cluster to empty them"),
+                );
+            }
+            let origin = state.object.as_ref().and_then(|object| object.origin.as_ref());
+            let subject = ObjectKey::host(ResourceKind::Drain, namespace, &state.name);
+            findings
+                .extend(own.into_iter().map(|finding: Diagnostic| finding.at_origin(origin).with_subject(&subject)));
+        }
+        findings
+    }
+}
+
+/// Returns the condition Drained.
+fn drained(state: &DrainState, status: Option<&DrainStatus>) -> RecordCondition {
+    let Some(status) = status else {
+        return condition("Drained", false, "NotStarted", "the drain has not started".to_owned());
+    };
+    let (cluster, blocked) = (&state.spec.cluster, status.blocked.join(", "));
+    let awaited = state.shared.as_ref().map(|shared| shared.awaited.join(", ")).unwrap_or_default();
+    let silent = state.shared.as_ref().map(|shared| shared.silent.join(", ")).unwrap_or_default();
+    let message = match status.phase {
+        DrainPhase::LoweringTtl => "waiting for answers with the previous TTL to expire".to_owned(),
+        DrainPhase::Moving => format!("{} % of the traffic of {cluster} has moved", status.percent),
+        DrainPhase::Paused => format!("no destination is healthy, so {cluster} keeps its traffic for {blocked}"),
+        DrainPhase::Blocked => format!("these names have no healthy pool to move to, and keep {cluster}: {blocked}"),
+        DrainPhase::Waiting if !awaited.is_empty() => format!("waiting for {awaited}"),
+        DrainPhase::Waiting if status.awaits_confirmation() => "waiting for the publishers".to_owned(),
+        DrainPhase::Waiting => format!("waiting for cached answers with {cluster} to expire"),
+        DrainPhase::Drained if !silent.is_empty() => {
+            format!("{cluster} is drained, but these silent sites may answer with it if they still run: {silent}")
+        }
+        DrainPhase::Drained => format!("{cluster} receives no more traffic from the drained records"),
+    };
+    condition("Drained", status.phase == DrainPhase::Drained, status.phase.as_str(), message)
+}

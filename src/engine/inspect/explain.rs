@@ -1,0 +1,517 @@
+//! Why a name has the answer it has.
+
+use std::collections::BTreeMap;
+
+use mcdns_answer::{AuthoritativeZone, Negative, Outcome, QueryName};
+use mcdns_dns::{OwnerName, RecordType, rdata_target};
+use mcdns_model::{
+    RecordId, ResourceKind,
+    health::Health,
+    steering::{Choice, Contribution},
+};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::Inspector;
+use crate::{
+    adapters::{NameTemplate, Workload},
+    layer::{Claimant, Computed, Wanted, Winner},
+    options::EmptyLevels,
+    traffic::Coverage,
+};
+
+/// The conditions in the status of each record, as `Type=Status Reason: message`.
+pub type WrittenConditions = BTreeMap<RecordId, Vec<String>>;
+
+/// Everything there is to say about one name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Explanation {
+    /// The name asked about.
+    #[schema(value_type = String)]
+    pub name: OwnerName,
+    /// The zone that it is in, if any.
+    #[schema(value_type = Option<String>)]
+    pub zone: Option<OwnerName>,
+    /// One sentence: who holds the name, or why nobody does.
+    pub verdict: String,
+    /// The record that has the name.
+    pub record: Option<RecordExplanation>,
+    /// Other records that want the name, oldest first.
+    pub losers: Vec<String>,
+    /// What to look at next, where the name has no record.
+    pub hints: Vec<String>,
+}
+
+/// A record behind a name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RecordExplanation {
+    /// `Kind namespace/name`.
+    pub record: String,
+    /// File and line, if it came from a file.
+    pub origin: Option<String>,
+    /// Role of the name in the record: `global level`, `region level us-east-2`, …
+    pub role: String,
+    /// What the record holds there: addresses, a climb to another name, or nothing.
+    pub holds: String,
+    /// Conditions as `Type=Status Reason: message`.
+    pub conditions: Vec<String>,
+    /// Every cluster, by name.
+    pub clusters: Vec<ClusterExplanation>,
+}
+
+/// What became of one cluster at one name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ClusterExplanation {
+    /// The cluster.
+    pub cluster: String,
+    /// `region/availability-zone,availability-zone`, as far as it is known.
+    pub locality: String,
+    /// True if its addresses are in the answer at this name.
+    pub used: bool,
+    /// Its targets with their addresses.
+    pub targets: Vec<String>,
+    /// Why they are or are not.
+    pub reason: String,
+}
+
+/// A delegation or a DNAME in static records, which answers for all names below it.
+struct Cut {
+    owner: OwnerName,
+    /// With its article.
+    what: &'static str,
+    /// What it does to queries.
+    why: String,
+}
+
+/// The role of a name in a record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Role {
+    Global,
+    Region(String),
+    AvailabilityZone(String, String),
+    Prefix,
+    Host,
+}
+
+impl Inspector<'_> {
+    /// Why `name` has the answer it has.
+    pub fn explain(&self, name: &OwnerName) -> Explanation {
+        self.explain_with(name, None)
+    }
+
+    /// Like [`Engine::explain`], for an engine whose objects in members were inferred from the statuses of the records.
+    /// The conditions in those statuses replace the computed ones.
+    pub fn explain_from_statuses(&self, name: &OwnerName, conditions: &WrittenConditions) -> Explanation {
+        self.explain_with(name, Some(conditions))
+    }
+
+    fn explain_with(&self, name: &OwnerName, written: Option<&WrittenConditions>) -> Explanation {
+        let mut explanation = self.explain_name(name, written);
+        explanation.hints.extend(self.layer.endpoint_hints(name));
+        explanation.hints.extend(self.cluster_set_hints(name));
+        explanation.hints.extend(self.layer.dynamic_hints(name));
+        explanation.hints.extend(self.view_hints(name));
+        explanation.hints.extend(self.owner_of(name).and_then(|record| {
+            Some(format!("{record} comes from site {}", self.facts.record_object(&record)?.site()?))
+        }));
+        let discovered = self.discovery_hints(name);
+        // They repeat some hints, with help.
+        explanation.hints.retain(|hint| !discovered.iter().any(|other| other.starts_with(hint)));
+        explanation.hints.splice(0..0, discovered);
+        explanation.hints.extend(self.sharers(name).map(|key| format!("{key} shares this name")));
+        let shown = explanation.record.as_ref().map_or(&[][..], |record| &record.conditions);
+        let holds = self.guard.held_conditions_at(name).into_iter().map(|condition| condition.to_string());
+        explanation.hints.extend(holds.filter(|hold| !shown.contains(hold)));
+        explanation
+    }
+
+    fn explain_name(&self, name: &OwnerName, written: Option<&WrittenConditions>) -> Explanation {
+        let zone = self.layer.zones().zone_of(name).map(|index| &self.layer.zones().list[index]);
+        let layer = self.layer;
+        let winner = layer
+            .winner(name)
+            .filter(|one| self.layer.is_present(&one.claimant().key()) || self.layer.endpoints_at(name).is_none());
+        let losers = self.losers(name, winner.as_ref());
+        let apex = zone.map(|zone| zone.apex.clone());
+        let mut explanation = Explanation {
+            name: name.clone(),
+            zone: apex,
+            verdict: String::new(),
+            record: None,
+            losers,
+            hints: Vec::new(),
+        };
+        let Some(zone) = zone else {
+            let records = self.records_called(&name.to_string());
+            explanation.verdict = match &winner {
+                Some(winner) => {
+                    format!(
+                        "{name} is not in any zone of this server; {} publishes it elsewhere",
+                        winner.claimant().key()
+                    )
+                }
+                None if !records.is_empty() => {
+                    format!("{name} is a record object, not a DNS name; specify one of its DNS names")
+                }
+                None if self.layer.zones().list.is_empty() => format!("{name} is not in any zone of this server"),
+                None => format!("{name} is not in any zone of this server, so queries for it are refused"),
+            };
+            explanation.hints = if records.is_empty() { self.zones_hint() } else { records };
+            explanation.record = winner.map(|winner| self.explain_record(name, winner.claimant(), written));
+            return explanation;
+        };
+        if let Some(cut) = self.cut_over(name) {
+            let winner = winner.filter(|_| !layer.is_reserved(name));
+            let record = winner.map(|winner| self.explain_record(name, winner.claimant(), written));
+            explanation.verdict = match &record {
+                Some(record) => {
+                    format!(
+                        "{name} is the {} of {}, but {} hides it: {}",
+                        record.role, record.record, cut.what, cut.why
+                    )
+                }
+                None if cut.owner == *name => cut.why,
+                None => format!("{name} has no answer of its own: {}", cut.why),
+            };
+            explanation.record = record;
+        } else if layer.is_reserved(name) {
+            let fixed = zone.static_zone.as_ref().is_some_and(|one| one.names.contains_key(name));
+            let holder =
+                if fixed { "static records of the zone" } else { "the zone itself (its servers and delegations)" };
+            explanation.verdict = format!("{name} is reserved by {holder}");
+        } else if let Some(winner) = &winner {
+            let record = self.explain_record(name, winner.claimant(), written);
+            explanation.verdict = format!("{name} is the {} of {}", record.role, record.record);
+            explanation.record = Some(record);
+        } else if let Some(workload) = self.stand_in_at(name) {
+            explanation.verdict = format!("{name} is a name of {workload}, as last written to its DNSEndpoint");
+        } else if let Some(owners) = self.layer.endpoints_at(name) {
+            let whose = if owners.len() > 1 { "which belong" } else { "which belongs" };
+            explanation.verdict = format!("{name} comes from {owners}, {whose} to no record");
+        } else if let Some(import) = self.import_at(name) {
+            explanation.verdict = format!("{name} comes from {import}");
+        } else if *name == zone.apex {
+            explanation.verdict = format!("{name} is the apex of a zone");
+        } else if layer.dynamic_rrsets(zone, name).next().is_some() {
+            explanation.verdict = format!("{name} comes from dynamic updates");
+        } else if !self.exists(name) {
+            explanation.verdict = format!("no record, static record or DNSEndpoint defines {name}");
+            explanation.hints = self.missing_hints(name);
+        } else if let Some(wildcard) = self.wildcard_over(name) {
+            // The name is explained by the wildcard.
+            let over = self.explain_with(&wildcard, written);
+            explanation.verdict = format!("{name} is covered by a wildcard: {}", over.verdict);
+            explanation.record = over.record;
+        } else {
+            explanation.verdict =
+                format!("{name} is an empty non-terminal: it has no records, but there are names below it (RFC 8020)");
+        }
+        explanation
+    }
+
+    /// The delegation or DNAME that answers for the name.
+    fn cut_over(&self, name: &OwnerName) -> Option<Cut> {
+        let found = |zone: &AuthoritativeZone, asked: &QueryName, apex| match zone.lookup(asked, apex, RecordType::A) {
+            Outcome::Referral { cut, servers } => Some((cut, servers.to_rrset())),
+            Outcome::Redirect { owner, dname } => Some((owner, dname.to_rrset())),
+            _ => None,
+        };
+        let (label, rrset) = self.in_zone(name, found)??;
+        let owner = std::iter::successors(Some(name.clone()), OwnerName::parent).nth(label)?;
+        let targets = rrset.data().iter().filter_map(|data| rdata_target(rrset.record_type, data));
+        let targets = targets.map(|target| target.to_string()).collect::<Vec<_>>().join(", ");
+        let (what, why) = if rrset.record_type == RecordType::DNAME {
+            ("a DNAME", format!("{owner} has a DNAME to {targets}, so queries are redirected there"))
+        } else {
+            ("a delegation", format!("{owner} is delegated to {targets}, so queries get a referral"))
+        };
+        Some(Cut { owner, what, why })
+    }
+
+    /// True if queries for the name are answered with NOERROR.
+    fn exists(&self, name: &OwnerName) -> bool {
+        let exists = |zone: &AuthoritativeZone, asked: &QueryName, apex| {
+            !matches!(zone.lookup(asked, apex, RecordType::A), Outcome::Negative(Negative::NxDomain))
+        };
+        self.in_zone(name, exists).unwrap_or_default()
+    }
+
+    /// The wildcard that answers for the name, if one does (RFC 4592).
+    pub(super) fn wildcard_over(&self, name: &OwnerName) -> Option<OwnerName> {
+        let encloser = self.in_zone(name, AuthoritativeZone::wildcard_above)??;
+        std::iter::successors(Some(name.clone()), OwnerName::parent).nth(encloser)?.child(b"*").ok()
+    }
+
+    /// Asks the zone that answers for a name, as a query does.
+    fn in_zone<T>(&self, name: &OwnerName, ask: impl FnOnce(&AuthoritativeZone, &QueryName, usize) -> T) -> Option<T> {
+        let mut asked = QueryName::new();
+        asked.read(name.as_wire())?;
+        let (zone, apex) = self.layer.snapshot().find_zone(&asked, RecordType::A)?;
+        Some(ask(zone.authoritative()?, &asked, apex))
+    }
+
+    /// Examples for the levels of a record: a global, a region and an availability-zone name with addresses, of the
+    /// record with the most such names. Empty if no record has all three.
+    pub fn example_names(&self) -> Vec<(&'static str, OwnerName)> {
+        let services = self.layer.records().iter().filter(|(_, state)| state.global.is_some());
+        // The first of those that have equally many.
+        let best = services.rev().max_by_key(|(_, state)| state.names_with_addresses().count());
+        let Some((key, state)) = best else { return Vec::new() };
+        let mut found = BTreeMap::new();
+        for name in state.names_with_addresses() {
+            let level = match self.role(name, key) {
+                Role::Global => (0, "global"),
+                Role::Region(_) => (1, "region"),
+                Role::AvailabilityZone(..) => (2, "availability zone"),
+                Role::Prefix | Role::Host => continue,
+            };
+            found.entry(level).or_insert(name);
+        }
+        if found.len() < 3 {
+            return Vec::new();
+        }
+        found.into_iter().map(|((_, level), name)| (level, name.clone())).collect()
+    }
+
+    fn losers(&self, name: &OwnerName, winner: Option<&Winner<'_>>) -> Vec<String> {
+        let reserved = self.layer.is_reserved(name);
+        let lost = |claimant: &&Claimant| reserved || winner.is_none_or(|winner| winner.claimant() != *claimant);
+        let sharers: Vec<RecordId> = self.sharers(name).collect();
+        let losers = self.layer.claimants(name).into_iter().filter(lost).map(Claimant::key);
+        losers.filter(|key| self.layer.is_present(key) && !sharers.contains(key)).map(|key| key.to_string()).collect()
+    }
+
+    /// The records that neither have a name nor conflict at it.
+    fn sharers(&self, name: &OwnerName) -> impl Iterator<Item = RecordId> {
+        let winner = self.owner_of(name);
+        let unopposed =
+            self.layer.claimants(name).into_iter().filter(|claimant| self.taken_by(claimant, name).is_none());
+        unopposed.map(Claimant::key).filter(move |key| self.layer.is_present(key) && Some(key) != winner.as_ref())
+    }
+
+    fn explain_record(
+        &self,
+        name: &OwnerName,
+        claimant: &Claimant,
+        written: Option<&WrittenConditions>,
+    ) -> RecordExplanation {
+        let key = claimant.key();
+        let role = self.role(name, &key);
+        let origin = self.facts.record_object(&key).and_then(|object| object.origin.clone());
+        let mut conditions = written.and_then(|written| written.get(&key)).cloned().unwrap_or_else(|| {
+            self.status_of(&key).iter().flat_map(|status| &status.conditions).map(ToString::to_string).collect()
+        });
+        conditions.extend(self.guard.held_conditions(&key, self.layer.model()).iter().map(ToString::to_string));
+
+        let computed = self.layer.context().compute(&key, true).unwrap_or_default();
+        let (traffic, coverage) = (computed.traffic.as_deref(), role.coverage(name));
+        let clusters: Vec<ClusterExplanation> = computed
+            .chosen
+            .contributions
+            .iter()
+            .map(|one| self.explain_cluster(one, &coverage, &key, &computed, written.is_some()))
+            .collect();
+        let state = self.layer.records().get(&key);
+        // This server's answers take precedence over the zone's content.
+        let steered = traffic.filter(|_| self.layer.snapshot().steering().get(name).is_some());
+        let holds = match state.and_then(|state| state.wanted(name)) {
+            _ if let Some(traffic) = steered => {
+                let answering = traffic.answering(&coverage);
+                let located = traffic
+                    .pools
+                    .iter()
+                    .filter(|pool| coverage.includes(pool) || answering.contains(&pool.name))
+                    .count();
+                match answering.len() {
+                    0 => "empty, falls back by CNAME to the level above".to_owned(),
+                    used => format!("addresses of {used} of {located} pools"),
+                }
+            }
+            Some(Wanted::Addresses(_)) => {
+                let used = clusters.iter().filter(|one| one.used).count();
+                format!("addresses of {used} of {} clusters", clusters.len())
+            }
+            Some(Wanted::Climb(_)) => "empty, falls back by CNAME to the level above".to_owned(),
+            Some(Wanted::Prefix(_)) if self.layer.holds_global(claimant) => "CNAME to the global name".to_owned(),
+            Some(Wanted::Prefix(_)) => "nothing, because the record has no addresses at its global name".to_owned(),
+            None if role != Role::Global && state.is_some_and(|state| state.climb.is_some()) => {
+                "empty, falls back by CNAME to the level above".to_owned()
+            }
+            None => {
+                let elsewhere = state.is_some_and(|state| state.names_with_addresses().next().is_some());
+                let is_level = matches!(role, Role::Region(_) | Role::AvailabilityZone(..));
+                let nothing = if is_level && elsewhere && self.facts.options().empty_levels == EmptyLevels::Omit {
+                    "nothing: no cluster at this level has a usable target, and emptyLevels: omit leaves it out"
+                } else {
+                    "nothing: no cluster has a usable target"
+                };
+                let wildcard = self.wildcard_over(name);
+                wildcard
+                    .map_or_else(|| nothing.to_owned(), |wildcard| format!("{nothing}, so {wildcard} answers instead"))
+            }
+        };
+        RecordExplanation {
+            record: key.to_string(),
+            origin: origin.map(|origin| format!("{}:{}", origin.file, origin.line)),
+            role: role.to_string(),
+            holds,
+            conditions,
+            clusters,
+        }
+    }
+
+    /// Returns the record that answers a name, the name at which it does so, and which of its pools belong there.
+    pub(super) fn traffic_subject(&self, name: &OwnerName) -> Option<(RecordId, OwnerName, Coverage)> {
+        let layer = self.layer;
+        if layer.is_reserved(name) || self.cut_over(name).is_some() {
+            return None;
+        }
+        let name = if layer.winner(name).is_some() { name.clone() } else { self.wildcard_over(name)? };
+        let key = layer.winner(&name)?.claimant().key();
+        let role = self.role(&name, &key);
+        let name = if role == Role::Prefix { self.layer.records().get(&key)?.global.clone()? } else { name };
+        let coverage = role.coverage(&name);
+        Some((key, name, coverage))
+    }
+
+    /// Returns the template of a record whose names have levels.
+    pub(super) fn name_template(&self, key: &RecordId) -> Option<NameTemplate<'_>> {
+        self.layer.model().workload(key)?.claim()?.names.template()
+    }
+
+    /// Explains one cluster, which gives its addresses only to the levels that it is in.
+    fn explain_cluster(
+        &self,
+        one: &Contribution,
+        coverage: &Coverage,
+        key: &RecordId,
+        computed: &Computed,
+        is_inferred: bool,
+    ) -> ClusterExplanation {
+        let locality = self.facts.clusters().states.get(&one.cluster).map(|state| &state.locality);
+        let region = locality.and_then(|locality| locality.region.as_deref());
+        let here = match coverage {
+            Coverage::Global | Coverage::Host(_) => true,
+            Coverage::Level { region: label, availability_zone, .. } => {
+                let has = |label| locality.is_some_and(|locality| locality.availability_zones.contains(label));
+                region == Some(label) && availability_zone.as_ref().is_none_or(has)
+            }
+        };
+        let elsewhere = one.choice.is_used() && !here;
+        let mut used = one.choice.is_used() && here;
+        let (choice, workload) = (one.choice.describe(computed.terms), self.layer.model().workload(key));
+        let mut reason = match self.facts.clusters().states.get(&one.cluster) {
+            _ if !is_inferred || one.choice != Choice::Absent => choice.to_string(),
+            // A status does not say why a cluster has no target.
+            Some(state) if state.cordoned => Choice::Cordoned.to_string(),
+            Some(state) if state.health != Health::Ready => format!("the cluster is {}", state.health.as_str()),
+            _ => "no target in the record status; use --admin ADDR:PORT to ask a replica why".to_owned(),
+        };
+        let expected =
+            workload.filter(|_| one.choice == Choice::Absent).and_then(|it| it.expected_object(&one.cluster));
+        reason.extend(expected.map(|object| format!(" ({object})")));
+        if elsewhere {
+            reason = format!("{reason}, but it is not at this level");
+        }
+        if let Some(traffic) = computed.traffic.as_deref().filter(|_| here)
+            && let Some(index) = traffic.pools.iter().position(|pool| pool.name == one.cluster)
+        {
+            let removal = traffic.removal(index, coverage).map(|(_, why)| why);
+            reason = match &removal {
+                None if !used => format!("{reason}, but it passes its health check"),
+                Some(why) if *why != choice => {
+                    format!("{reason}{} {why}", if used { ", but" } else { ";" })
+                }
+                _ => reason,
+            };
+            used = removal.is_none();
+        }
+        if let Some(shared) = workload.and_then(Workload::shared_host)
+            && !shared.pooled.clusters.contains_key(&one.cluster)
+        {
+            reason = format!("namespace {} owns the host, and supplies no address in this cluster", shared.namespace);
+        }
+        if matches!(one.choice, Choice::NotPlaced | Choice::Absent) {
+            reason = self.why_excluded(key, &one.cluster).unwrap_or(reason);
+        }
+        for problem in &one.problems {
+            reason = format!("{reason}; {problem}");
+        }
+        let state = self.facts.clusters().states.get(&one.cluster).filter(|_| one.choice != Choice::NotPlaced);
+        // Every discovered name depends on Services.
+        let kinds = workload
+            .map(Workload::member_kinds)
+            .map(|kinds| if kinds.is_empty() { &[ResourceKind::Service] } else { kinds });
+        if let Some(unreadable) = state.and_then(|state| state.unreadable_for(kinds?)) {
+            reason = format!("{reason}; {unreadable}");
+        }
+        reason.extend(workload.and_then(|it| it.exporters(&one.cluster)).map(|exporters| format!(" ({exporters})")));
+        reason.extend(self.facts.site_of(workload, &one.cluster).map(|site| format!("; reported by site {site}")));
+        let addresses: Vec<String> = one.addresses.iter().map(ToString::to_string).collect();
+        let mut targets: Vec<String> = one.targets.iter().map(ToString::to_string).collect();
+        targets.retain(|target| !addresses.contains(target));
+        targets.extend(addresses);
+        ClusterExplanation {
+            cluster: one.cluster.to_string(),
+            locality: locality.map_or_else(String::new, |locality| {
+                let zones: Vec<&str> = locality.availability_zones.iter().map(AsRef::as_ref).collect();
+                format!("{}/{}", region.unwrap_or("-"), if zones.is_empty() { "-".to_owned() } else { zones.join(",") })
+            }),
+            used,
+            targets: if one.choice == Choice::NotPlaced { Vec::new() } else { targets },
+            reason,
+        }
+    }
+
+    fn role(&self, name: &OwnerName, key: &RecordId) -> Role {
+        let state = self.layer.records().get(key);
+        let Some(global) = state.and_then(|state| state.global.as_ref()) else {
+            return if self.name_template(key).is_none() { Role::Host } else { Role::Prefix };
+        };
+        if name == global {
+            return Role::Global;
+        }
+        if !self.layer.context().globals_above(name).contains(global) {
+            return Role::Prefix;
+        }
+        // The labels between the record's own and the apex: one for a region, two for an availability zone.
+        let own = global.labels().zip(name.labels()).take_while(|(a, b)| a == b).count();
+        let added = name.label_count() - global.label_count();
+        let labels: Vec<String> =
+            name.labels().skip(own).take(added).map(|label| String::from_utf8_lossy(label).into_owned()).collect();
+        match &labels[..] {
+            [availability_zone, region] => Role::AvailabilityZone(availability_zone.clone(), region.clone()),
+            [region] => Role::Region(region.clone()),
+            _ => Role::Prefix,
+        }
+    }
+}
+
+impl Role {
+    /// Returns which pools belong at `name`, which has this role. Explanations do not follow a level's `above`.
+    fn coverage(&self, name: &OwnerName) -> Coverage {
+        let level = |region: &str, label: Option<&str>| Coverage::Level {
+            region: region.into(),
+            availability_zone: label.map(Box::from),
+            above: name.clone(),
+        };
+        match self {
+            Self::Global | Self::Prefix => Coverage::Global,
+            Self::Host => Coverage::Host(name.to_string()),
+            Self::Region(region) => level(region, None),
+            Self::AvailabilityZone(label, region) => level(region, Some(label)),
+        }
+    }
+}
+
+impl std::fmt::Display for Role {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Global => f.write_str("global level"),
+            Self::Region(region) => write!(f, "region level {region}"),
+            Self::AvailabilityZone(label, region) => write!(f, "availability zone level {label} in {region}"),
+            Self::Prefix => f.write_str("dnsPrefix name"),
+            Self::Host => f.write_str("host"),
+        }
+    }
+}

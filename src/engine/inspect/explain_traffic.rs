@@ -1,0 +1,396 @@
+//! What each step of traffic management does at one name, and why.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
+
+use mcdns_answer::{PoolShare, clients::ClientMap, explain_steering};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::{
+    ClusterName, RecordId,
+    traffic::{
+        AddressVerdict, Affinity, Decision, DrainEffect, Family, FamilyDecision, Pool, Protocol, Removal, Vote, Weights,
+    },
+    units::TimeSpan,
+};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::Inspector;
+use crate::traffic::{Coverage, Evaluation, RecordHealthState};
+
+/// How a TrafficPolicy and drains shape the answers at a name.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct TrafficExplanation {
+    /// `namespace/name` of the TrafficPolicy, if there is one.
+    pub policy: Option<String>,
+    /// The linked site that the policy comes from, unless this site has an equal copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub policy_site: Option<String>,
+    /// The steps in their order.
+    pub steps: Vec<StepExplanation>,
+    /// The pools that are located at the name.
+    pub pools: Vec<PoolExplanation>,
+    /// How this server's answers differ from what transfers and publishers get.
+    pub differences: Vec<String>,
+}
+
+/// One step of the evaluation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StepExplanation {
+    /// `clients`, `eligibility`, `health`, `drain`, `failover`, `proximity`, `weights` or `maxAddresses`.
+    pub step: String,
+    /// What it does here.
+    pub summary: String,
+    /// The pools that it removes, each with the reason.
+    #[schema(value_type = BTreeMap<String, String>)]
+    pub removed: BTreeMap<ClusterName, String>,
+}
+
+/// One cluster or external target.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct PoolExplanation {
+    /// Its name.
+    #[schema(value_type = String)]
+    pub name: ClusterName,
+    /// Its failover tier, counted from 1; `None` without tiers.
+    pub tier: Option<usize>,
+    /// Its own weight; `None` without weights.
+    pub weight: Option<u32>,
+    /// The percentage of the answers that contain it, by RR type. Types with none are omitted.
+    pub shares: BTreeMap<String, f64>,
+    /// Its addresses.
+    pub addresses: Vec<AddressExplanation>,
+}
+
+/// One address of a pool.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct AddressExplanation {
+    /// The address.
+    #[schema(value_type = String)]
+    pub address: IpAddr,
+    /// `None` without a health check.
+    pub verdict: Option<AddressVerdict>,
+    /// What the verdict rests on; empty for a probe that passes.
+    pub reason: String,
+    /// The votes of the vantage points.
+    pub votes: Vec<Vote>,
+}
+
+/// The numbers of policies, and of their records in this server's view. A record counts once, in its worst state.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TrafficCounts {
+    /// Valid policies.
+    pub policies: u64,
+    /// No address fails.
+    pub healthy: u64,
+    /// Some addresses fail.
+    pub targets_failing: u64,
+    /// A tier other than the first is active.
+    pub failed_over: u64,
+    /// No address passes.
+    pub failed_open: u64,
+}
+
+/// An evaluation as it applies to one name.
+struct Subject<'a> {
+    engine: &'a Inspector<'a>,
+    evaluation: &'a Evaluation,
+    coverage: &'a Coverage,
+    shares: Vec<PoolShare>,
+}
+
+impl TrafficExplanation {
+    /// Names the policy and its site, for a heading.
+    #[doc(hidden)]
+    pub fn policy_title(&self) -> Option<String> {
+        let site = self.policy_site.as_ref().map(|site| format!(" (site {site})")).unwrap_or_default();
+        Some(format!("TrafficPolicy {}{site}", self.policy.as_ref()?))
+    }
+}
+
+impl Inspector<'_> {
+    /// Counts policies and their records.
+    pub fn traffic_counts(&self) -> TrafficCounts {
+        let mut counts =
+            TrafficCounts { policies: self.traffic.policy_names().count() as u64, ..TrafficCounts::default() };
+        for tracked in self.layer.tracked().values() {
+            let count = match tracked.health() {
+                RecordHealthState::FailedOpen => &mut counts.failed_open,
+                RecordHealthState::FailedOver => &mut counts.failed_over,
+                RecordHealthState::TargetsFailing => &mut counts.targets_failing,
+                RecordHealthState::Healthy => &mut counts.healthy,
+            };
+            *count += 1;
+        }
+        counts
+    }
+
+    /// Explains the steps at a name for a client; `None` if its record has neither a policy nor a drain.
+    pub fn explain_traffic(
+        &self,
+        name: &OwnerName,
+        clients: &ClientMap,
+        client: Option<IpAddr>,
+    ) -> Option<TrafficExplanation> {
+        let (key, name, coverage) = self.traffic_subject(name)?;
+        let evaluation = self.layer.context().compute(&key, false)?.traffic?;
+        let cluster = client.and_then(|address| clients.cluster_of(address.to_canonical()).0);
+        let own = cluster.and_then(|cluster| evaluation.clients.get(cluster)).filter(|_| coverage == Coverage::Global);
+        let steered = self.layer.snapshot().steering().get(&name);
+        let steered = steered.map(|all| cluster.and_then(|cluster| all.by_cluster.get(cluster)).unwrap_or(all));
+        let shares = steered.map(|steered| explain_steering(steered, clients, client)).unwrap_or_default();
+        let general = Subject { engine: self, evaluation: &evaluation, coverage: &coverage, shares: Vec::new() };
+        let subject = Subject { evaluation: own.unwrap_or(&evaluation), shares, ..general };
+        Some(TrafficExplanation {
+            policy: evaluation.source.as_ref().map(ToString::to_string),
+            policy_site: evaluation
+                .source
+                .as_ref()
+                .and_then(|name| Some(self.facts.policy_object(name)?.site()?.to_string())),
+            steps: subject.client_step(&key).into_iter().chain(subject.steps(&key, clients, client)).collect(),
+            pools: subject.pools().map(|(_, pool)| subject.explain_pool(pool)).collect(),
+            differences: general.differences(),
+        })
+    }
+}
+
+impl Evaluation {
+    /// Returns the step that keeps a pool out of all answers at a name, with the reason.
+    pub(super) fn removal(&self, index: usize, coverage: &Coverage) -> Option<(&'static str, String)> {
+        if self.answering(coverage).contains(&self.pools[index].name) {
+            return None;
+        }
+        if self.client_policy.as_ref().is_some_and(|policy| !policy.allows(&self.pools[index].name)) {
+            return Some(("eligibility", "the policy of the client's cluster does not list it".to_owned()));
+        }
+        let decided = &self.own().pools[index];
+        let ignores_tiers = matches!(coverage, Coverage::Level { .. }) && decided.is_in_levels();
+        let Some(removal) = decided.removal.as_ref().filter(|_| !ignores_tiers) else {
+            return Some(("weights", "its weight is 0".to_owned()));
+        };
+        let step = match removal {
+            Removal::Ineligible(_) | Removal::Expired => "eligibility",
+            Removal::Failing | Removal::Pending => "health",
+            Removal::Drained(_) => "drain",
+            Removal::Standby | Removal::Recovering => "failover",
+        };
+        Some((step, removal.describe(self.terms)))
+    }
+}
+
+impl Subject<'_> {
+    fn pools(&self) -> impl Iterator<Item = (usize, &Pool)> {
+        let (all, answering) = (self.evaluation.pools.iter().enumerate(), self.evaluation.answering(self.coverage));
+        all.filter(move |(_, pool)| self.coverage.includes(pool) || answering.contains(&pool.name))
+    }
+
+    /// Describes each family, or both at once if their descriptions are the same.
+    fn by_family(&self, describe: impl Fn(&FamilyDecision) -> String) -> String {
+        let mut texts: Vec<String> = self.evaluation.own().families.iter().map(describe).collect();
+        match &texts[..] {
+            [ipv4, ipv6] if ipv4 != ipv6 => format!("IPv4: {ipv4}; IPv6: {ipv6}"),
+            _ => texts.pop().unwrap_or_default(),
+        }
+    }
+
+    /// Says which policy for the clients of a cluster applies, if the record has any.
+    fn client_step(&self, record: &RecordId) -> Option<StepExplanation> {
+        let all: Vec<&str> =
+            self.engine.layer.context().evaluator().client_policies(record).map(|(_, one)| &*one.source).collect();
+        let all = Some(all.join(", ")).filter(|all| !all.is_empty())?;
+        let summary = match &self.evaluation.client_policy {
+            Some(policy) => format!("{} applies to this client", policy.source),
+            None if self.evaluation.source.is_some() => format!("the TrafficPolicy takes precedence over {all}"),
+            None if *self.coverage != Coverage::Global => format!("only the global name follows {all}"),
+            None => format!("only clients in its cluster follow {all}"),
+        };
+        Some(StepExplanation { step: "clients".to_owned(), summary, removed: BTreeMap::new() })
+    }
+
+    fn steps(&self, record: &RecordId, clients: &ClientMap, client: Option<IpAddr>) -> Vec<StepExplanation> {
+        let policy = &self.evaluation.policy;
+        let or_skipped = |is_configured: bool, summary: String| match (is_configured, self.coverage) {
+            (false, _) => "not configured".to_owned(),
+            (_, Coverage::Level { .. }) => "skipped at region and availability-zone names".to_owned(),
+            _ => summary,
+        };
+        let proximity = match client.map(|address| (address, clients.describe(address))) {
+            None => "no client is specified, so all pools are kept".to_owned(),
+            Some((address, None)) => format!("the location of {address} is unknown, so all pools are kept"),
+            Some((address, Some(location))) => format!("keeps the pools nearest to {address}: {location}"),
+        };
+        let limit = policy.max_addresses.map(|limit| format!("at most {limit} per answer"));
+        let summaries = [
+            ("eligibility", self.eligibility()),
+            ("health", self.health()),
+            ("drain", self.drains(record)),
+            ("failover", or_skipped(!policy.failover.tiers.is_empty(), self.failover())),
+            ("proximity", or_skipped(policy.proximity, proximity)),
+            ("weights", self.weights(client)),
+            ("maxAddresses", limit.unwrap_or_else(|| "not configured".to_owned())),
+        ];
+        let removals: Vec<_> =
+            self.pools().filter_map(|(index, pool)| Some((pool, self.removal(index, pool)?))).collect();
+        let step = |(step, summary): (&str, String)| {
+            let own = removals.iter().filter(|(_, (other, _))| *other == step);
+
+            let removed = own.map(|(pool, (_, reason))| (pool.name.clone(), reason.clone())).collect();
+            StepExplanation { step: step.to_owned(), summary, removed }
+        };
+        summaries.map(step).into()
+    }
+
+    fn removal(&self, index: usize, pool: &Pool) -> Option<(&'static str, String)> {
+        self.evaluation.removal(index, self.coverage).or_else(|| {
+            let mut shares = self.shares.iter().filter(|share| share.pool == pool.name);
+            let proximity = shares.clone().next()?.proximity.as_ref()?;
+            shares.all(|share| share.is_too_far).then(|| ("proximity", format!("another pool is nearer ({proximity})")))
+        })
+    }
+
+    fn eligibility(&self) -> String {
+        let summary = format!("candidates: {}", list(self.pools().map(|(_, pool)| &pool.name)));
+        let own = self.evaluation.own();
+        let lost =
+            own.families.iter().find(|one| *self.evaluation.source_of(own, one, self.coverage) != *self.coverage);
+        match self.coverage {
+            _ if let Some(lost) = lost => {
+                format!("{summary}; no {} address is left at this level, so the level above supplies them", lost.family)
+            }
+            Coverage::Level { .. } if self.evaluation.answering(self.coverage).is_empty() => {
+                format!("{summary}; no pool is left at this level")
+            }
+            _ => summary,
+        }
+    }
+
+    fn health(&self) -> String {
+        let Some(check) = &self.evaluation.check else { return "not configured".to_owned() };
+        let path = if matches!(check.protocol, Protocol::Http | Protocol::Https) { &*check.path } else { "" };
+        let is_probed =
+            self.evaluation.probes().iter().any(|probe| self.engine.traffic.probes().result(probe).is_some());
+        let state = match (is_probed, self.evaluation.view.addresses.values().any(|verdict| verdict.is_decided())) {
+            (true, _) => "",
+            (false, true) => "; nothing was probed here, so the verdicts are the last known ones",
+            (false, false) => "; nothing was probed, so no address is removed",
+        };
+        let own = self.evaluation.own();
+        let open = if own.failed_open() {
+            format!("; no {} passes, so checks and tiers are ignored", Family::address_noun(own.only_failed_family()))
+        } else {
+            String::new()
+        };
+        let retry = self.evaluation.retry_interval.map(|retry| format!(", retries every {}", TimeSpan(retry)));
+        let retry = retry.unwrap_or_default();
+        format!("{} :{}{path} every {}{retry}{state}{open}", check.protocol, check.port, TimeSpan(check.interval))
+    }
+
+    fn drains(&self, record: &RecordId) -> String {
+        let drains = self.engine.traffic.drains().applying(record, self.engine.layer.model()).into_iter();
+        let drains = drains.filter_map(|drain| {
+            let (_, effect) = self.evaluation.effects.iter().find(|(name, _)| *name == drain.name)?;
+            let (name, cluster) = (&drain.name, &drain.spec.cluster);
+            Some(match (drain.phase(), effect) {
+                (None, _) => format!("drain {name} has not started"),
+                (_, DrainEffect::Idle) => format!("drain {name} has nothing to move"),
+                (_, DrainEffect::Moved) => {
+                    format!("drain {name} has moved {} % of the traffic of {cluster}", drain.percent)
+                }
+                _ if self.evaluation.own().families.len() > 1 => {
+                    format!("drain {name} needs a healthy destination for each address family, so {cluster} stays")
+                }
+                _ => format!("drain {name} has no healthy destination, so {cluster} stays"),
+            })
+        });
+        Some(drains.collect::<Vec<_>>().join("; ")).filter(|text| !text.is_empty()).unwrap_or_else(|| "none".to_owned())
+    }
+
+    fn failover(&self) -> String {
+        self.by_family(|family| match family.active_tiers {
+            None => "no tier has a healthy pool".to_owned(),
+            Some((first, last)) if first == last => format!("tier {} is active", first + 1),
+            Some((first, last)) => {
+                format!("tiers {} to {} are active, to reach minHealthyPercent", first + 1, last + 1)
+            }
+        })
+    }
+
+    fn weights(&self, client: Option<IpAddr>) -> String {
+        let by = match (&self.evaluation.policy.weights, self.evaluation.policy.affinity) {
+            (None, Affinity::None) => return "not configured".to_owned(),
+            (None, _) => "equal weights",
+            (Some(Weights::Static(_)), _) => "static weights",
+            (Some(Weights::ReadyEndpoints), _) => "ready endpoints",
+        };
+        match (self.evaluation.policy.affinity, client) {
+            (Affinity::None, _) => format!("one pool per answer, by {by}"),
+            (Affinity::ClientSubnet, None) => format!("one pool per client subnet, by {by}"),
+            (Affinity::ClientSubnet, Some(client)) => format!("one pool for the subnet of {client}, by {by}"),
+        }
+    }
+
+    fn explain_pool(&self, pool: &Pool) -> PoolExplanation {
+        let Evaluation { policy, ready, .. } = self.evaluation;
+        let shares = self.shares.iter().filter(|share| share.pool == pool.name && share.percent > 0.0);
+        let shares = shares.filter(|share| share.record_type != RecordType::CNAME);
+        PoolExplanation {
+            name: pool.name.clone(),
+            tier: (!policy.failover.tiers.is_empty()).then_some(pool.tier + 1),
+            weight: policy.weights.as_ref().map(|_| self.evaluation.weight(pool, self.coverage.host(), ready)),
+            shares: shares.map(|share| (share.record_type.to_string(), share.percent)).collect(),
+            addresses: pool.addresses().into_iter().map(|address| self.explain_address(pool, address)).collect(),
+        }
+    }
+
+    fn explain_address(&self, pool: &Pool, address: IpAddr) -> AddressExplanation {
+        let unchecked = AddressExplanation { address, verdict: None, reason: String::new(), votes: Vec::new() };
+        let Some(probe) = self.evaluation.probe(address) else { return unchecked };
+        let traffic = self.engine.traffic;
+        let verdict = if pool.is_probed() { self.evaluation.view.verdict(address) } else { AddressVerdict::Unknown };
+        let (reason, votes) =
+            match (traffic.options().limits.refusal(probe.key.socket_address()), traffic.probes().result(&probe)) {
+                (Some(refusal), _) => (refusal.to_owned(), Vec::new()),
+                (_, Some(result)) if verdict == AddressVerdict::Passing && traffic.probes().is_held_down(&probe) => {
+                    ("held down after flapping, but no other address passes".to_owned(), result.votes.clone())
+                }
+                (_, Some(result)) if !self.evaluation.kept_failing.contains_key(&address) => {
+                    (result.reason.clone(), result.votes.clone())
+                }
+                _ if verdict.is_decided() => ("last known verdict".to_owned(), Vec::new()),
+                _ => ("not probed".to_owned(), Vec::new()),
+            };
+        AddressExplanation { address, verdict: Some(verdict), reason, votes }
+    }
+
+    fn differences(&self) -> Vec<String> {
+        let addresses = |decision: &Decision| -> BTreeSet<(&ClusterName, IpAddr)> {
+            let left = self.evaluation.pools_at(decision, self.coverage).into_iter();
+            left.flat_map(|one| one.decided.addresses.iter().map(move |address| (one.index, *address)))
+                .map(|(index, address)| (&self.evaluation.pools[index].name, address))
+                .collect()
+        };
+        let own: BTreeSet<_> = self.evaluation.stages.iter().flat_map(|(_, decision)| addresses(decision)).collect();
+        let published = addresses(&self.evaluation.published);
+        let added = own
+            .difference(&published)
+            .map(|(pool, address)| format!("this server answers with {address} ({pool}), which is not published"));
+        let removed = published
+            .difference(&own)
+            .map(|(pool, address)| format!("{address} ({pool}) is published, but this server does not answer with it"));
+        added.chain(removed).collect()
+    }
+}
+
+fn list<'a>(names: impl Iterator<Item = &'a ClusterName>) -> String {
+    let names: Vec<&str> = names.map(AsRef::as_ref).collect();
+    if names.is_empty() { "none".to_owned() } else { names.join(", ") }
+}

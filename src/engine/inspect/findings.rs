@@ -1,0 +1,147 @@
+//! Collects all findings.
+
+use std::sync::Arc;
+
+use mcdns_dns::RecordType;
+use mcdns_model::{
+    ClusterName, ClusterSelection, NamespacedName, Object, ObjectKey, Origin, ResourceKind,
+    check::{Diagnostic, FindingCode, Reason},
+    steering::Terms,
+};
+
+use super::Inspector;
+use crate::{adapters::Workload, layer::RecordState};
+
+impl Inspector<'_> {
+    /// Returns all findings, sorted.
+    pub fn diagnose(&self) -> Vec<Diagnostic> {
+        let mut findings = self.layer.zones().findings.clone();
+        findings.extend(self.cluster_findings());
+        findings.extend(self.placement_findings());
+        findings.extend(self.layer.records().values().flat_map(|state| self.findings_of(state, true)));
+        findings.extend(self.served_findings(Self::name_findings));
+        findings.extend(self.view_findings());
+        findings.extend(
+            self.facts
+                .discovery()
+                .relevant_findings(self.facts.model(), |host| self.layer.context().is_outside_domains(host)),
+        );
+        findings.extend(self.facts.unknown_finding());
+        findings.extend(self.facts.left_out_findings());
+        findings.extend(self.cluster_set_findings());
+        findings.extend(self.policy_findings());
+        findings.extend(self.drain_findings());
+        findings.extend(self.guard.findings());
+        if self.layer.model().clusters.is_empty()
+            && self.layer.records().is_empty()
+            && self.layer.zones().list.is_empty()
+        {
+            findings.push(
+                Diagnostic::new(FindingCode::EmptyFederation, "there is no cluster, no Domain and no record")
+                    .help("put host objects under host/ and the objects of each member under members/<cluster>/"),
+            );
+        }
+
+        findings.sort();
+        findings.dedup();
+        findings
+    }
+
+    /// Returns the findings that depend on who has which name.
+    fn name_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = self.name_server_findings();
+        findings.extend(self.conflict_findings());
+        findings.extend(self.layer.foreign_findings());
+        findings.extend(self.layer.dynamic_findings());
+        findings.extend(self.wildcard_findings());
+        findings
+    }
+
+    /// Returns the findings about a record by itself, optionally with the wildcards that answer in its place.
+    pub(super) fn findings_of(&self, state: &RecordState, with_wildcards: bool) -> Vec<Diagnostic> {
+        let mut findings = state.findings.to_vec();
+        let Some(why) = &state.no_targets else { return findings };
+        let key = state.claimant.key();
+        let covered = state
+            .claims()
+            .iter()
+            .filter(|_| with_wildcards)
+            .filter_map(|claim| Some(format!("; {} answers for {}", self.wildcard_over(&claim.name)?, claim.name)));
+        let help = match (state.rules.terms, state.claims().first()) {
+            (Terms::Workload, Some(first)) => {
+                format!("`mcdns explain {}` shows the reason for each cluster", first.name)
+            }
+            _ => format!("`mcdns explain` shows the reason for each cluster of {}", key.name),
+        };
+        let finding =
+            Diagnostic::new(Reason::NoUsableTarget, format!("{why}{}", covered.collect::<String>())).help(help);
+        let position = findings.iter().position(|one| one.reason == Reason::NoHosts).unwrap_or(findings.len());
+        findings.insert(position, finding.at_origin(origin_of(self.facts.record_object(&key))).with_subject(&key));
+        findings
+    }
+
+    /// Name servers of Domains that are in a zone of ours but have no address there, so that nobody finds the zone.
+    fn name_server_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = Vec::new();
+        let layer = self.layer;
+        for zone in &self.layer.zones().list {
+            let Some(domain) = zone.domains.first() else { continue };
+            for server in &zone.name_servers {
+                let Some(holder) = self.layer.zones().zone_of(&server.name) else { continue };
+                let entry = layer.compose(holder, &server.name);
+                let has_address = entry.is_some_and(|entry| {
+                    entry.rrsets.iter().any(|rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA))
+                });
+                if has_address {
+                    continue;
+                }
+                let message = format!("the name server {} of {} has no address", server.name, zone.apex);
+                let help = if server.name.is_at_or_below(&zone.apex) {
+                    "write the server's IP address there, or set serve.advertise".to_owned()
+                } else {
+                    // The advertised addresses are those of servers inside the zone itself.
+                    format!(
+                        "give it an address in {}, or write its IP address there",
+                        self.layer.zones().list[holder].apex
+                    )
+                };
+                let key = NamespacedName::new(&self.facts.options().system_namespace, &domain.name);
+                let finding = Diagnostic::new(FindingCode::ZoneTarget, message)
+                    .with_subject(ObjectKey::host(ResourceKind::Domain, &key.namespace, &key.name))
+                    .field("nameServer")
+                    .help(help);
+                findings.push(finding.at_origin(origin_of(self.layer.model().domains.get(&key))));
+            }
+        }
+        findings
+    }
+
+    fn placement_findings(&self) -> Vec<Diagnostic> {
+        let mut findings = Vec::new();
+        for placement in self.layer.model().workloads().filter_map(Workload::placement) {
+            for cluster in self.unknown_clusters(placement.clusters) {
+                findings.push(
+                    Diagnostic::new(Reason::NoSuchCluster, format!("there is no cluster {cluster}"))
+                        .at_origin(placement.origin)
+                        .with_subject(placement.source.clone())
+                        .field("spec.placement.clusters"),
+                );
+            }
+        }
+        findings
+    }
+
+    /// Clusters that a placement names but the host does not have.
+    pub(super) fn unknown_clusters<'r>(
+        &'r self,
+        clusters: ClusterSelection<'r>,
+    ) -> impl Iterator<Item = &'r ClusterName> {
+        let named = if let ClusterSelection::Named(names) = clusters { names } else { &[] };
+        named.iter().filter(|cluster| !self.facts.clusters().states.contains_key(*cluster))
+    }
+}
+
+/// Where an object was read.
+pub(super) fn origin_of(object: Option<&Arc<Object>>) -> Option<&Origin> {
+    object.and_then(|object| object.origin.as_ref())
+}

@@ -1,0 +1,74 @@
+//! Hints for a name that does not exist.
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{RecordId, check::FindingCode};
+
+use super::Inspector;
+use crate::layer::RecordState;
+
+impl Inspector<'_> {
+    /// The zones that there are, and the Domains that do not make the zone that they name.
+    pub(super) fn zones_hint(&self) -> Vec<String> {
+        let apexes: Vec<String> = self.layer.zones().list.iter().map(|zone| zone.apex.to_string()).collect();
+        let zones = match &apexes[..] {
+            [] => format!(
+                "this server has no zones: there is no valid Domain in {}, and the settings name none",
+                self.facts.options().system_namespace
+            ),
+            apexes => format!("zones here: {}", apexes.join(", ")),
+        };
+        let without_zone = |code| matches!(code, FindingCode::DomainName | FindingCode::DomainNamespace);
+        let faults = self.layer.zones().findings.iter().filter(|finding| without_zone(finding.code));
+        let faults = faults.map(|one| format!("{}: {}", one.object.as_deref().unwrap_or("a Domain"), one.message));
+        std::iter::once(zones).chain(faults).take(10).collect()
+    }
+
+    /// For who asks for `namespace/name` of a record: its names, or why it has none.
+    pub(super) fn records_called(&self, text: &str) -> Vec<String> {
+        let is_called = |key: &RecordId| key.name.to_string().eq_ignore_ascii_case(text);
+        let called = self.layer.records().iter().filter(|(key, _)| is_called(key));
+        called.flat_map(|(key, state)| self.record_hints(key, state)).collect()
+    }
+
+    /// What is wrong with a record, and the names that it gives.
+    fn record_hints(&self, key: &RecordId, state: &RecordState) -> Vec<String> {
+        let causes = self.findings_of(state, false).into_iter().map(|finding| format!("{key}: {}", finding.message));
+        let levels = state.global.iter().map(|global| format!("{key} defines {global} and its levels"));
+        let hosts = state.names_with_addresses().filter(|_| state.global.is_none());
+        causes.chain(levels).chain(hosts.map(|host| format!("{key} defines {host}"))).collect()
+    }
+
+    /// Similar names that may have been meant, and findings that may be the cause.
+    pub(super) fn missing_hints(&self, name: &OwnerName) -> Vec<String> {
+        // The likeliest first.
+        let mut hints: [Vec<String>; 3] = Default::default();
+        let text = name.to_string();
+        let label = |index| name.labels().nth(index).map(String::from_utf8_lossy).unwrap_or_default();
+        let (first, second) = (label(0), label(1));
+        for (key, state) in self.layer.records().iter() {
+            // Names with the same first label or the same namespace: the rest may be mistyped.
+            let same_name = *key.name.name == *first;
+            let same_namespace = *key.name.namespace == *second && self.name_template(key).is_some();
+            if key.host().is_some_and(|host| **host == *text) {
+                // See `discovery_hints`.
+                continue;
+            }
+            let is_named = state.findings.iter().flat_map(|one| &one.dns_name).any(|other| other.contains(&text));
+            let hints = match (is_named || same_name && same_namespace, same_name, same_namespace) {
+                (true, ..) => &mut hints[0],
+                (_, true, _) => &mut hints[1],
+                (.., true) => &mut hints[2],
+                _ => continue,
+            };
+            hints.extend(self.record_hints(key, state));
+        }
+        if !hints[0].is_empty() {
+            // Perhaps the name is a level that a cluster does not have.
+            let clusters = self.facts.clusters().states.iter();
+            let missing =
+                clusters.flat_map(|(name, state)| state.locality.missing().into_iter().map(move |one| (name, one)));
+            hints[0].extend(missing.map(|(name, missing)| format!("cluster {name}: {missing}")));
+        }
+        hints.into_iter().flatten().take(10).collect()
+    }
+}

@@ -1,0 +1,108 @@
+//! Findings, statuses and explanations. This part owns no state, and has only shared references to the others.
+//!
+//! A finding is computed beside the code that knows its subject, and [`Inspector::diagnose`] collects them all.
+
+mod clients;
+mod cluster_set;
+mod clusters;
+mod conflicts;
+mod discovered;
+mod domains;
+mod drains;
+mod explain;
+mod explain_traffic;
+mod findings;
+mod holds;
+mod missing;
+mod policies;
+mod policy_references;
+mod records;
+mod shares;
+mod status;
+mod views;
+mod wildcards;
+mod zones;
+
+use std::sync::Arc;
+
+use mcdns_model::view::View;
+
+pub use self::{
+    drains::DrainReport,
+    explain::{ClusterExplanation, Explanation, RecordExplanation, WrittenConditions},
+    explain_traffic::{AddressExplanation, PoolExplanation, StepExplanation, TrafficCounts, TrafficExplanation},
+    policies::PolicyReport,
+    records::RecordSummary,
+    shares::{LevelRouting, NameRouting, PoolSplit},
+    status::{ClusterEntry, RecordStatus},
+    zones::UpdateTarget,
+};
+use crate::{
+    facts::Facts,
+    guard::GuardReader,
+    layer::{LayerReader, Layers},
+    traffic::{LayerId, Traffic},
+    update::Update,
+};
+
+/// Describes the records and names of one view, or of all views together.
+///
+/// It gives neither a snapshot nor names to publish; only a [`ServedView`] does.
+#[derive(Debug, Clone, Copy)]
+pub struct Inspector<'a> {
+    pub(crate) facts: &'a Facts,
+    pub(crate) traffic: &'a Traffic,
+    pub(crate) layers: &'a Layers,
+    /// The layer that is described.
+    pub(crate) layer: LayerReader<'a>,
+    guard: GuardReader<'a>,
+}
+
+impl<'a> Inspector<'a> {
+    /// Describes all views together.
+    pub(crate) fn new(facts: &'a Facts, guard: GuardReader<'a>, traffic: &'a Traffic, layers: &'a Layers) -> Self {
+        Self { facts, traffic, layers, layer: layers.read(LayerId::Union, facts, traffic), guard }
+    }
+
+    /// Returns the objects, clusters and settings.
+    pub fn facts(&self) -> &'a Facts {
+        self.facts
+    }
+
+    /// Returns the deletion guard.
+    pub fn guard(&self) -> GuardReader<'a> {
+        self.guard
+    }
+
+    /// Returns the policies, health checks and drains.
+    pub fn traffic(&self) -> &'a Traffic {
+        self.traffic
+    }
+
+    /// Returns the view that this describes; `None` for the union.
+    pub fn view(&self) -> Option<&'a View> {
+        self.layer.model().view
+    }
+
+    /// Returns the views that this combines; none if it describes a single one.
+    fn views(&self) -> &'a [Arc<View>] {
+        if self.view().is_none() { self.layers.views() } else { &[] }
+    }
+
+    /// Describes each of the views that this combines.
+    pub(crate) fn each_view(self) -> impl Iterator<Item = Self> {
+        let layer = move |index| self.layers.read(LayerId::View(index), self.facts, self.traffic);
+        (0..self.views().len()).map(move |index| Self { layer: layer(index), ..self })
+    }
+
+    /// Describes what clients get: each view, or this layer if it combines none.
+    pub(crate) fn served(self) -> impl Iterator<Item = Self> {
+        self.each_view().chain(self.views().is_empty().then_some(self))
+    }
+
+    /// Returns the part of an update that has this engine's names.
+    pub fn own_part<'u>(&self, update: &'u Update) -> &'u Update {
+        let name = self.view().map(|view| &view.name);
+        update.views.iter().find(|part| part.view.as_ref() == name).unwrap_or(update)
+    }
+}

@@ -1,0 +1,271 @@
+//! The statuses and findings of TrafficPolicies.
+
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::Ttl;
+use mcdns_model::{
+    NamespacedName, Object, ObjectKey, RecordId, ResourceKind, WorkloadRef,
+    check::{Diagnostic, Reason, Severity},
+    traffic::{Family, Policy, PolicyStatus, RecordHealth},
+};
+
+use super::Inspector;
+use crate::{
+    condition::{RecordCondition, condition, summarize},
+    layer::Wanted,
+    traffic::{RecordHealthState, Tracked},
+};
+
+/// The highest TTL that suits a health check, in seconds.
+const MAX_CHECKED_TTL: Ttl = 60;
+
+/// [`Engine::unread_workloads`], listed only if a target is missing.
+type Unread = OnceCell<BTreeSet<RecordId>>;
+
+/// What the leader writes in the status of a TrafficPolicy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PolicyReport {
+    /// The spec in force.
+    pub policy: Arc<Policy>,
+    /// Its object, for the generation, the UID and the origin.
+    pub object: Arc<Object>,
+    /// This server's views of the records that it governs.
+    pub status: PolicyStatus,
+    /// Accepted, Conflict, Degraded and Healthy.
+    pub conditions: Vec<RecordCondition>,
+}
+
+impl Inspector<'_> {
+    /// Returns [`PolicyReport::status`] without computing the conditions.
+    pub fn policy_health(&self, name: &NamespacedName) -> Option<PolicyStatus> {
+        self.facts.policy(name)?;
+        let health = |engine: &Self| -> Vec<RecordHealth> {
+            let tracked = engine.governed_by(name).into_iter();
+            tracked.map(|(key, one)| RecordHealth { record: key.clone(), view: one.view.clone() }).collect()
+        };
+        let views = self.views().iter().zip(self.each_view());
+        let views = views.map(|(view, engine)| (view.name.clone(), health(&engine))).collect();
+        Some(PolicyStatus { records: health(self), views })
+    }
+
+    /// Returns the existing records that a policy governs.
+    pub fn records_governed_by(&self, name: &NamespacedName) -> BTreeSet<RecordId> {
+        let targets = self.facts.policy(name).into_iter().flat_map(|policy| &policy.targets);
+        let records = targets.flat_map(|target| self.records_of_target(target));
+        records.filter(|key| self.traffic.governing_policy(key) == Some(name)).collect()
+    }
+
+    /// Returns the existing records that a target of a policy refers to.
+    fn records_of_target(&self, target: &RecordId) -> Vec<RecordId> {
+        let records = Policy::selected_by(target).flat_map(|key| self.layer.model().records_of(&key));
+        records.filter(|key| self.layer.records().contains_key(key)).collect()
+    }
+
+    fn governed_by(&self, name: &NamespacedName) -> BTreeMap<&RecordId, &Tracked> {
+        self.records_governed_by(name).iter().filter_map(|key| self.layer.tracked().get_key_value(key)).collect()
+    }
+
+    /// Returns the status of a policy; `None` if there is no valid version of it.
+    pub fn report_policy(&self, name: &NamespacedName) -> Option<PolicyReport> {
+        let (object, policy) = self.facts.policy_with_object(name)?;
+        let tracked = self.governed_by(name);
+        let findings = self.findings_of_policy(name, policy, &Unread::new());
+        let summary = |is_conflict: bool| {
+            let matching = findings.iter().filter(|(reason, _)| (*reason == CONFLICT) == is_conflict);
+            matching.clone().next().map(|(reason, _)| (*reason, summarize(matching.map(|(_, finding)| finding))))
+        };
+        let unless = |kind, problem: Option<(&'static str, String)>, reason, message: &str| match problem {
+            Some((reason, message)) => condition(kind, true, reason, message),
+            None => condition(kind, false, reason, message.to_owned()),
+        };
+        let engines: Vec<_> = self.each_view().collect();
+        let mut all: Vec<_> = tracked.iter().map(|(key, one)| (self, *key, *one)).collect();
+        for engine in &engines {
+            let own = engine.governed_by(name).into_iter();
+            let worse = own.filter(|(key, one)| tracked.get(key).is_none_or(|union| one.health() < union.health()));
+            all.extend(worse.map(|(key, one)| (engine, key, one)));
+        }
+        let health = all.into_iter().filter_map(|(engine, key, tracked)| {
+            let (state, view) = (tracked.health(), &tracked.view);
+            let (reason, message) = match state {
+                RecordHealthState::FailedOpen => {
+                    let address = Family::address_noun(tracked.failed_family);
+                    ("FailedOpen", format!("no {address} passes, so checks and tiers are ignored"))
+                }
+                RecordHealthState::FailedOver => {
+                    let pools: Vec<&str> = view.active_pools.iter().map(|pool| &**pool).collect();
+                    ("FailedOver", format!("traffic goes to {}", pools.join(", ")))
+                }
+                RecordHealthState::TargetsFailing => (
+                    "TargetsFailing",
+                    format!("{} of {} addresses fail", tracked.failing_addresses(), view.addresses.len()),
+                ),
+                RecordHealthState::Healthy => return None,
+            };
+            Some((state, reason, engine.with_view_name(format!("{key}: {message}"))))
+        });
+        let health: BTreeSet<_> = health.collect();
+        let messages: Vec<&str> = health.iter().map(|(.., message)| &**message).collect();
+        let conditions = vec![
+            condition("Accepted", true, "Accepted", "the policy is valid".to_owned()),
+            unless("Conflict", summary(true), "NoConflict", "no older policy refers to its records"),
+            unless("Degraded", summary(false), "Complete", "every field is in effect"),
+            match (health.first(), tracked.is_empty()) {
+                (Some((_, reason, _)), _) => condition("Healthy", false, reason, messages.join("; ")),
+                (None, true) => condition("Healthy", false, "NoRecords", "it governs no record".to_owned()),
+                (None, false)
+                    if let Some(why) = self.facts.describe_unknown()
+                        && tracked
+                            .iter()
+                            .any(|(key, one)| key.workload().is_some() && one.view.active_pools.is_empty()) =>
+                {
+                    condition("Healthy", false, "PoolsUnknown", why)
+                }
+                (None, false) => condition("Healthy", true, "Healthy", "no address fails its check".to_owned()),
+            },
+        ];
+        Some(PolicyReport {
+            policy: policy.clone(),
+            object: object.clone(),
+            status: self.policy_health(name)?,
+            conditions,
+        })
+    }
+
+    /// Returns the findings about all policies.
+    pub(super) fn policy_findings(&self) -> Vec<Diagnostic> {
+        let (mut findings, unread) = (Vec::new(), Unread::new());
+        for name in self.traffic.policy_names() {
+            let Some((object, policy)) = self.facts.policy_with_object(name) else { continue };
+            let subject = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
+            let own = self.findings_of_policy(name, policy, &unread).into_iter().map(|(_, finding)| finding);
+            let own = own.chain(self.ttl_finding(name, policy));
+            findings.extend(own.map(|finding| finding.at_origin(object.origin.as_ref()).with_subject(&subject)));
+        }
+        findings
+    }
+
+    /// Warns if clients would cache an address for long after it has failed its check. Every field of the policy is in
+    /// effect then, so no condition reports this.
+    fn ttl_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
+        policy.spec.health_check.as_ref()?;
+        let ttl_of = |record: &RecordId| {
+            self.layer.records().get(record)?.wanted.iter().find_map(|(_, wanted)| match wanted {
+                Wanted::Addresses(rrsets) => rrsets.first().map(|rrset| rrset.ttl),
+                _ => None,
+            })
+        };
+        let records = self.records_governed_by(name).into_iter();
+        let (ttl, record) = records.filter_map(|record| Some((ttl_of(&record)?, record))).max()?;
+        (ttl > MAX_CHECKED_TTL).then(|| {
+            let message =
+                format!("clients keep an address of {record} for up to {ttl} s after it fails its health check");
+            let finding = Diagnostic::new(Reason::TtlDefeatsCheck, message).with_severity(Severity::Warning);
+            finding.field("spec.ttl").help(format!("set it to {MAX_CHECKED_TTL} or less; 10 suits most checks"))
+        })
+    }
+
+    /// Returns the findings about one target of a policy, each with the reason of its condition.
+    fn findings_of_target(
+        &self,
+        name: &NamespacedName,
+        target: &RecordId,
+        field: &str,
+        unread: &Unread,
+    ) -> Vec<(&'static str, Diagnostic)> {
+        let warning =
+            |reason: Reason, message: String| Diagnostic::new(reason, message).with_severity(Severity::Warning);
+        let (mut findings, records) = (Vec::new(), self.records_of_target(target));
+        let list_unread = || self.facts.unread_workloads().map(|one| RecordId::of_workload(&one, None)).collect();
+        if let Some(key) =
+            Some(target).filter(|key| records.is_empty() && !unread.get_or_init(list_unread).contains(*key))
+        {
+            let (message, help) = if key.workload().is_some() {
+                let help = "the policy must be in the workload's namespace, and the workload selected by a source";
+                (format!("no enabled source has found {key}"), help.to_owned())
+            } else {
+                let workload = WorkloadRef { kind: key.workload_kind(), name: key.name.clone() };
+                let help = if self.records_of_target(&RecordId::of_workload(&workload, None)).is_empty() {
+                    "name a record in the policy's own namespace".to_owned()
+                } else {
+                    format!("to cover the discovered {workload}, write `kind: {}`", workload.kind.as_str())
+                };
+                (format!("there is no {key}"), help)
+            };
+            findings.push(("TargetNotFound", warning(Reason::PolicyTargetMissing, message).field(field).help(help)));
+        }
+        for (record, state) in records.iter().filter_map(|key| self.layer.records().get_key_value(key)) {
+            if let Some(winner) = self.traffic.governing_policy(record).filter(|winner| *winner != name) {
+                let message = format!("{record} is governed by TrafficPolicy {winner}");
+                let finding = Diagnostic::new(Reason::PolicyConflict, message).field(field);
+                findings.push((CONFLICT, finding.help("the oldest policy wins; remove the record from one of them")));
+                continue;
+            }
+            // Sharing a host is no conflict, so nothing else would report this.
+            let engines: Vec<_> = self.served().filter(|engine| engine.layer.is_present(record)).collect();
+            let claim = state.claims.first().filter(|_| state.rules.shares_names);
+            let mut owners = engines.iter().filter_map(|engine| engine.owner_of(&claim?.name));
+            if let Some(owner) = owners.find(|owner| self.traffic.governing_policy(owner) != Some(name)) {
+                let message = format!("the policy has no effect on {record}, because its name belongs to {owner}");
+                let finding = warning(Reason::PolicyShadowed, message).field(field);
+                findings.push(("NameTaken", finding.help("attach the policy to the object that has the name")));
+            }
+            let mut shared = engines.iter().filter_map(|engine| engine.layer.model().shared_host_of(record));
+            let foreign = shared.find(|shared| shared.namespace != name.namespace);
+            let has_external = self.facts.policy(name).is_some_and(|policy| !policy.spec.external_targets.is_empty());
+            if let Some(owner) = foreign.filter(|_| has_external).map(|shared| &shared.namespace) {
+                let message = format!("has no effect on {record}, because only namespace {owner} may add addresses");
+                let finding = warning(Reason::PolicyShadowed, message).field("spec.externalTargets");
+                let help = format!("exclude the older object in {owner} from discovery, or create the policy there");
+                findings.push(("NameTaken", finding.help(help)));
+            }
+            for (target, reason) in state.traffic.iter().flat_map(|traffic| &traffic.refused) {
+                let finding = warning(Reason::ProbeForbidden, format!("{target} of {record} is not probed: {reason}"));
+                let help = "the address stays in the answers unchecked; change it, the port or the settings";
+                findings.push(("ProbeForbidden", finding.field("spec.healthCheck").help(help)));
+            }
+        }
+        findings
+    }
+
+    /// Returns the findings about a policy, each with the reason of its condition.
+    fn findings_of_policy(
+        &self,
+        name: &NamespacedName,
+        policy: &Policy,
+        unread: &Unread,
+    ) -> Vec<(&'static str, Diagnostic)> {
+        let (targets, policy) = (policy.targets.iter().enumerate(), &policy.spec);
+        let mut findings: Vec<_> = targets
+            .flat_map(|(index, target)| {
+                self.findings_of_target(name, target, &format!("spec.targetRefs[{index}]"), unread)
+            })
+            .collect();
+        findings.extend(self.unmatched_references(name, policy));
+        for (index, target) in policy.external_targets.iter().enumerate() {
+            let field = |field: &str| format!("spec.externalTargets[{index}].{field}");
+            if self.facts.clusters().states.contains_key(&target.name) {
+                let message = format!("{} is the name of a cluster, so the external target is ignored", target.name);
+                let finding = Diagnostic::new(Reason::ExternalTargetShadowed, message).field(field("name"));
+                findings.push(("TargetLeftOut", finding.help("choose another name")));
+            }
+            for address in target
+                .addresses
+                .iter()
+                .filter(|one| self.layer.context().evaluator().loopback().usable(**one).is_none())
+            {
+                let message = format!("{address} is a loopback, unspecified or multicast address");
+                let finding = Diagnostic::new(Reason::UnusableTarget, message).field(field("addresses"));
+                findings.push(("TargetLeftOut", finding.help("use an address that clients can reach")));
+            }
+        }
+        findings
+    }
+}
+
+/// The reason of the condition Conflict.
+const CONFLICT: &str = "RecordTaken";

@@ -1,0 +1,131 @@
+//! Queries about records.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{NamespacedName, RecordId, traffic::ReportedPool};
+
+use super::Inspector;
+use crate::{
+    layer::{Presence, RecordState, RecordUsage},
+    store::Lookup,
+};
+
+/// A record as an overview lists it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RecordSummary {
+    /// The names that it holds, without levels.
+    pub names: Vec<OwnerName>,
+    /// The TrafficPolicy that governs it.
+    pub policy: Option<NamespacedName>,
+    /// Its state and shares.
+    pub usage: RecordUsage,
+}
+
+impl<'a> Inspector<'a> {
+    /// Keys of all records, in order.
+    pub fn record_ids(&self) -> impl Iterator<Item = &'a RecordId> + use<'a> {
+        self.layer.records().keys()
+    }
+
+    /// Returns the keys of the records that sort after `after`, so that all can be visited in several steps.
+    pub fn record_ids_after(&self, after: Option<&RecordId>) -> impl Iterator<Item = &'a RecordId> + use<'a> {
+        use std::ops::Bound::{Excluded, Unbounded};
+        self.layer.records().range((after.map_or(Unbounded, Excluded), Unbounded)).map(|(key, _)| key)
+    }
+
+    /// The record that a name comes from.
+    pub fn owner_of(&self, name: &OwnerName) -> Option<RecordId> {
+        self.layer.owner_of(name)
+    }
+
+    /// The names of a record by zone, without empty levels that are settled.
+    pub fn names_by_zone(&self, record: &RecordId) -> BTreeMap<OwnerName, Vec<OwnerName>> {
+        let mut names: BTreeMap<OwnerName, Vec<OwnerName>> = BTreeMap::new();
+        let Some(state) = self.layer.records().get(record) else { return names };
+        let all: BTreeSet<&OwnerName> = state.names_with_addresses().chain(state.unsettled_names()).collect();
+        for name in all {
+            if let Some(zone) = self.layer.zones().zone_of(name) {
+                names.entry(self.layer.zones().list[zone].apex.clone()).or_default().push(name.clone());
+            }
+        }
+        names
+    }
+
+    /// Returns the discovered records whose names are in the DNSEndpoint with this name; see
+    /// [`WorkloadRef::endpoint_name`]. A workload that may claim no name has no DNSEndpoint.
+    pub fn records_written_to(&self, endpoint: &str) -> Vec<RecordId> {
+        let mut records = self.layer.model().records_written_to(endpoint);
+        records.retain(|key| self.layer.records().get(key).is_some_and(|state| !state.claims.is_empty()));
+        records
+    }
+
+    /// Describes a record without computing it; `None` if it holds no name.
+    pub fn summary_of(&self, key: &RecordId) -> Option<RecordSummary> {
+        let (state, layer) = (self.layer.records().get(key)?, self.layer);
+        let is_own = |name: &&OwnerName| {
+            let is_level = Some(*name) != state.global.as_ref()
+                && state
+                    .global
+                    .as_ref()
+                    .is_some_and(|global| self.layer.context().globals_above(name).contains(global));
+            !is_level
+                && layer.winner(name).is_some_and(|winner| *winner.claimant() == state.claimant)
+                && !layer.is_reserved(name)
+        };
+        let names: Vec<OwnerName> = state.claims.iter().map(|claim| &claim.name).filter(is_own).cloned().collect();
+        let policy = self.traffic.governing_policy(key).cloned();
+        (!names.is_empty()).then(|| RecordSummary { names, policy, usage: state.usage.clone() })
+    }
+
+    /// Whether a record has no address in one of this engine's views, but has one in another. That is no fault.
+    pub fn is_only_in_other_views(&self, key: &RecordId, view: &Inspector<'_>) -> bool {
+        let presence = view.layer.records().get(key).map(|state| state.claimant.presence);
+        matches!(presence, Some(Presence::Empty | Presence::Elsewhere))
+            && self.each_view().any(|other| other.layer.is_present(key))
+    }
+
+    /// Returns `status.pools` of a record with a policy: every cluster that has addresses, unready ones included.
+    pub fn pools_of(&self, key: &RecordId) -> Option<Vec<ReportedPool>> {
+        let damped = &self.layer.tracked().get(key)?.damped;
+        let computed = self.layer.context().compute(key, false)?;
+        let pools = computed.traffic?.pools.into_iter();
+        let pools = pools.filter(|pool| !pool.is_external && pool.is_probed() && !pool.targets.is_empty());
+        let reported = pools.map(|pool| ReportedPool {
+            items: pool.targets.iter().map(|target| target.target.to_item()).collect(),
+            ready_endpoints: damped.get(&pool.name).cloned().unwrap_or_default(),
+            cluster: pool.name,
+        });
+        Some(reported.collect())
+    }
+
+    /// Whether some name of the record could change once a resolver answers for a host name. Until then, what was
+    /// published before is better than what is known now.
+    pub fn awaits_resolver(&self, key: &RecordId) -> bool {
+        self.layer.records().get(key).is_some_and(|state| state.unsettled.is_some())
+    }
+
+    /// True if records wait for a resolver and there is nothing yet that could be answered: no address of a record, and
+    /// nothing that others wrote.
+    pub fn waits_for_addresses(&self) -> bool {
+        !self.layer.waiting().is_empty()
+            && !self.layer.records().values().any(RecordState::has_address)
+            && self.layer.foreign().names().next().is_none()
+            && self.facts.options().zones.iter().all(|zone| zone.static_zone.is_none())
+    }
+
+    /// Returns the host names among the targets in all views, which a resolver must look up.
+    pub fn host_names(&self) -> impl Iterator<Item = &'a Arc<str>> + use<'a> {
+        self.layers.host_names()
+    }
+
+    /// True if a resolver has answered for each of [`Engine::host_names`], even if the answer was that there are no
+    /// addresses.
+    pub fn knows_host_names(&self) -> bool {
+        self.host_names().all(|name| self.layer.model().addresses_of(name) != Lookup::Unread)
+    }
+}

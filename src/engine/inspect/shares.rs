@@ -1,0 +1,113 @@
+//! The levels of a name and the shares of its pools, for the console.
+
+use std::net::IpAddr;
+
+use mcdns_answer::clients::ClientMap;
+use mcdns_dns::OwnerName;
+use mcdns_model::traffic::Pool;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::Inspector;
+use crate::{
+    layer::{Computed, LevelNames},
+    options::EmptyLevels,
+    traffic::{Coverage, Evaluation, is_present},
+};
+
+/// Where the names of one record lead.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct NameRouting {
+    /// The global name, then each region followed by its availability zones. Empty for a host.
+    pub levels: Vec<LevelRouting>,
+    /// The pools at the requested name.
+    pub shares: Vec<PoolSplit>,
+}
+
+/// One level of a record.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct LevelRouting {
+    /// Its DNS name.
+    #[schema(value_type = String)]
+    pub name: OwnerName,
+    /// Absent at the global level.
+    pub region: Option<String>,
+    /// Absent at the global and region levels.
+    pub availability_zone: Option<String>,
+    /// Whether the record has a pool there, in use or not.
+    pub has_pools: bool,
+    /// The pools that answer.
+    pub answering: Vec<String>,
+    /// The target of its CNAME, if no pool answers.
+    #[schema(value_type = Option<String>)]
+    pub falls_back_to: Option<OwnerName>,
+}
+
+/// The percentages of a name's traffic that one pool should get and does get.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct PoolSplit {
+    /// The cluster or external target.
+    pub pool: String,
+    /// If every pool were healthy, and none cordoned or drained.
+    pub wanted: f64,
+    /// In this server's answers.
+    pub actual: f64,
+}
+
+impl Inspector<'_> {
+    /// Returns the levels of the record that answers a name, and the shares at that name for a client.
+    pub fn routing(&self, name: &OwnerName, clients: &ClientMap, client: Option<IpAddr>) -> Option<NameRouting> {
+        let (key, _, coverage) = self.traffic_subject(name)?;
+        let mut computed = self.layer.context().compute(&key, false)?;
+        let evaluation = self.layer.context().take_evaluation(&mut computed);
+        let client = client.map(|address| address.to_canonical());
+        let cluster = client.and_then(|address| clients.cluster_of(address).0).filter(|_| coverage == Coverage::Global);
+        let own = cluster.and_then(|cluster| evaluation.clients.get(cluster)).unwrap_or(&evaluation);
+        let position = client.map(|address| clients.locate(address));
+        let shares = own.wanted_shares(&coverage, position.as_ref());
+        let shares = shares.into_iter().zip(own.actual_shares(&coverage, position.as_ref()));
+        let shares = own
+            .pools
+            .iter()
+            .zip(shares)
+            .filter(|(pool, (_, actual))| *actual > 0.0 || coverage.includes(pool) && is_present(pool));
+        let split = |(pool, (wanted, actual)): (&Pool, _)| PoolSplit { pool: pool.name.to_string(), wanted, actual };
+        Some(NameRouting { levels: self.levels_of(&evaluation, &computed), shares: shares.map(split).collect() })
+    }
+
+    fn levels_of(&self, evaluation: &Evaluation, computed: &Computed) -> Vec<LevelRouting> {
+        let (Some(global), Some(apex)) = (&computed.global, &computed.domain) else { return Vec::new() };
+        let names = LevelNames { prefix: global.strip_suffix(apex).unwrap_or_default(), apex };
+        let level = |name: OwnerName, coverage: Coverage| {
+            let answering: Vec<String> = evaluation.answering(&coverage).into_iter().map(ToString::to_string).collect();
+            let has_pools = evaluation.pools.iter().any(|pool| coverage.includes(pool) && is_present(pool));
+            let (region, availability_zone, above) = match coverage {
+                Coverage::Level { region, availability_zone, above } => {
+                    (Some(region.into()), availability_zone.map(Into::into), Some(above))
+                }
+                _ => (None, None, None),
+            };
+            let falls_back_to =
+                above.filter(|_| answering.is_empty() && self.facts.options().empty_levels == EmptyLevels::Climb);
+            LevelRouting { name, region, availability_zone, has_pools, answering, falls_back_to }
+        };
+        let mut levels = vec![level(global.clone(), Coverage::Global)];
+        for (region, labels) in &self.facts.clusters().levels.regions {
+            let Some(regional) = names.region(region) else { continue };
+            let coverage = |label: Option<&str>, above: &OwnerName| Coverage::Level {
+                region: region.clone(),
+                availability_zone: label.map(Box::from),
+                above: above.clone(),
+            };
+            levels.push(level(regional.clone(), coverage(None, global)));
+            levels.extend(labels.iter().filter_map(|label| {
+                Some(level(names.availability_zone(label, region)?, coverage(Some(label), &regional)))
+            }));
+        }
+        levels
+    }
+}

@@ -1,0 +1,287 @@
+//! What a record's `status` says: the clusters, and conditions with what is missing and why.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, RecordId, ResourceKind,
+    health::Health,
+    steering::{Choice, TargetProblem},
+    traffic::Removal,
+};
+
+use super::Inspector;
+use crate::{
+    adapters::Workload,
+    condition::{RecordCondition, condition},
+    layer::{Computed, Refusal, Wanted, no_names, why_no_targets},
+    options::StatusEntries,
+};
+
+/// Status of a record, in the shape of KubeFed with conditions added.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecordStatus {
+    /// Apex of the Domain of a service record, if there is one.
+    pub domain: Option<String>,
+    /// One entry for each cluster, by name.
+    pub clusters: Vec<ClusterEntry>,
+    /// Accepted, Conflict, Degraded, Ready: always all four.
+    pub conditions: Vec<RecordCondition>,
+}
+
+/// One cluster in a record's status.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterEntry {
+    /// The cluster.
+    pub cluster: ClusterName,
+    /// Load balancers in use; empty if there are none.
+    pub items: Vec<LoadBalancerItem>,
+    /// Region of the cluster; never set for ingress records.
+    pub region: Option<Arc<str>>,
+    /// Availability zones of the cluster; never set for ingress records.
+    pub availability_zones: Vec<Arc<str>>,
+}
+
+/// A reason for Degraded with its messages.
+type Complaint = (&'static str, Vec<String>);
+
+impl Inspector<'_> {
+    /// Status of a record; none if there is no such record.
+    pub fn status_of(&self, key: &RecordId) -> Option<RecordStatus> {
+        let workload = self.layer.model().workload(key)?;
+        let mut computed = self.layer.context().compute_claim(workload, &workload.claim()?, true);
+        let mut by_view = Vec::new();
+        for engine in self.each_view().filter(|engine| engine.layer.is_present(key)) {
+            let Some(own) = engine.layer.context().compute(key, true) else { continue };
+            let named = |one: RecordCondition| RecordCondition { message: engine.with_view_name(one.message), ..one };
+            by_view.push([engine.conflict(key), engine.ready(key, &own)].map(named));
+            // A view keeps its last cluster even if that is unready, and servers that read only the host need it too.
+            let pairs = computed.chosen.contributions.iter_mut().zip(own.chosen.contributions);
+            pairs.filter(|(all, _)| all.items.is_empty()).for_each(|(all, own)| all.items = own.items);
+        }
+        let contributions = computed.chosen.contributions.iter();
+        let clusters = contributions
+            .filter(|one| self.facts.options().status_entries == StatusEntries::All || !one.items.is_empty())
+            .map(|one| {
+                let locality = self.facts.clusters().states.get(&one.cluster).map(|state| &state.locality);
+                let locality = locality.filter(|_| computed.has_levels);
+                ClusterEntry {
+                    cluster: one.cluster.clone(),
+                    items: one.items.clone(),
+                    region: locality.and_then(|locality| locality.written_region.clone()),
+                    availability_zones: locality.map_or_else(Vec::new, |one| one.written_availability_zones.clone()),
+                }
+            })
+            .collect();
+        let accepted = accepted(&computed);
+        let (conflict, ready) = if self.views().is_empty() {
+            (self.conflict(key), self.ready(key, &computed))
+        } else {
+            let hidden = || condition("Ready", false, "NoTargets", "no view has any of its addresses".to_owned());
+            let ready = true_in_any(by_view.iter().map(|[_, ready]| ready))
+                .or_else(|| Some(self.ready(key, &computed)).filter(|ready| !ready.status));
+            let conflict = true_in_any(by_view.iter().map(|[conflict, _]| conflict).filter(|one| one.status));
+            (conflict.unwrap_or_else(no_conflict), ready.unwrap_or_else(hidden))
+        };
+        let degraded = self.degraded(&computed, workload, [&accepted, &conflict]);
+        let conditions = vec![accepted, conflict, degraded, ready];
+        Some(RecordStatus { domain: computed.domain.map(|apex| apex.to_string()), clusters, conditions })
+    }
+
+    fn conflict(&self, key: &RecordId) -> RecordCondition {
+        let taken: Vec<String> =
+            self.conflicts(key).into_iter().map(|(name, winner)| format!("{name} belongs to {winner}")).collect();
+        if taken.is_empty() { no_conflict() } else { condition("Conflict", true, "NameTaken", taken.join("; ")) }
+    }
+
+    /// `kubectl get` shows the reason of this condition, so it repeats those of Accepted and Conflict.
+    fn degraded(
+        &self,
+        computed: &Computed,
+        workload: Workload<'_>,
+        [accepted, conflict]: [&RecordCondition; 2],
+    ) -> RecordCondition {
+        let repeat = |other: &RecordCondition, is_bad: bool| {
+            (other.reason, Vec::from_iter(is_bad.then(|| other.message.clone())))
+        };
+        let complaints: [Complaint; 14] = [
+            // First what is wrong with the record itself: of the rest, its clusters tell.
+            repeat(accepted, !accepted.status),
+            ("HostNameUnresolved", target_problems(computed, true)),
+            ("NameLeftOut", left_out(computed)),
+            (
+                "OutsideZones",
+                self.outside_zones(computed).map(|name| format!("{name} is not in any zone of this server")).collect(),
+            ),
+            repeat(conflict, conflict.status),
+            ("TargetLeftOut", target_problems(computed, false)),
+            ("UnknownCluster", self.unknown(workload)),
+            ("HealthCheckFailing", removed_pools(computed, |removal| *removal == Removal::Failing)),
+            ("ClusterDrained", removed_pools(computed, |removal| matches!(removal, Removal::Drained(_)))),
+            ("ClusterUnready", self.unready(computed)),
+            ("ClusterCordoned", self.cordoned(computed)),
+            ("ClusterUnreadable", self.unreadable(computed, workload.member_kinds())),
+            ("LocalityMissing", if computed.has_levels { self.without_locality(computed) } else { Vec::new() }),
+            ("ClusterUnobserved", unobserved(computed)),
+        ];
+        let messages: Vec<&str> = complaints.iter().flat_map(|(_, messages)| messages).map(String::as_str).collect();
+        match complaints.iter().find(|(_, messages)| !messages.is_empty()) {
+            Some((reason, _)) => condition("Degraded", true, reason, messages.join("; ")),
+            None if computed.used_pools().is_empty() || computed.claims.is_empty() => {
+                condition("Degraded", false, "NoTargets", "nothing is published; see the Ready condition".to_owned())
+            }
+            None => condition("Degraded", false, "Complete", "every cluster is included at all its levels".to_owned()),
+        }
+    }
+
+    /// The record's names for which queries are refused.
+    fn outside_zones<'r>(&'r self, computed: &'r Computed) -> impl Iterator<Item = &'r OwnerName> {
+        computed.claims.iter().map(|claim| &claim.name).filter(|name| self.layer.zones().zone_of(name).is_none())
+    }
+
+    /// Messages about unready clusters that the record is placed in, with what happened to their targets.
+    fn unready(&self, computed: &Computed) -> Vec<String> {
+        let (mut messages, used) = (Vec::new(), computed.used_pools());
+        for one in &computed.chosen.contributions {
+            let Some(state) = self.facts.clusters().states.get(&one.cluster) else { continue };
+            // A cordon matters more than being unready.
+            if one.choice == Choice::NotPlaced || state.health == Health::Ready || state.cordoned {
+                continue;
+            }
+            let then = match one.choice {
+                Choice::KeptInGrace => ", and its last known targets are kept during the grace period",
+                Choice::KeptAllDown => {
+                    ", and its last known targets are kept because every cluster with targets is unready"
+                }
+                Choice::Withdrawn if used.iter().any(|(pool, _)| **pool == one.cluster) => {
+                    ", and its last known targets are kept while they pass their health check"
+                }
+                Choice::Withdrawn => ", and its targets are withdrawn",
+                _ => "",
+            };
+            messages.push(format!("cluster {} is {}{then}", one.cluster, state.health.as_str()));
+        }
+        messages
+    }
+
+    /// Messages about cordoned clusters that the record is placed in.
+    fn cordoned(&self, computed: &Computed) -> Vec<String> {
+        let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
+        let cordoned =
+            placed.filter(|one| self.facts.clusters().states.get(&one.cluster).is_some_and(|state| state.cordoned));
+        cordoned.map(|one| format!("cluster {} is cordoned and excluded from all answers", one.cluster)).collect()
+    }
+
+    /// Messages about clusters that the record is placed in, but where objects that it needs cannot be read.
+    fn unreadable(&self, computed: &Computed, kinds: &[ResourceKind]) -> Vec<String> {
+        let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
+        let told = placed
+            .filter_map(|one| Some((one, self.facts.clusters().states.get(&one.cluster)?.unreadable_for(kinds)?)));
+        told.map(|(one, what)| format!("cluster {}: {what}", one.cluster)).collect()
+    }
+
+    /// Messages about clusters that the record's placement names but the host does not have.
+    fn unknown(&self, workload: Workload<'_>) -> Vec<String> {
+        let unknown = workload.placement().into_iter().flat_map(|placement| self.unknown_clusters(placement.clusters));
+        unknown.map(|cluster| format!("the placement names cluster {cluster}, which does not exist")).collect()
+    }
+
+    fn without_locality(&self, computed: &Computed) -> Vec<String> {
+        let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
+        placed
+            .filter_map(|one| self.facts.clusters().states.get(&one.cluster).map(|state| (one, state)))
+            .flat_map(|(one, state)| {
+                state.locality.missing().into_iter().map(|missing| format!("cluster {}: {missing}", one.cluster))
+            })
+            .collect()
+    }
+
+    /// Ready means computed and served: the record holds a name with addresses.
+    fn ready(&self, key: &RecordId, computed: &Computed) -> RecordCondition {
+        let refused_all = computed.claims.is_empty() && !computed.refusals.is_empty();
+        if !computed.in_force() || refused_all {
+            let cause = computed.refusals.first().map(ToString::to_string).unwrap_or_default();
+            return condition("Ready", false, "NotAccepted", format!("nothing is published: {cause}"));
+        }
+        let state = self.layer.records().get(key);
+        let held = computed.wanted.iter().filter(|(name, wanted)| {
+            matches!(wanted, Wanted::Addresses(_)) && state.is_some_and(|state| self.layer.holds(&state.claimant, name))
+        });
+        let used = computed.used_pools();
+        let (names, clusters) = (held.count(), used.len());
+        let addresses: BTreeSet<_> = used.into_iter().flat_map(|(_, addresses)| addresses).collect();
+        if names == 0 {
+            let message = if clusters == 0 {
+                why_no_targets(computed)
+            } else {
+                no_names(computed).unwrap_or("the record has no remaining DNS name with addresses").to_owned()
+            };
+            return condition("Ready", false, "NoTargets", message);
+        }
+        // Without any zone, the DNSEndpoints for external-dns are all that the installation is for.
+        if !self.layer.zones().list.is_empty() && self.outside_zones(computed).count() == computed.claims.len() {
+            return condition("Ready", false, "OutsideZones", "no host is in a zone of this server".to_owned());
+        }
+        let message =
+            format!("{} in {}", count(addresses.len(), "address", "addresses"), count(clusters, "cluster", "clusters"));
+        condition("Ready", true, "Published", message)
+    }
+}
+
+fn no_conflict() -> RecordCondition {
+    condition("Conflict", false, "NoConflict", "no other object claims this record's DNS names".to_owned())
+}
+
+/// Joins the conditions of one type in several views.
+fn true_in_any<'a>(conditions: impl Iterator<Item = &'a RecordCondition> + Clone) -> Option<RecordCondition> {
+    let messages: Vec<&str> = conditions.clone().map(|one| &*one.message).collect();
+    Some(RecordCondition { message: messages.join("; "), ..*conditions.min_by_key(|one| !one.status)? })
+}
+
+fn accepted(computed: &Computed) -> RecordCondition {
+    let reason = computed.refusals.first().map(|refusal| match refusal {
+        Refusal::DomainMissing { .. } => "DomainMissing",
+        Refusal::TtlOutOfRange { .. } => "TtlOutOfRange",
+        Refusal::NamespaceNotAllowed { .. } => "NamespaceNotAllowed",
+    });
+    match reason {
+        Some(reason) => {
+            let messages: Vec<String> = computed.refusals.iter().map(ToString::to_string).collect();
+            condition("Accepted", false, reason, messages.join("; "))
+        }
+        None => condition("Accepted", true, "Accepted", "the record is accepted".to_owned()),
+    }
+}
+
+/// Messages about host names that are unresolved, or about all other unusable targets.
+fn target_problems(computed: &Computed, unresolved: bool) -> Vec<String> {
+    let problems =
+        computed.chosen.contributions.iter().flat_map(|one| one.problems.iter().map(move |problem| (one, problem)));
+    let problems = problems.filter(|(_, problem)| matches!(problem, TargetProblem::Unresolved(_)) == unresolved);
+    problems.map(|(one, problem)| format!("cluster {}: {problem}", one.cluster)).collect()
+}
+
+/// Messages about the pools that traffic management has removed from the zone's content for some reasons.
+fn removed_pools(computed: &Computed, matches: impl Fn(&Removal) -> bool) -> Vec<String> {
+    let pools = computed.traffic.iter().flat_map(|traffic| traffic.pools.iter().zip(&traffic.published.pools));
+    let removed =
+        pools.filter_map(|(pool, decided)| Some((pool, decided.removal.as_ref().filter(|one| matches(one))?)));
+    removed
+        .map(|(pool, removal)| format!("{} is not in the answers: {}", pool.name, removal.describe(computed.terms)))
+        .collect()
+}
+
+fn left_out(computed: &Computed) -> Vec<String> {
+    let too_large = computed.too_large.iter().map(|(_, one)| one.message.clone());
+    computed.left_out.iter().map(ToString::to_string).chain(too_large).collect()
+}
+
+fn unobserved(computed: &Computed) -> Vec<String> {
+    let unobserved = computed.chosen.contributions.iter().filter(|one| one.choice == Choice::Unobserved);
+    unobserved.map(|one| format!("cluster {} is not observed", one.cluster)).collect()
+}
+
+/// `1 address`, `2 addresses`.
+fn count(number: usize, one: &str, many: &str) -> String {
+    format!("{number} {}", if number == 1 { one } else { many })
+}

@@ -1,0 +1,181 @@
+//! Findings and explanations that compare the views.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ClusterName, Object, ObjectKey, RecordId, ResourceKind, Scope,
+    check::{Diagnostic, Reason, Severity, shorten, suggestion},
+    view::{VIEW_ANNOTATION, ViewNames},
+};
+
+use super::Inspector;
+use crate::{adapters::Workload, layer::Claimant, store::Lookup};
+
+const UNKNOWN_VIEWS: &str = "because its ServiceExport or template, which may confine it, is missing or unread";
+
+impl Inspector<'_> {
+    /// Adds the view of this engine, if any, to a message.
+    pub fn with_view_name(&self, message: String) -> String {
+        match self.view() {
+            Some(view) => format!("{message} (view {})", view.name),
+            None => message,
+        }
+    }
+
+    /// Collects findings from what is served. One that does not hold in every view names its view.
+    pub(super) fn served_findings(&self, find: impl Fn(&Self) -> Vec<Diagnostic>) -> Vec<Diagnostic> {
+        let by_view: Vec<BTreeSet<_>> = self.served().map(|engine| find(&engine).into_iter().collect()).collect();
+        let mut all = Vec::new();
+        for (engine, findings) in self.served().zip(&by_view) {
+            for mut one in findings.iter().cloned() {
+                if !by_view.iter().all(|others| others.contains(&one)) {
+                    one.finding.message = engine.with_view_name(one.finding.message);
+                }
+                all.push(one);
+            }
+        }
+        all
+    }
+
+    /// Returns the findings about views and their annotation.
+    pub(super) fn view_findings(&self) -> Vec<Diagnostic> {
+        if self.views().is_empty() {
+            // An agent only reports the annotation to its servers.
+            return if self.layer.model().reported.is_agent() { Vec::new() } else { self.unknown_view_findings() };
+        }
+        let mut findings = self.served_findings(|engine| {
+            let mut new = Vec::new();
+            for (key, state) in engine.layer.records().iter().filter(|(key, _)| engine.layer.is_present(key)) {
+                let known =
+                    self.layer.records().get(key).map(|state| self.findings_of(state, false)).unwrap_or_default();
+                let own = engine.findings_of(state, true).into_iter();
+                new.extend(own.filter(|one| known.iter().all(|other| other.reason != one.reason)));
+            }
+            new
+        });
+        let engines: Vec<_> = self.each_view().collect();
+        let hidden = |message: String| {
+            let help = format!("compare its addresses and its annotation {VIEW_ANNOTATION} with serve.views");
+            Diagnostic::new(Reason::NotInAnyView, message).with_severity(Severity::Warning).help(help)
+        };
+        for (key, state) in self.layer.records().iter() {
+            if state.has_address() && !engines.iter().any(|engine| engine.layer.is_present(key)) {
+                let origin = self.facts.record_object(key).and_then(|object| object.origin.as_ref());
+                findings.push(hidden("no view has any of its addresses".into()).at_origin(origin).with_subject(key));
+            }
+        }
+        for name in
+            self.layer.foreign().names().filter(|name| !engines.iter().any(|engine| engine.layer.foreign().has(name)))
+        {
+            findings.extend(self.layer.at_entries(name, &hidden(format!("no view has {name}"))));
+        }
+        findings.extend(self.unknown_view_findings());
+        findings.extend(self.member_annotation_findings());
+        findings
+    }
+
+    fn unknown_view_findings(&self) -> Vec<Diagnostic> {
+        let mut annotated: BTreeMap<ObjectKey, (&Object, &ViewNames)> = BTreeMap::new();
+        for one in self.layer.model().workloads().flat_map(Workload::stored_exports) {
+            annotated.extend(one.export.views.as_ref().map(|views| (one.key.clone(), (&*one.object, views))));
+        }
+        let records =
+            self.layer.records().keys().filter_map(|key| Some((key.object_key()?, self.facts.record_object(key)?)));
+        let endpoints = self.layer.model().foreign.iter().filter(|(id, _)| !self.layer.model().is_output(id));
+        for (key, object) in records.chain(endpoints.map(|(id, object)| (id.key(), object))) {
+            annotated.extend(object.views.as_ref().map(|views| (key, (&**object, views))));
+        }
+        let (known, mut findings) = (|| self.views().iter().map(|view| &*view.name), Vec::new());
+        for (key, (object, views)) in annotated {
+            if self.views().is_empty() && !views.is_empty() {
+                let message = "it has no effect without serve.views, so every client gets these names".to_owned();
+                let finding = at_annotation(Reason::IgnoredAnnotation, message, key, object);
+                findings.push(finding.with_severity(Severity::Warning).help("define the views in the settings"));
+                continue;
+            }
+            for name in views.iter().filter(|name| known().all(|other| other != &***name)) {
+                let message = format!("serve.views has no view `{}`", shorten(name));
+                let finding = at_annotation(Reason::InvalidAnnotation, message, key.clone(), object);
+                findings.push(finding.help(suggestion(name, known(), "views")));
+            }
+        }
+        findings
+    }
+
+    /// A server that reads only the host could not see an annotation in a member, so a record object must have its own.
+    fn member_annotation_findings(&self) -> impl Iterator<Item = Diagnostic> {
+        let services = self.layer.model().services.iter().flat_map(|(name, facts)| {
+            let members = facts.shards.iter().filter_map(|(cluster, shard)| Some((cluster, shard.service.as_ref()?)));
+            members.map(move |member| (ResourceKind::Service, name, &facts.record, member))
+        });
+        let ingresses = self.layer.model().ingresses.iter().flat_map(|(name, facts)| {
+            facts.shards.iter().map(move |member| (ResourceKind::Ingress, name, &facts.record, member))
+        });
+        services.chain(ingresses).filter_map(|(kind, name, record, (cluster, object))| {
+            record.as_ref().filter(|record| object.views.is_some() && object.views != record.views)?;
+            let message = format!("it does not confine the names of {}DNSRecord {name}", kind.as_str());
+            let key = kind.key(Scope::Member(cluster.clone()), name);
+            let finding = at_annotation(Reason::IgnoredAnnotation, message, key, object);
+            Some(finding.with_severity(Severity::Warning).help("put the same annotation on that record object"))
+        })
+    }
+
+    /// Says why the objects that ask for a name are missing from views.
+    pub fn view_hints(&self, name: &OwnerName) -> Vec<String> {
+        let mut hints = Vec::new();
+        for (view, engine) in self.views().iter().map(|view| &view.name).zip(self.each_view()) {
+            for key in
+                self.layer.claimants(name).into_iter().map(Claimant::key).filter(|key| !engine.layer.is_present(key))
+            {
+                hints.push(if engine.layer.records().contains_key(&key) {
+                    format!("{key} has no address in view {view}")
+                } else {
+                    let exports = self.layer.model().workload(&key).into_iter().flat_map(Workload::stored_exports);
+                    let own = self.facts.record_object(&key).map(|object| &object.views);
+                    let all = exports.map(|one| &one.export.views).chain(own).flatten();
+                    let listed: BTreeSet<&str> = all.flat_map(|views| views.iter().map(|name| &**name)).collect();
+                    let listed = Vec::from_iter(listed).join(",");
+                    if listed.is_empty() {
+                        format!("{key} is not in view {view}, {UNKNOWN_VIEWS}")
+                    } else {
+                        format!(
+                            "the annotation {VIEW_ANNOTATION} keeps {key} out of view {view}; it lists `{}`",
+                            shorten(&listed)
+                        )
+                    }
+                });
+            }
+            if let Some(endpoints) = self.layer.endpoints_at(name).filter(|_| !engine.layer.foreign().has(name)) {
+                hints.push(format!("its addresses or {VIEW_ANNOTATION} keep {endpoints} out of view {view}"));
+            }
+            if let Some(import) = self.import_at(name).filter(|_| engine.import_at(name).is_none()) {
+                hints.push(format!("{import} has no address in view {view}"));
+            }
+        }
+        hints
+    }
+
+    /// Says why the load balancer of a record in a cluster is not in this engine's view.
+    pub(super) fn why_excluded(&self, record: &RecordId, cluster: &ClusterName) -> Option<String> {
+        let (view, workload) = (&self.view()?.name, self.layer.model().workload(record)?);
+        let stored: Vec<_> = workload.stored_exports().filter(|one| one.export.cluster == *cluster).collect();
+        if !self.layer.model().admits_all(stored.iter().copied()) {
+            if stored.iter().all(|one| one.export.views == Some(ViewNames::default())) {
+                return Some(format!("it is in no view, {UNKNOWN_VIEWS}"));
+            }
+            return Some(format!("the annotation {VIEW_ANNOTATION} keeps it out of view {view}"));
+        }
+        let items = match (stored.first(), workload.export_in(cluster)) {
+            (Some(one), _) => &one.export.addresses,
+            (None, Lookup::Found(export)) => export.addresses,
+            (None, _) => workload.reported_in(cluster)?,
+        };
+        self.layer.model().excludes(items).then(|| format!("none of its addresses is in view {view}"))
+    }
+}
+
+fn at_annotation(reason: Reason, message: String, key: ObjectKey, object: &Object) -> Diagnostic {
+    let finding = Diagnostic::new(reason, message).field(format!("metadata.annotations[{VIEW_ANNOTATION}]"));
+    finding.at_origin(object.origin.as_ref()).with_subject(key)
+}

@@ -1,0 +1,45 @@
+//! Finds discovered wildcards that other hosts hide.
+//!
+//! The wildcard of a route matches every name below it. A DNS wildcard stops at any name that exists, and
+//! `a.b.example.com` makes `b.example.com` exist (RFC 4592 section 2.2.2).
+
+use std::collections::BTreeMap;
+
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{Diagnostic, Reason, Severity};
+
+use super::Inspector;
+
+impl Inspector<'_> {
+    /// Returns a finding for each name without records that a host takes away from a discovered wildcard.
+    pub(super) fn wildcard_findings(&self) -> Vec<Diagnostic> {
+        let hosts = || {
+            let records = self.layer.records().iter().filter(|(_, state)| state.global.is_none());
+            records.flat_map(|(key, state)| state.names_with_addresses().map(move |name| (key, name)))
+        };
+        let wildcards =
+            hosts().filter(|(key, name)| name.is_wildcard() && self.layer.records()[*key].rules.has_deep_wildcards);
+        let wildcards: BTreeMap<OwnerName, _> =
+            wildcards.filter_map(|(key, name)| Some((name.parent()?, (key, name)))).collect();
+        if wildcards.is_empty() {
+            return Vec::new();
+        }
+        let mut hidden = BTreeMap::new();
+        for (_, host) in hosts() {
+            for name in std::iter::successors(host.parent(), OwnerName::parent) {
+                if let Some(wildcard) = name.parent().and_then(|parent| wildcards.get(&parent))
+                    && self.layer.claims().single(&name).next().is_none()
+                {
+                    hidden.entry(name).or_insert((host, *wildcard));
+                }
+            }
+        }
+        let findings = hidden.into_iter().map(|(name, (host, (key, wildcard)))| {
+            let message = format!("{wildcard} does not answer at or below {name}, because {host} exists");
+            let finding = Diagnostic::new(Reason::WildcardHidden, message).with_severity(Severity::Warning);
+            let origin = self.facts.record_object(key).and_then(|object| object.origin.as_ref());
+            finding.at_origin(origin).help(format!("add the hosts {name} and *.{name}")).with_subject(key)
+        });
+        findings.collect()
+    }
+}

@@ -1,0 +1,139 @@
+//! Queries about zones and the names in them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_answer::{Entry, Generation, Zone};
+use mcdns_dns::{OwnerName, RecordType, Rrset, Serial};
+
+use super::Inspector;
+use crate::{
+    update::{NameChange, Update},
+    wire::alias_rrset,
+};
+
+/// What an update has to know about a name.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct UpdateTarget {
+    /// The served RRsets that come from elsewhere, including the SOA.
+    pub fixed: Vec<Rrset>,
+    /// Why updates cannot add a type, for those of the requested types that they cannot add.
+    pub conflicts: BTreeMap<RecordType, String>,
+}
+
+impl<'a> Inspector<'a> {
+    /// Returns a number that rises with every change of a zone.
+    pub fn generation(&self) -> Generation {
+        self.layer.snapshot().generation()
+    }
+
+    /// Apexes of all zones that are served.
+    pub fn apexes(&self) -> impl Iterator<Item = &'a OwnerName> + use<'a> {
+        self.layer.snapshot().zones().map(Zone::apex)
+    }
+
+    /// Serial that a master file gives its zone, if neither a Domain nor dynamic updates make names in it.
+    pub fn static_serial(&self, apex: &OwnerName) -> Option<Serial> {
+        let zone = self.layer.zones().by_apex(apex)?;
+        let zone =
+            (zone.is_presigned || zone.domains.is_empty() && !self.layer.dynamic().has_zone(apex)).then_some(zone)?;
+        Some(zone.static_zone.as_ref()?.soa.serial)
+    }
+
+    /// Name of the Domain that the zone `apex` belongs to (the oldest of several), in the system namespace; none for a
+    /// zone of static records alone.
+    pub fn domain_of(&self, apex: &OwnerName) -> Option<&'a Arc<str>> {
+        self.layer.zones().by_apex(apex)?.domains.first().map(|domain| &domain.name)
+    }
+
+    /// Apex of the zone of this Domain in the system namespace; none if there is no such Domain, or if an older one has
+    /// the same apex.
+    pub fn apex_of(&self, domain: &str) -> Option<&'a OwnerName> {
+        let apex = &self.layer.zones().domain(domain)?.apex;
+        self.domain_of(apex).is_some_and(|oldest| **oldest == *domain).then_some(apex)
+    }
+
+    /// Returns what clients see at a name: the RRsets of its entry, or the CNAME of an empty level.
+    pub fn shown(&self, owner: &OwnerName, entry: Option<&Entry>) -> Vec<Rrset> {
+        match entry {
+            Some(entry) if entry.is_withheld() => Vec::new(),
+            Some(entry) if !entry.rrsets.is_empty() => entry.rrsets.clone(),
+            _ => self.implied(owner).into_iter().collect(),
+        }
+    }
+
+    /// The CNAME of an empty level that has no entry of its own.
+    fn implied(&self, owner: &OwnerName) -> Option<Rrset> {
+        let globals = self.layer.context().globals_above(owner);
+        let fallback = globals.iter().find_map(|global| {
+            let family = self.layer.claims().first_family(global.as_wire())?;
+            let ttl = self.layer.records().get(&family.key())?.climb?;
+            Some((global, ttl))
+        });
+        let (global, ttl) = fallback?;
+        if owner.label_count() == global.label_count() + 1 {
+            return Some(alias_rrset(global, ttl));
+        }
+        // An availability zone: its label is the first that the global name does not share.
+        let shared: usize =
+            owner.labels().zip(global.labels()).take_while(|(a, b)| a == b).map(|(label, _)| label.len() + 1).sum();
+        let wire = owner.as_wire();
+        let behind = shared + 1 + usize::from(wire[shared]);
+        let region = OwnerName::from_wire(&[&wire[..shared], &wire[behind..]].concat()).ok()?;
+        Some(alias_rrset(&region, ttl))
+    }
+
+    /// Returns the names of static records, of the DNSEndpoints of others and of ServiceImports.
+    pub fn names_without_record(&self) -> impl Iterator<Item = &'a OwnerName> + use<'a> {
+        let static_zones = self.layer.zones().list.iter().filter_map(|zone| zone.static_zone.as_ref());
+        let names = static_zones.flat_map(|zone| zone.names.keys());
+        self.apexes().chain(names).chain(self.layer.foreign().names()).chain(self.facts.default_view_names())
+    }
+
+    /// Describes a name for an update that adds `types` to it. `None` if the name is not in the zone `apex`.
+    pub fn update_target(
+        &self,
+        apex: &OwnerName,
+        name: &OwnerName,
+        types: &BTreeSet<RecordType>,
+    ) -> Option<UpdateTarget> {
+        let zone = self
+            .layer
+            .zones()
+            .zone_of(name)
+            .map(|index| &self.layer.zones().list[index])
+            .filter(|zone| zone.apex == *apex)?;
+        let (layer, served) = (self.layer, self.layer.snapshot().authoritative(apex)?);
+        let dynamic: BTreeSet<_> = layer.dynamic_rrsets(zone, name).map(|rrset| rrset.record_type).collect();
+        let mut fixed = self.shown(name, served.entry(name).as_ref());
+        fixed.retain(|rrset| !dynamic.contains(&rrset.record_type));
+        fixed.extend((name == apex).then(|| served.soa_record().to_rrset()));
+        let conflict = |&record_type| Some((record_type, layer.dynamic_conflict(zone, name, record_type)?));
+        Some(UpdateTarget { fixed, conflicts: types.iter().filter_map(conflict).collect() })
+    }
+
+    /// The names that the latest update has left without addresses in any view. A level that falls back is not one.
+    pub fn names_emptied_by<'u>(&self, update: &'u Update) -> Vec<&'u OwnerName> {
+        let names = self.served().flat_map(|engine| engine.emptied_in_layer(engine.own_part(update)));
+        names.collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    fn emptied_in_layer<'u>(&self, update: &'u Update) -> Vec<&'u OwnerName> {
+        let has_addresses = |entry: Option<&Entry>| {
+            let mut types = entry.into_iter().flat_map(|entry| &entry.rrsets).map(|rrset| rrset.record_type);
+            types.any(|record_type| matches!(record_type, RecordType::A | RecordType::AAAA | RecordType::CNAME))
+        };
+        let falls_back = |change: &NameChange| {
+            let mut globals = self.layer.context().globals_above(&change.owner).into_iter();
+            let zone = self.layer.snapshot().zone(&change.apex);
+            !self.shown(&change.owner, change.after.as_ref()).is_empty()
+                && globals.any(|global| has_addresses(zone.and_then(|zone| zone.entry(&global)).as_ref()))
+        };
+        let emptied = update.changes.iter().filter(|change| {
+            has_addresses(change.before.as_ref()) && !has_addresses(change.after.as_ref()) && !falls_back(change)
+        });
+        emptied.map(|change| &change.owner).collect()
+    }
+}

@@ -1,0 +1,229 @@
+//! Runs each step in the union and in every view.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_answer::{Patch, PatchError, ZonePatch};
+use mcdns_dns::{OwnerName, Soa};
+use mcdns_model::{ClusterName, EndpointId, Observation, RecordId, Scope, Timestamp, view::View};
+
+use super::{
+    Affected, Layer, LayerReader, LayerScope,
+    cluster_set::build_zones,
+    dynamic::{Dynamic, DynamicRecords},
+    events::EventCollector,
+    recompute::{Recomputed, Step},
+    record_state::RecordState,
+    sharing::HostRequesters,
+    target_history::TargetHistory,
+};
+use crate::{
+    facts::{ChangedImports, Facts},
+    guard::{GuardReader, UnusedObjects},
+    small::repack,
+    store::Touched,
+    traffic::{DrainInputs, LayerId, Traffic},
+    update::Update,
+};
+
+/// All layers, and the indices that they have in common.
+#[derive(Debug, Default)]
+pub(crate) struct Layers {
+    /// Has all addresses. It is served only if there are no views.
+    union: Layer,
+    views: Vec<Layer>,
+    /// `serve.views`, in the order of `views`.
+    definitions: Vec<Arc<View>>,
+    signed_zones: BTreeSet<OwnerName>,
+    dynamic: Dynamic,
+    requesters: HostRequesters,
+}
+
+impl Layers {
+    pub(crate) fn set_views(&mut self, definitions: Vec<Arc<View>>) {
+        let layer = |(index, view): (usize, &Arc<View>)| {
+            let scope = LayerScope { id: LayerId::View(index), view: Some(Arc::clone(view)), ..LayerScope::default() };
+            Layer { scope, ..Layer::default() }
+        };
+        self.views = definitions.iter().enumerate().map(layer).collect();
+        self.definitions = definitions;
+    }
+
+    pub(crate) fn add_signed_zones(&mut self, zones: impl IntoIterator<Item = OwnerName>) {
+        self.signed_zones.extend(zones);
+    }
+
+    pub(crate) fn preset_dynamic_records(&mut self, zones: BTreeMap<OwnerName, Arc<DynamicRecords>>) {
+        self.dynamic.zones = zones;
+    }
+
+    pub(crate) fn views(&self) -> &[Arc<View>] {
+        &self.definitions
+    }
+
+    pub(crate) fn target_history(&self) -> &TargetHistory {
+        &self.union.target_history
+    }
+
+    pub(crate) fn read<'a>(&'a self, id: LayerId, facts: &'a Facts, traffic: &'a Traffic) -> LayerReader<'a> {
+        let layer = if let LayerId::View(index) = id { &self.views[index] } else { &self.union };
+        layer.read(facts, traffic, &self.dynamic)
+    }
+
+    pub(crate) fn drain_inputs<'a>(&'a self, facts: &'a Facts) -> DrainInputs<'a> {
+        DrainInputs { facts, model: self.union.scope.model(facts), records: &self.union.records }
+    }
+
+    /// Starts to collect the causes of a step, before any record is recomputed.
+    pub(crate) fn collect_events(&self) -> EventCollector<'_> {
+        EventCollector::new(&self.union)
+    }
+
+    /// Returns the host names among the targets of all layers.
+    pub(crate) fn host_names(&self) -> impl Iterator<Item = &Arc<str>> {
+        let of_views = self.views.iter().flat_map(|layer| layer.host_users.names());
+        let more: BTreeSet<_> = of_views.filter(|host| self.union.host_users.of(host).next().is_none()).collect();
+        self.union.host_users.names().chain(more)
+    }
+
+    /// Returns the records that were computed as held, and whose objects have now returned.
+    pub(crate) fn returned_records(&self, accepted: &[Observation], guard: GuardReader<'_>) -> Vec<RecordId> {
+        let present = accepted.iter().filter(|one| one.object.is_some() && one.key.scope == Scope::Host);
+        let was_held = |key: &RecordId| self.union.records.get(key).is_some_and(|state| state.claimant.is_held());
+        let records = present.filter_map(|one| RecordId::of(&one.key));
+        records.filter(|key| was_held(key) && !guard.is_record_held(key)).collect()
+    }
+
+    /// Returns when the next record stops waiting for a resolver.
+    pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
+        self.views.iter().chain([&self.union]).filter_map(|layer| layer.waits.next_deadline()).min()
+    }
+
+    /// Takes the records that stop waiting for a resolver now.
+    pub(crate) fn take_ended_waits(&mut self, now: Option<Timestamp>) -> Vec<RecordId> {
+        self.all_mut().flat_map(|layer| layer.waits.take_ended(now)).collect()
+    }
+
+    /// Moves all deadlines along with a step of the clock.
+    pub(crate) fn shift(&mut self, millis: i64) {
+        self.all_mut().for_each(|layer| layer.waits.shift(|time| time.0 = time.0.saturating_add(millis)));
+    }
+
+    /// Frees the spare room in the large indices.
+    pub(crate) fn repack(&mut self) {
+        self.all_mut().for_each(|layer| repack(&mut layer.records));
+    }
+
+    /// Builds the zones and computes all records.
+    pub(crate) fn rebuild(&mut self, facts: &Facts, guard: GuardReader<'_>, traffic: &mut Traffic) {
+        self.requesters = HostRequesters::default();
+        self.requesters.update(facts.model().discovered.keys(), facts.model());
+        for key in self.union.records.keys() {
+            traffic.note_record(key, false);
+        }
+        let has_views = !self.views.is_empty();
+        let mut step = Step { facts, guard, traffic, dynamic: &self.dynamic, requesters: &self.requesters, has_views };
+        for layer in [&mut self.union].into_iter().chain(&mut self.views) {
+            layer.scope.zones = build_zones(facts, layer.scope.model(facts), self.signed_zones.clone());
+            layer.rebuild(&mut step);
+        }
+        share_wanted(&mut self.views, self.union.records.iter());
+        self.dynamic.index(&self.union.scope.context(facts, traffic));
+    }
+
+    /// Recomputes the records that depend on `touched` and `clusters`.
+    pub(crate) fn recompute(
+        &mut self,
+        facts: &Facts,
+        guard: GuardReader<'_>,
+        traffic: &mut Traffic,
+        touched: &BTreeSet<Touched>,
+        clusters: &[ClusterName],
+    ) -> Recomputed {
+        let records = touched.iter().filter_map(|one| if let Touched::Record(key) = one { Some(key) } else { None });
+        self.requesters.update(records, facts.model());
+        let has_views = !self.views.is_empty();
+        let mut step = Step { facts, guard, traffic, dynamic: &self.dynamic, requesters: &self.requesters, has_views };
+        let mut all = self.union.recompute(&mut step, touched, clusters);
+        for layer in &mut self.views {
+            // A change of a record in the union may also affect a view in which the record has nothing yet.
+            let touched = touched.iter().cloned().chain(all.records.iter().cloned().map(Touched::Record)).collect();
+            all.add(layer.recompute(&mut step, &touched, clusters));
+        }
+        share_wanted(&mut self.views, all.records.iter().filter_map(|key| self.union.records.get_key_value(key)));
+        all
+    }
+
+    /// Replaces the dynamic records of a zone, and returns the names that differ.
+    pub(crate) fn replace_dynamic_records(
+        &mut self,
+        facts: &Facts,
+        traffic: &Traffic,
+        apex: &OwnerName,
+        records: &Arc<DynamicRecords>,
+    ) -> BTreeSet<OwnerName> {
+        let before = self.dynamic.zones.insert(apex.clone(), Arc::clone(records)).unwrap_or_default();
+        self.dynamic.index(&self.union.scope.context(facts, traffic));
+        before.keys().chain(records.keys()).filter(|name| before.get(*name) != records.get(*name)).cloned().collect()
+    }
+
+    /// Composes the affected names, and applies the differences to all snapshots.
+    pub(crate) fn patch(
+        &mut self,
+        facts: &Facts,
+        traffic: &mut Traffic,
+        affected: Affected,
+        imports: ChangedImports,
+    ) -> Update {
+        let patch = |layer: &mut Layer| layer.patch(facts, traffic, &self.dynamic, affected.clone(), imports.clone());
+        let mut views: Vec<Update> = self.views.iter_mut().map(patch).collect();
+        let mut update = self.union.patch(facts, traffic, &self.dynamic, affected, imports);
+        for part in &mut views {
+            update.host_names_changed |= part.host_names_changed;
+            update.refused.append(&mut part.refused);
+            // A zone has one serial for all views.
+            for apex in part.patch.zones.keys() {
+                update.patch.zones.entry(apex.clone()).or_default();
+            }
+        }
+        Update { views, ..update }
+    }
+
+    /// Sets the SOA of a zone in all snapshots.
+    pub(crate) fn set_soa(&mut self, apex: &OwnerName, soa: Soa) -> Result<(), PatchError> {
+        let zone = ZonePatch { soa: Some(soa), ..ZonePatch::default() };
+        let patch = Patch { zones: BTreeMap::from([(apex.clone(), zone)]), ..Patch::default() };
+        // In place, because a copy of the table of zones for each serial would take quadratic time.
+        self.all_mut().try_for_each(|layer| layer.snapshot.update(&patch))
+    }
+
+    fn all_mut(&mut self) -> impl Iterator<Item = &mut Layer> {
+        [&mut self.union].into_iter().chain(&mut self.views)
+    }
+}
+
+impl UnusedObjects for Layers {
+    fn has_no_claims(&self, record: &RecordId) -> bool {
+        self.union.records.get(record).is_some_and(|state| state.claims.is_empty())
+    }
+
+    fn has_no_names(&self, endpoint: &EndpointId) -> bool {
+        self.union.foreign.has_no_names(endpoint)
+    }
+}
+
+/// Frees the views' own copies of what these records of the union want, if they are equal.
+fn share_wanted<'a>(layers: &mut [Layer], union: impl Iterator<Item = (&'a RecordId, &'a RecordState)>) {
+    if layers.is_empty() {
+        return;
+    }
+    for (key, shared) in union {
+        for layer in &mut *layers {
+            if let Some(own) = layer.records.get_mut(key).filter(|own| own.wanted == shared.wanted) {
+                own.wanted = Arc::clone(&shared.wanted);
+            }
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! Who claims which name, and who gets it.
+//!
+//! A record that exists wins against one whose loss is held, and a record object against a discovered record. Then the
+//! oldest creationTimestamp wins (a missing one is youngest), then namespace, name, kind. The lead of a
+//! [shared host](super::sharing) competes for all its routes and Ingresses.
+//!
+//! In a view, a record without an address there leaves its names to the next record of its namespace that has one.
+//!
+//! A record in force claims every name that its spec gives, published or not. A
+//! service record claims its global name together with all its level names as one *family*, so that a federation of
+//! many levels does not cost a claim for each.
+
+use std::{cmp::Ordering, collections::BTreeSet};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{RecordId, Timestamp};
+
+use super::presence::Presence;
+use crate::{
+    adapters::NameClaim,
+    small::SmallSet,
+    wire::{NameMap, WireKey},
+};
+
+/// A record in the order of precedence.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Claimant {
+    is_held: bool,
+    yields: bool,
+    follows: bool,
+    created: Timestamp,
+    record: RecordId,
+    pub(crate) presence: Presence,
+}
+
+/// All claims.
+#[derive(Debug, Default)]
+pub(crate) struct Claims {
+    single: NameMap<SmallSet<Claimant>>,
+    families: NameMap<SmallSet<Claimant>>,
+    /// Single claims by the global name whose level they would be.
+    beneath: NameMap<SmallSet<OwnerName>>,
+    /// Names that no record can have, by the global name whose level they would be.
+    reserved: NameMap<SmallSet<OwnerName>>,
+}
+
+impl Claimant {
+    pub(super) fn new(record: &RecordId, claim: &NameClaim<'_>, is_held: bool, presence: Presence) -> Self {
+        let created = claim.created.unwrap_or(Timestamp(i64::MAX));
+        Self { is_held, yields: claim.rules.yields, follows: claim.follows, created, record: record.clone(), presence }
+    }
+
+    /// True if its deletion was held when it was computed.
+    pub(super) fn is_held(&self) -> bool {
+        self.is_held
+    }
+
+    pub(crate) fn key(&self) -> RecordId {
+        self.record.clone()
+    }
+}
+
+impl Ord for Claimant {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let rank = |one: &Self| (one.is_held, one.yields, one.follows, one.created);
+        rank(self)
+            .cmp(&rank(other))
+            .then_with(|| self.record.compare_by_name(&other.record))
+            .then(self.presence.cmp(&other.presence))
+    }
+}
+
+impl PartialOrd for Claimant {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Claims {
+    /// Notes that `name`, which would be a level of `globals`, is held by static records or by the zone itself.
+    pub(super) fn add_reserved(&mut self, name: &OwnerName, globals: Vec<OwnerName>) {
+        for global in globals {
+            self.reserved.entry(global).or_default().insert(name.clone());
+        }
+    }
+
+    pub(super) fn add_single(&mut self, name: &OwnerName, globals: Vec<OwnerName>, claimant: &Claimant) {
+        for global in globals {
+            self.beneath.entry(global).or_default().insert(name.clone());
+        }
+        self.single.entry(name.clone()).or_default().insert(claimant.clone());
+    }
+
+    pub(super) fn remove_single(&mut self, name: &OwnerName, globals: &[OwnerName], claimant: &Claimant) {
+        let Some(claimants) = self.single.get_mut(name) else { return };
+        claimants.remove(claimant);
+        if !claimants.is_empty() {
+            return;
+        }
+        self.single.remove(name);
+        for global in globals {
+            if let Some(names) = self.beneath.get_mut(global) {
+                names.remove(name);
+                if names.is_empty() {
+                    self.beneath.remove(global);
+                }
+            }
+        }
+    }
+
+    pub(super) fn add_family(&mut self, global: &OwnerName, claimant: &Claimant) {
+        self.families.entry(global.clone()).or_default().insert(claimant.clone());
+    }
+
+    pub(super) fn remove_family(&mut self, global: &OwnerName, claimant: &Claimant) {
+        if let Some(claimants) = self.families.get_mut(global) {
+            claimants.remove(claimant);
+            if claimants.is_empty() {
+                self.families.remove(global);
+            }
+        }
+    }
+
+    /// Claimants of exactly this name, without families.
+    pub(crate) fn single(&self, name: &OwnerName) -> impl Iterator<Item = &Claimant> {
+        self.single.get(name).into_iter().flatten()
+    }
+
+    /// Families of this global name, oldest first.
+    pub(super) fn families(&self, global: &OwnerName) -> impl Iterator<Item = &Claimant> {
+        self.families.get(global).into_iter().flatten()
+    }
+
+    /// The family that gets this global name (wire format).
+    pub(crate) fn first_family(&self, global: &[u8]) -> Option<&Claimant> {
+        self.families.get(&WireKey(global)).and_then(winner)
+    }
+
+    /// The record that gets this name, unless a family does.
+    pub(super) fn first_single(&self, name: &OwnerName) -> Option<&Claimant> {
+        self.single.get(name).and_then(winner)
+    }
+
+    /// Names that would be levels of this global name, with single claims or reserved.
+    pub(crate) fn beneath(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
+        [self.beneath.get(global), self.reserved.get(global)].into_iter().flatten().flatten()
+    }
+
+    /// Names with more than one claim, in canonical order: single claims with another claim or with a family over them,
+    /// families of one global name, and reserved names that are levels of a family.
+    pub(crate) fn contested(&self) -> BTreeSet<OwnerName> {
+        let many = |map: &NameMap<SmallSet<Claimant>>| -> Vec<OwnerName> {
+            map.iter().filter(|(_, claimants)| claimants.len() > 1).map(|(name, _)| name.clone()).collect()
+        };
+        let mut names: BTreeSet<OwnerName> = many(&self.single).into_iter().chain(many(&self.families)).collect();
+        names.extend(self.single.keys().filter(|name| self.families.contains_key(*name)).cloned());
+        for (global, beneath) in self.beneath.iter().chain(&self.reserved) {
+            if self.families.contains_key(global) {
+                names.extend(beneath.into_iter().cloned());
+            }
+        }
+        names
+    }
+}
+
+fn winner(claimants: &SmallSet<Claimant>) -> Option<&Claimant> {
+    let first = claimants.first()?;
+    if first.presence == Presence::Present {
+        return Some(first);
+    }
+    let siblings = claimants.into_iter().filter(|one| one.record.name.namespace == first.record.name.namespace);
+    siblings.min_by_key(|one| one.presence)
+}

@@ -1,0 +1,105 @@
+//! The zone of `sources.clusterSet`.
+//!
+//! The imports of the default cluster are ordinary zone content, so serials, transfers and publishers need nothing
+//! special. Those of every other cluster become one of the zone's [`Views`]. The zone exists only once the default
+//! cluster has been read: an empty one would deny every name, and secondaries would transfer it.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_answer::{Entry, ViewState, Views, ZonePatch};
+use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl};
+use mcdns_model::{ClusterName, NamespacedName, discovery::ClusterSetOptions};
+
+use super::{Affected, Context, Layer, zones::Zones};
+use crate::{
+    facts::{ChangedImports, Facts},
+    options::{ZoneOptions, default_soa},
+    store::ViewedModel,
+    traffic::Traffic,
+};
+
+/// The version of the DNS specification, as TXT data.
+const VERSION: &[u8] = b"\x051.0.0";
+
+const VERSION_TTL: Ttl = 28_800;
+
+/// Builds all zones, including that of the cluster set.
+pub(super) fn build_zones(facts: &Facts, model: ViewedModel<'_>, signed: BTreeSet<OwnerName>) -> Zones {
+    let Some(ClusterSetOptions { zone: apex, .. }) = facts.cluster_set() else {
+        return Zones::build(model, facts.options(), &facts.clusters().levels, signed, None);
+    };
+    let mut options = facts.options().clone();
+    let position = options.zones.iter().position(|zone| zone.apex == *apex);
+    let mut zone = position.map_or_else(|| ZoneOptions::new(apex.clone()), |at| options.zones.remove(at));
+    zone.is_lost |= !facts.has_default_view();
+    options.zones.push(zone);
+    let mut zones = Zones::build(model, &options, &facts.clusters().levels, signed, Some(apex));
+    if let Some(zone) = zones.list.iter_mut().find(|zone| zone.apex == *apex && zone.domains.is_empty()) {
+        zone.is_cluster_set = true;
+        let configured = position.and_then(|at| facts.options().zones[at].soa.negative_ttl);
+        zone.soa.negative_ttl = configured.unwrap_or(ClusterSetOptions::TTL);
+        let version = vec![Rrset::new(RecordType::TXT, VERSION_TTL, vec![VERSION.into()])];
+        zone.generated.extend(apex.child(b"dns-version").ok().map(|name| (name, version)));
+    }
+    zones
+}
+
+impl Layer {
+    /// Brings the views up to date, and adds the names that have changed in the default one to `affected`.
+    pub(super) fn update_views(
+        &mut self,
+        facts: &Facts,
+        traffic: &Traffic,
+        affected: &mut Affected,
+        changed: ChangedImports,
+    ) {
+        let Some(ClusterSetOptions { zone: apex, cluster: default }) = facts.cluster_set().cloned() else { return };
+        let mut views = self.cluster_views.take().unwrap_or_else(|| {
+            let soa = Soa { negative_ttl: ClusterSetOptions::TTL, ..default_soa(&apex, apex.clone()) };
+            Arc::new(Views::new(&apex, &soa))
+        });
+        for (cluster, names) in changed {
+            if cluster == default {
+                if let Affected::Names(affected) = affected {
+                    affected.extend(names);
+                }
+                continue;
+            }
+            let state = match facts.clusters().states.get(&cluster) {
+                Some(_) if facts.has_read_imports(&cluster) => ViewState::Own,
+                Some(_) => ViewState::Unread,
+                None => ViewState::Default,
+            };
+            let entry =
+                |name: &OwnerName| Some(Entry::fixed(self.scope.context(facts, traffic).imported(&cluster, name)?.1));
+            let names = names.iter().map(|name| (name.clone(), entry(name))).collect();
+            Arc::make_mut(&mut views).change(cluster, state, &ZonePatch { names, ..ZonePatch::default() });
+        }
+        self.cluster_views = Some(views);
+    }
+
+    /// Returns the apex of the cluster set, with its views unless a Domain has that zone.
+    pub(super) fn served_views(&self, facts: &Facts) -> Option<(OwnerName, Option<Arc<Views>>)> {
+        let zone = self.scope.zones.by_apex(&facts.cluster_set()?.zone)?;
+        Some((zone.apex.clone(), self.cluster_views.clone().filter(|_| zone.is_cluster_set)))
+    }
+}
+
+impl Context<'_> {
+    /// Returns the import that gives a name in the default view, and its RRsets there.
+    pub(crate) fn imported_by_default(&self, name: &OwnerName) -> Option<(NamespacedName, Vec<Rrset>)> {
+        let (options, zones) = (self.facts.discovery().options.cluster_set.as_ref()?, self.zones);
+        zones.list[zones.zone_of(name)?].is_cluster_set.then(|| self.imported(&options.cluster, name))?
+    }
+
+    pub(crate) fn imported(&self, cluster: &ClusterName, name: &OwnerName) -> Option<(NamespacedName, Vec<Rrset>)> {
+        let import = self.facts.discovery().options.cluster_set.as_ref()?.import_of(name)?;
+        let (model, names) = (self.model, self.facts.discovery().imports.get(cluster, &import)?);
+        let rrsets: Vec<_> = names.get(name)?.iter().filter_map(|rrset| model.narrow(rrset.clone())).collect();
+        let addresses =
+            names.values().flatten().filter(|one| matches!(one.record_type, RecordType::A | RecordType::AAAA));
+        let is_in_view = model.view.is_none()
+            || !rrsets.is_empty() && addresses.flat_map(Rrset::data).any(|data| model.has_encoded(data));
+        (is_in_view && self.zones.admit(&import.namespace, name).is_ok()).then_some((import, rrsets))
+    }
+}

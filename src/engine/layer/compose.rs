@@ -1,0 +1,241 @@
+//! What an owner name holds, decided among all who claim it.
+//!
+//! A name is shared by type, in [`Slot`]s. In order of precedence, these are filled by static records, the zone itself
+//! (NS, addresses of its servers, delegations), the record that gets the name, foreign DNSEndpoints, and dynamic
+//! updates.
+
+use std::fmt;
+
+use mcdns_answer::Entry;
+use mcdns_dns::{OwnerName, RecordType, Rrset};
+use mcdns_model::check::Reason;
+
+use super::{LayerReader, claims::Claimant, compute::Wanted, presence::Presence, zones::ZoneInfo};
+
+/// The part of a name that has one owner.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Slot {
+    /// All of it, for a CNAME or a delegation.
+    Name,
+    /// A and AAAA, which must lead to the same service.
+    Addresses,
+    /// Any other type.
+    Type(RecordType),
+}
+
+impl Slot {
+    pub(super) fn of(record_type: RecordType) -> Self {
+        match record_type {
+            RecordType::CNAME => Self::Name,
+            RecordType::A | RecordType::AAAA => Self::Addresses,
+            other => Self::Type(other),
+        }
+    }
+
+    /// True if the two cannot have different owners.
+    pub(super) fn excludes(self, other: Self) -> bool {
+        self == other || self == Self::Name || other == Self::Name
+    }
+}
+
+/// What occupies a slot ahead of DNSEndpoints.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Holder<'a> {
+    Zone,
+    Record(&'a Claimant),
+}
+
+impl Holder<'_> {
+    /// Whether it is a record without an address in the view.
+    pub(super) fn is_absent(self) -> bool {
+        matches!(self, Self::Record(claimant) if claimant.presence != Presence::Present)
+    }
+
+    /// Whether it leaves its slot to the DNSEndpoints of a namespace.
+    pub(super) fn yields_to(self, namespace: &str) -> bool {
+        self.is_absent() && matches!(self, Self::Record(claimant) if *claimant.key().name.namespace == *namespace)
+    }
+
+    /// The reason of a finding about a name that this holds.
+    pub(super) fn reason(self) -> Reason {
+        if matches!(self, Self::Zone) { Reason::NameReserved } else { Reason::NameClaimed }
+    }
+}
+
+impl fmt::Display for Holder<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Zone => f.write_str("static records or the zone itself"),
+            Self::Record(claimant) => claimant.key().fmt(f),
+        }
+    }
+}
+
+/// Who a name goes to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Winner<'a> {
+    /// A record that claims exactly this name.
+    Single(&'a Claimant),
+    /// A service record that has the name as its global name or one of its levels.
+    Family(&'a Claimant),
+}
+
+impl<'a> Winner<'a> {
+    pub(crate) fn claimant(&self) -> &'a Claimant {
+        match self {
+            Self::Single(claimant) | Self::Family(claimant) => claimant,
+        }
+    }
+}
+
+impl<'a> LayerReader<'a> {
+    /// Who gets `name` among the records.
+    pub(crate) fn winner(&self, name: &OwnerName) -> Option<Winner<'a>> {
+        let single = self.layer.claims.first_single(name);
+        let mut family = self.layer.claims.first_family(name.as_wire());
+        self.context.each_global_above(name.as_wire(), |global| {
+            let other = self.layer.claims.first_family(global);
+            family = [family, other].into_iter().flatten().min();
+        });
+        match (single, family) {
+            (Some(single), Some(family)) if family < single => Some(Winner::Family(family)),
+            (Some(single), _) => Some(Winner::Single(single)),
+            (None, family) => family.map(Winner::Family),
+        }
+    }
+
+    /// True if static records or the zone itself keep the record that claims `name` from having it. If no record
+    /// claims it, true if they have any data there other than the NS of an apex.
+    pub(crate) fn is_reserved(&self, name: &OwnerName) -> bool {
+        let Some(zone) = self.context.zones.zone_of(name) else { return false };
+        let zone = &self.context.zones.list[zone];
+        let own = own_rrsets(zone, name);
+        let mut slots = own_slots(zone, name, &own);
+        match (!own.is_empty()).then(|| self.winner(name)).flatten() {
+            Some(winner) => slots.any(|slot| slot.excludes(self.slot(name, &winner))),
+            None => slots.any(|slot| slot != Slot::Type(RecordType::NS)),
+        }
+    }
+
+    /// The slots of `name` that DNSEndpoints cannot have.
+    pub(super) fn taken(&self, name: &OwnerName) -> Vec<(Slot, Holder<'a>)> {
+        let Some(zone) = self.context.zones.zone_of(name) else { return Vec::new() };
+        let zone = &self.context.zones.list[zone];
+        let mut taken: Vec<_> =
+            own_slots(zone, name, &own_rrsets(zone, name)).map(|slot| (slot, Holder::Zone)).collect();
+        let winner = self.winner(name).filter(|_| !self.is_reserved(name));
+        taken.extend(winner.map(|winner| (self.slot(name, &winner), Holder::Record(winner.claimant()))));
+        taken
+    }
+
+    /// What the record that gets `name` needs of it, with or without targets. A level needs all of its name only while
+    /// it falls back.
+    fn slot(&self, name: &OwnerName, winner: &Winner<'_>) -> Slot {
+        let Some(state) = self.layer.records.get(&winner.claimant().key()) else { return Slot::Addresses };
+        match state.wanted(name) {
+            Some(Wanted::Climb(_) | Wanted::Prefix(_)) => Slot::Name,
+            None if state.climb.is_some() && state.global.as_ref() != Some(name) => Slot::Name,
+            Some(Wanted::Addresses(_)) | None => Slot::Addresses,
+        }
+    }
+
+    /// The entry of `name` in `zone`; none if it has none there.
+    pub(crate) fn compose(&self, zone: usize, name: &OwnerName) -> Option<Entry> {
+        let zone_index = zone;
+        let zone = &self.context.zones.list[zone];
+        let mut rrsets = own_rrsets(zone, name);
+        if zone.is_presigned || self.context.zones.zone_of(name) != Some(zone_index) {
+            // Below the apex of a child zone the parent holds its delegation and glue, and nothing else.
+            // Nothing may be added to a signed master file.
+            return (!rrsets.is_empty()).then(|| Entry::fixed(rrsets));
+        }
+        if zone.is_cluster_set && rrsets.is_empty() {
+            return Some(Entry::fixed(self.context.imported_by_default(name)?.1));
+        }
+        let family = self.layer.claims.first_family(name.as_wire());
+        let climb = family.and_then(|claimant| self.layer.records.get(&claimant.key())).and_then(|state| state.climb);
+        let mut withheld = false;
+        if let Some(winner) = self.winner(name).filter(|_| rrsets.is_empty() || !self.is_reserved(name)) {
+            let wanted = self.wanted(name, winner.claimant());
+            withheld = wanted.is_empty() && self.would_climb(name, &winner);
+            rrsets.extend(wanted);
+        }
+        rrsets.extend(self.foreign_rrsets(name));
+        let address = |rrset: &Rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA);
+        if *name == zone.apex && !rrsets.iter().any(address) {
+            rrsets.extend(zone.apex_addresses.iter().cloned());
+        }
+        rrsets.extend(self.dynamic_rrsets(zone, name).cloned());
+        let entry = Entry { climb, ..Entry::fixed(rrsets) };
+        (withheld || !entry.is_withheld()).then_some(entry)
+    }
+
+    /// What the record that gets the name wants there now.
+    fn wanted(&self, name: &OwnerName, claimant: &Claimant) -> Vec<Rrset> {
+        let Some(state) = self.layer.records.get(&claimant.key()) else { return Vec::new() };
+        match state.wanted(name) {
+            Some(Wanted::Addresses(rrsets)) => rrsets.clone(),
+            Some(Wanted::Climb(alias)) => vec![alias.clone()],
+            Some(Wanted::Prefix(alias)) if self.holds_global(claimant) => vec![alias.clone()],
+            Some(Wanted::Prefix(_)) | None => Vec::new(),
+        }
+    }
+
+    /// True if the service record has addresses at its global name.
+    pub(crate) fn holds_global(&self, claimant: &Claimant) -> bool {
+        let Some(state) = self.layer.records.get(&claimant.key()) else { return false };
+        let Some(global) = &state.global else { return false };
+        matches!(state.wanted(global), Some(Wanted::Addresses(_))) && self.holds(claimant, global)
+    }
+
+    /// True if `claimant` gets `name`.
+    pub(crate) fn holds(&self, claimant: &Claimant, name: &OwnerName) -> bool {
+        !self.is_reserved(name) && self.winner(name).is_some_and(|winner| winner.claimant() == claimant)
+    }
+
+    /// True if the name is a level that climbs unless it has an entry of its own.
+    fn would_climb(&self, name: &OwnerName, winner: &Winner<'_>) -> bool {
+        if matches!(winner, Winner::Family(_)) {
+            return false;
+        }
+        let mut climbs = false;
+        self.context.each_global_above(name.as_wire(), |global| {
+            let family =
+                self.layer.claims.first_family(global).and_then(|family| self.layer.records.get(&family.key()));
+            climbs |= family.is_some_and(|state| state.climb.is_some());
+        });
+        climbs
+    }
+}
+
+/// What the zone itself holds at a name: static records first.
+fn own_rrsets(zone: &ZoneInfo, name: &OwnerName) -> Vec<Rrset> {
+    let fixed = zone.static_zone.as_ref().and_then(|static_zone| static_zone.names.get(name));
+    let generated = zone.generated.get(name).filter(|_| !zone.is_presigned);
+    match (fixed, generated) {
+        (Some(fixed), Some(generated)) if *name == zone.apex => {
+            // Static records at the apex replace the generated NS only if they bring NS of their own, and
+            // settings that name the servers come before both.
+            let set = zone.has_configured_servers;
+            let has_servers = fixed.iter().any(|rrset| rrset.record_type == RecordType::NS);
+            let keep_fixed = |rrset: &&Rrset| !(set && rrset.record_type == RecordType::NS);
+            let mut rrsets: Vec<Rrset> = fixed.iter().filter(keep_fixed).cloned().collect();
+            if set || !has_servers {
+                rrsets.extend(generated.iter().cloned());
+            }
+            rrsets
+        }
+        (Some(fixed), _) => fixed.clone(),
+        (None, Some(generated)) => generated.clone(),
+        (None, None) => Vec::new(),
+    }
+}
+
+/// The slots that the RRsets of the zone itself occupy at `name`.
+fn own_slots<'r>(zone: &ZoneInfo, name: &OwnerName, own: &'r [Rrset]) -> impl Iterator<Item = Slot> + use<'r> {
+    let is_apex = *name == zone.apex;
+    own.iter().map(move |rrset| match rrset.record_type {
+        RecordType::NS if !is_apex => Slot::Name,
+        record_type => Slot::of(record_type),
+    })
+}

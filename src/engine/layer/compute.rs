@@ -1,0 +1,417 @@
+//! One record on its own: what it claims, what it wants at each name, and what is wrong with it.
+//!
+//! Nothing here looks at other records; who gets a name that several want is decided in [`compose`](super::compose).
+//! The names of a service record (KubeFed, with `first` = `externalName` or the record's name):
+//!
+//! ```text
+//!   global             first.namespace.domain-ref.svc.                         domain
+//!   region             first.namespace.domain-ref.svc.                 region. domain
+//!   availability zone  first.namespace.domain-ref.svc.availability-zone.region.domain
+//!   prefix             dnsPrefix.domain                                   CNAME to the global name
+//! ```
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    net::IpAddr,
+    sync::Arc,
+};
+
+use mcdns_dns::{OwnerName, Rrset, Ttl};
+use mcdns_model::{
+    ClusterName, NamespacedName, RecordId, Resource,
+    check::{
+        Reason,
+        mistakes::{Mistake, too_large},
+    },
+    steering::{Chosen, Terms},
+};
+
+use super::{
+    Context,
+    levels::LevelNames,
+    presence::Presence,
+    zones::{Denial, DomainInfo},
+};
+use crate::{
+    adapters::{NameClaim, NameTemplate, Names, Workload},
+    options::{DEFAULT_TTL, EmptyLevels},
+    traffic::Evaluation,
+    wire::{address_rrsets, alias_rrset},
+};
+
+/// Largest TTL (RFC 2181 section 8).
+const MAX_TTL: i64 = 2_147_483_647;
+
+/// Why a record, or one name of it, is not accepted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// The Domain that it refers to does not exist, or is ignored because this, its `domain`, is no valid name.
+    DomainMissing { domain_ref: Arc<str>, invalid: Option<String> },
+    /// `recordTTL` is out of range.
+    TtlOutOfRange { ttl: i64 },
+    /// The Domain does not let the namespace claim names; with the name, or all names of the record.
+    NamespaceNotAllowed { name: Option<OwnerName>, denial: Denial },
+}
+
+/// A name that the record gives but cannot have.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct LeftOut {
+    pub(crate) name: String,
+    pub(crate) field: &'static str,
+    pub(crate) reason: Reason,
+    pub(crate) why: String,
+}
+
+impl fmt::Display for LeftOut {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = if self.name.is_empty() { "an empty name" } else { &self.name };
+        write!(f, "{name} is omitted: {}", self.why)
+    }
+}
+
+/// What a record wants at one of its names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Wanted {
+    /// Addresses.
+    Addresses(Vec<Rrset>),
+    /// An empty level that is an entry of its own: CNAME to the level above.
+    Climb(Rrset),
+    /// CNAME to the record's own global name, as long as the record has addresses there.
+    Prefix(Rrset),
+}
+
+/// A name that the record claims.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Claim {
+    pub(crate) name: OwnerName,
+    /// True for a global name whose level names are claimed with it.
+    pub(crate) family: bool,
+}
+
+/// All that follows from one record and its clusters.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Computed {
+    pub(crate) refusals: Vec<Refusal>,
+    /// The terms of its messages.
+    pub(crate) terms: Terms,
+    /// Whether the claim asks for region and availability-zone names.
+    pub(crate) has_levels: bool,
+    /// Apex of the Domain of a service record.
+    pub(crate) domain: Option<OwnerName>,
+    /// Global name of a service record in force.
+    pub(crate) global: Option<OwnerName>,
+    /// Set on a family: TTL of the CNAMEs of its empty levels.
+    pub(crate) climb: Option<Ttl>,
+    pub(crate) ttl: Ttl,
+    /// The TTL before a drain has lowered it.
+    pub(crate) undrained_ttl: Ttl,
+    pub(crate) claims: Vec<Claim>,
+    /// Sorted by name.
+    pub(crate) wanted: BTreeMap<OwnerName, Wanted>,
+    pub(crate) left_out: Vec<LeftOut>,
+    /// RRsets that are omitted because no message can carry them.
+    pub(crate) too_large: Vec<(OwnerName, Mistake)>,
+    /// Names that the namespace may not claim or their zone cannot have.
+    removed: BTreeSet<OwnerName>,
+    /// The choice among clusters without a policy or a drain.
+    pub(crate) chosen: Chosen,
+    pub(crate) presence: Presence,
+    /// Set if a policy or a drain applies; it then decides the addresses.
+    pub(crate) traffic: Option<Box<Evaluation>>,
+}
+
+impl Computed {
+    /// True if the record is in force: it may claim names.
+    pub(crate) fn in_force(&self) -> bool {
+        self.refusals.iter().all(|refusal| matches!(refusal, Refusal::NamespaceNotAllowed { name: Some(_), .. }))
+    }
+
+    /// Whether a name that the record asks for was not admitted.
+    pub(super) fn is_removed(&self, name: &OwnerName) -> bool {
+        self.removed.contains(name)
+    }
+
+    /// Whether the record wants addresses at a name.
+    pub(super) fn has_addresses_at(&self, name: &OwnerName) -> bool {
+        matches!(self.wanted.get(name), Some(Wanted::Addresses(_)))
+    }
+
+    /// Returns the clusters and external targets in use at any name, each with its addresses.
+    pub(crate) fn used_pools(&self) -> Vec<(&ClusterName, &BTreeSet<IpAddr>)> {
+        let Some(traffic) = &self.traffic else {
+            let used = self.chosen.contributions.iter().filter(|one| one.choice.is_used());
+            return used.map(|one| (&one.cluster, &one.addresses)).collect();
+        };
+        let pools = traffic.pools.iter().zip(&traffic.published.pools);
+        let used =
+            pools.filter(|(_, decided)| if self.has_levels { decided.is_in_levels() } else { decided.is_live() });
+        used.map(|(pool, decided)| (&pool.name, &decided.addresses)).collect()
+    }
+}
+
+impl Context<'_> {
+    /// Computes a record; none if there is no such record. With `all_clusters`, clusters that have nothing for the
+    /// record are among the contributions too (for its status); the names are the same.
+    pub(crate) fn compute(&self, key: &RecordId, all_clusters: bool) -> Option<Computed> {
+        let workload = self.model.workload(key)?;
+        Some(self.compute_claim(workload, &workload.claim()?, all_clusters))
+    }
+
+    /// Like `compute`, for a claim that has already been looked up.
+    pub(crate) fn compute_claim(&self, workload: Workload<'_>, claim: &NameClaim<'_>, all_clusters: bool) -> Computed {
+        let chosen = self.evaluator().choose_targets(workload, all_clusters);
+        let traffic = self.evaluator().evaluate(workload, claim, &chosen).map(Box::new);
+        let mut computed = Computed { chosen, traffic, terms: claim.rules.terms, ..Computed::default() };
+        computed.presence = self.presence(workload, &computed);
+        match claim.names {
+            Names::Levels(template) => self.compute_levels(claim, template, computed),
+            Names::Hosts(hosts) => self.compute_hosts(claim, hosts, computed),
+        }
+    }
+
+    fn compute_levels(&self, claim: &NameClaim<'_>, template: NameTemplate<'_>, mut computed: Computed) -> Computed {
+        computed.has_levels = true;
+        let domain = self.zones.domain(template.domain_ref);
+        computed.domain = domain.map(|domain| domain.apex.clone());
+        match domain {
+            None => {
+                let key = NamespacedName::new(&self.facts.options().system_namespace, template.domain_ref);
+                let invalid = self.model.domains.get(&key).and_then(|object| match &object.resource {
+                    Resource::Domain(fact) => Some(fact.domain.clone()),
+                    _ => None,
+                });
+                computed.refusals.push(Refusal::DomainMissing { domain_ref: template.domain_ref.clone(), invalid });
+            }
+            Some(domain) => {
+                let refused = self.zones.admit_namespace(claim.namespace, &domain.apex).err();
+                computed.refusals.extend(refused.map(|denial| Refusal::NamespaceNotAllowed { name: None, denial }));
+            }
+        }
+        computed.take_ttl(claim.ttl, self.policy_ttl(&computed));
+        if let (Some(domain), true) = (domain, computed.in_force()) {
+            self.level_names(claim, template, domain, &mut computed);
+        }
+        computed
+    }
+
+    /// Fills in claims and wanted names of a service record in force.
+    fn level_names(
+        &self,
+        claim: &NameClaim<'_>,
+        template: NameTemplate<'_>,
+        domain: &DomainInfo,
+        computed: &mut Computed,
+    ) {
+        let prefix = format!("{}.{}.{}.svc", template.service, claim.namespace, template.domain_ref);
+        let parsed = OwnerName::parse_host(&prefix, false).map_err(|error| error.to_string()).and_then(|prefix| {
+            let labels = prefix.as_wire()[..prefix.as_wire().len() - 1].to_vec();
+            let global = domain.apex.prepend_wire(&labels).map_err(|error| error.to_string())?;
+            Ok((labels, global))
+        });
+        let field = claim.names_field;
+        let (prefix, global) = match parsed {
+            Ok(parsed) => parsed,
+            Err(why) => {
+                let name = format!("{prefix}.{} and all its levels", domain.apex);
+                computed.left_out.push(LeftOut { name, field, reason: Reason::InvalidName, why });
+                return;
+            }
+        };
+        let ttl = computed.ttl;
+        let levels = LevelNames { prefix: &prefix, apex: &domain.apex };
+        computed.global = Some(global.clone());
+        let addresses = self
+            .managed_addresses(computed)
+            .unwrap_or_else(|| self.addresses_by_level(&computed.chosen, &levels, &global));
+        let expanded = self.zones.by_apex(&domain.apex).is_some_and(|zone| zone.expanded);
+        // A fallback would reveal a service of another view.
+        let climbs = self.facts.options().empty_levels == EmptyLevels::Climb && computed.presence == Presence::Present;
+        computed.claims.push(Claim { name: global.clone(), family: !expanded });
+        for (name, addresses) in &addresses {
+            computed.wanted.insert(name.clone(), Wanted::Addresses(address_rrsets(addresses, ttl)));
+        }
+        if expanded {
+            for (name, above) in levels.all(&self.facts.clusters().levels, &global) {
+                computed.claims.push(Claim { name: name.clone(), family: false });
+                if climbs && !addresses.contains_key(&name) {
+                    computed.wanted.insert(name, Wanted::Climb(alias_rrset(&above, ttl)));
+                }
+            }
+        } else if climbs {
+            computed.climb = Some(ttl);
+        }
+        for name in levels.too_long(&self.facts.clusters().levels) {
+            computed.left_out.push(LeftOut {
+                name,
+                field,
+                reason: Reason::InvalidName,
+                why: "the name has more than 253 characters".to_owned(),
+            });
+        }
+        if let Some(alias) = template.alias {
+            self.prefix_name(alias, domain, &global, computed);
+        }
+        self.admit_names(claim, computed);
+    }
+
+    /// The CNAME that `dnsPrefix` asks for; if its name is also a level of the record, the level keeps it.
+    fn prefix_name(&self, alias: &str, domain: &DomainInfo, global: &OwnerName, computed: &mut Computed) {
+        let text = format!("{alias}.{}", domain.apex);
+        match OwnerName::parse_host(&text, false) {
+            Ok(name) => {
+                let own_level = name == *global
+                    || computed.claims.iter().any(|claim| claim.name == name)
+                    || self.globals_above(&name).iter().any(|above| above == global);
+                if !own_level {
+                    computed.claims.push(Claim { name: name.clone(), family: false });
+                    computed.wanted.insert(name, Wanted::Prefix(alias_rrset(global, computed.ttl)));
+                }
+            }
+            Err(error) => {
+                computed.left_out.push(LeftOut {
+                    name: text,
+                    field: "spec.dnsPrefix",
+                    reason: Reason::InvalidName,
+                    why: error.to_string(),
+                });
+            }
+        }
+    }
+
+    /// Addresses by name, if a policy or a drain decides them.
+    fn managed_addresses(&self, computed: &Computed) -> Option<BTreeMap<OwnerName, BTreeSet<IpAddr>>> {
+        let names = self.published_targets(computed.traffic.as_ref()?, computed).into_iter();
+        Some(names.map(|(name, targets)| (name, targets.into_iter().flat_map(|one| one.addresses).collect())).collect())
+    }
+
+    /// Addresses by name: global, region and each availability zone of every cluster in use.
+    fn addresses_by_level(
+        &self,
+        chosen: &Chosen,
+        levels: &LevelNames<'_>,
+        global: &OwnerName,
+    ) -> BTreeMap<OwnerName, BTreeSet<IpAddr>> {
+        let mut addresses: BTreeMap<OwnerName, BTreeSet<IpAddr>> = BTreeMap::new();
+        for contribution in chosen.contributions.iter().filter(|contribution| contribution.choice.is_used()) {
+            let Some(state) = self.facts.clusters().states.get(&contribution.cluster) else { continue };
+            let mut names = vec![global.clone()];
+            if let Some(region) = &state.locality.region {
+                names.extend(levels.region(region));
+                let zones = state.locality.availability_zones.iter();
+                names.extend(zones.filter_map(|label| levels.availability_zone(label, region)));
+            }
+            for name in names {
+                addresses.entry(name).or_default().extend(&contribution.addresses);
+            }
+        }
+        addresses
+    }
+
+    fn compute_hosts(&self, claim: &NameClaim<'_>, hosts: &[String], mut computed: Computed) -> Computed {
+        computed.take_ttl(claim.ttl, self.policy_ttl(&computed));
+        if !computed.in_force() {
+            return computed;
+        }
+        let mut seen = BTreeSet::new();
+        for host in hosts {
+            let name = match OwnerName::parse_host(host, true) {
+                Ok(name) => name,
+                Err(error) => {
+                    let (name, why) = (host.clone(), error.to_string());
+                    computed.left_out.push(LeftOut {
+                        name,
+                        field: claim.names_field,
+                        reason: Reason::InvalidName,
+                        why,
+                    });
+                    continue;
+                }
+            };
+
+            let zone = self.zones.zone_of(&name).map(|index| &self.zones.list[index]);
+            if claim.rules.needs_domain && zone.is_none_or(|zone| zone.domains.is_empty()) {
+                let why = "it is not in the zone of a Domain".to_owned();
+                computed.left_out.push(LeftOut {
+                    name: host.clone(),
+                    field: claim.names_field,
+                    reason: Reason::NameNotAllowed,
+                    why,
+                });
+            } else if seen.insert(name.clone()) {
+                computed.claims.push(Claim { name, family: false });
+            }
+        }
+        let addresses = self.managed_addresses(&computed).unwrap_or_else(|| {
+            let all: BTreeSet<IpAddr> = computed.used_pools().into_iter().flat_map(|(_, all)| all).copied().collect();
+            seen.into_iter().filter(|_| !all.is_empty()).map(|name| (name, all.clone())).collect()
+        });
+        let ttl = computed.ttl;
+        computed
+            .wanted
+            .extend(addresses.into_iter().map(|(name, all)| (name, Wanted::Addresses(address_rrsets(&all, ttl)))));
+        self.admit_names(claim, &mut computed);
+        computed
+    }
+
+    /// Removes the names that the namespace may not claim or their zone cannot have, and RRsets that are too large.
+    fn admit_names(&self, claim: &NameClaim<'_>, computed: &mut Computed) {
+        let mut removed = BTreeMap::new();
+        for name in computed.explicit_names() {
+            let Some(zone) = self.zones.zone_of(name).map(|index| &self.zones.list[index]) else { continue };
+            let alias = matches!(computed.wanted.get(name), Some(Wanted::Climb(_) | Wanted::Prefix(_)));
+            let verdict = self.zones.admit(claim.namespace, name).map(|()| zone.refuses(name, alias));
+            removed.extend(verdict.transpose().map(|why| (name.clone(), why)));
+        }
+        computed.claims.retain(|claim| claim.family || !removed.contains_key(&claim.name));
+        computed.removed = removed.keys().cloned().collect();
+        for (name, why) in removed {
+            let is_prefix = matches!(computed.wanted.remove(&name), Some(Wanted::Prefix(_)));
+            let field = if is_prefix { "spec.dnsPrefix" } else { claim.names_field };
+            match why {
+                Ok(why) => computed.left_out.push(LeftOut {
+                    name: name.to_string(),
+                    field,
+                    reason: Reason::NameNotAllowed,
+                    why,
+                }),
+                Err(denial) => computed.refusals.push(Refusal::NamespaceNotAllowed { name: Some(name), denial }),
+            }
+        }
+        computed.wanted.retain(|name, wanted| {
+            let Wanted::Addresses(rrsets) = wanted else { return true };
+            let oversized = rrsets.extract_if(.., |rrset| !self.zones.fits(name, rrset));
+            computed
+                .too_large
+                .extend(oversized.map(|rrset| (name.clone(), too_large(name, rrset.record_type, rrset.data().len()))));
+            !rrsets.is_empty()
+        });
+    }
+}
+
+impl Computed {
+    /// Names that the record claims one by one, or wants something at.
+    pub(super) fn explicit_names(&self) -> impl Iterator<Item = &OwnerName> {
+        let claimed = self.claims.iter().filter(|claim| !claim.family).map(|claim| &claim.name);
+        claimed.chain(self.wanted.keys())
+    }
+
+    /// Takes the lower of the record's TTL and its policy's. 0 means unset, and a value out of range refuses the record.
+    fn take_ttl(&mut self, written: i64, of_policy: Option<Ttl>) {
+        self.ttl = match Ttl::try_from(written) {
+            Ok(0) => of_policy.unwrap_or(DEFAULT_TTL),
+            Ok(ttl) if written <= MAX_TTL => ttl.min(of_policy.unwrap_or(ttl)),
+            _ => {
+                self.refusals.push(Refusal::TtlOutOfRange { ttl: written });
+                DEFAULT_TTL
+            }
+        };
+        if let Some(limit) = self.chosen.ttl_limit {
+            self.ttl = self.ttl.min(limit);
+        }
+        self.undrained_ttl = self.ttl;
+        if let Some(limit) = self.traffic.as_ref().and_then(|traffic| traffic.ttl_limit) {
+            self.ttl = self.ttl.min(limit);
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Composes the names that may differ, and compares them with the snapshot.
+
+use std::collections::BTreeMap;
+
+use mcdns_answer::{Levels, Patch, Zone, ZonePatch};
+use mcdns_dns::{OwnerName, RecordType, Rrset, Soa};
+
+use super::{
+    Affected, Layer, LayerReader,
+    accept::{Accepted, accept},
+    dynamic::Dynamic,
+    record_state::RecordState,
+};
+use crate::{
+    facts::{ChangedImports, Facts},
+    options::EmptyLevels,
+    traffic::Traffic,
+    update::{NameChange, Update},
+};
+
+impl Layer {
+    /// Composes the affected names, and applies the differences to the snapshot.
+    pub(super) fn patch(
+        &mut self,
+        facts: &Facts,
+        traffic: &mut Traffic,
+        dynamic: &Dynamic,
+        mut affected: Affected,
+        imports: ChangedImports,
+    ) -> Update {
+        self.update_views(facts, traffic, &mut affected, imports);
+        let stale = traffic.take_stale_names(self.scope.id);
+        let reader = self.read(facts, traffic, dynamic);
+        let steered = reader.steering_changes(stale, &affected);
+        let is_full = matches!(affected, Affected::All);
+        let (patch, changes) = reader.difference(affected);
+        let Accepted { snapshot, patch, changes, refused } = accept(&self.snapshot, patch, changes);
+        self.snapshot = snapshot;
+        for (name, answers) in steered {
+            self.snapshot.steering_mut().set(name, answers);
+        }
+        if let Some((apex, views)) = self.served_views(facts) {
+            self.snapshot.set_views(&apex, views);
+        }
+        for (apex, leaves) in dynamic.attributes().filter(|(apex, _)| patch.zones.contains_key(*apex)) {
+            self.snapshot.see_through(apex, leaves);
+        }
+        if is_full {
+            self.mark_generated();
+        }
+        let host_names_changed = self.host_users.settle();
+        let resettled = std::mem::take(&mut self.resettled);
+        let view = self.scope.view.as_ref().map(|view| view.name.clone());
+        Update { patch, changes, refused, host_names_changed, resettled, view, ..Update::default() }
+    }
+
+    /// Lets all addresses rotate except those of static records.
+    fn mark_generated(&mut self) {
+        let has_order =
+            |rrset: &Rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA) && rrset.data().len() > 1;
+        for zone in &self.scope.zones.list {
+            let names = zone.static_zone.iter().flat_map(|static_zone| &static_zone.names);
+            let names = names.filter(|(_, rrsets)| rrsets.iter().any(has_order));
+            self.snapshot.mark_generated(&zone.apex, names.map(|(name, _)| name));
+        }
+    }
+}
+
+impl LayerReader<'_> {
+    /// Composes the affected names and returns what differs from the snapshot.
+    fn difference(&self, affected: Affected) -> (Patch, Vec<NameChange>) {
+        let mut patch = Patch::default();
+        let mut changes = Vec::new();
+        let full = matches!(affected, Affected::All);
+        if full {
+            for zone in self.layer.snapshot.zones().filter(|served| self.context.zones.by_apex(served.apex()).is_none())
+            {
+                let apex = zone.apex();
+                patch.removed_zones.insert(apex.clone());
+                let gone = |(owner, entry)| NameChange { apex: apex.clone(), owner, before: Some(entry), after: None };
+                changes.extend(zone.entries().map(gone));
+            }
+        }
+        let mut by_zone: BTreeMap<usize, Vec<OwnerName>> = BTreeMap::new();
+        match affected {
+            Affected::Names(names) => {
+                for name in names {
+                    if let Some(zone) = self.context.zones.zone_of(&name) {
+                        by_zone.entry(zone).or_default().push(name);
+                    }
+                }
+            }
+            Affected::All => self.all_names(&mut by_zone),
+        }
+        let levels = match self.context.facts.options().empty_levels {
+            EmptyLevels::Climb => self.context.facts.clusters().levels.clone(),
+            EmptyLevels::Omit => Levels::default(),
+        };
+        for (index, names) in by_zone {
+            let zone = &self.context.zones.list[index];
+            let served = self.layer.snapshot.zone(&zone.apex);
+            let first = changes.len();
+            changes.extend(names.into_iter().filter_map(|owner| {
+                let before = served.and_then(|served| served.entry(&owner));
+                let after = self.compose(index, &owner);
+                (before != after).then(|| NameChange { apex: zone.apex.clone(), owner, before, after })
+            }));
+            let names = changes[first..].iter().map(|change| (change.owner.clone(), change.after.clone())).collect();
+            let mut change = ZonePatch { names, ..ZonePatch::default() };
+            if full {
+                let levels = if zone.domains.is_empty() { Levels::default() } else { levels.clone() };
+                let differs = served.is_none_or(|served| *served.levels() != levels);
+                change.levels = differs.then_some(levels);
+                let same_soa = |served: &Zone| Soa { serial: zone.soa.serial, ..served.soa().clone() } == zone.soa;
+                if !served.is_some_and(same_soa) {
+                    let serial = served.map_or(zone.soa.serial, |served| served.soa().serial);
+                    change.soa = Some(Soa { serial, ..zone.soa.clone() });
+                }
+            }
+            if change != ZonePatch::default() {
+                patch.zones.insert(zone.apex.clone(), change);
+            }
+        }
+        changes.sort_by(|a, b| (&a.owner, &a.apex).cmp(&(&b.owner, &b.apex)));
+        (patch, changes)
+    }
+
+    /// Every name that is served or wanted anywhere, by zone and in order; each zone is there even without a name.
+    fn all_names(&self, by_zone: &mut BTreeMap<usize, Vec<OwnerName>>) {
+        for (index, zone) in self.context.zones.list.iter().enumerate() {
+            let names = by_zone.entry(index).or_default();
+            names.extend(zone.generated.keys().cloned());
+            names.extend(zone.static_zone.iter().flat_map(|static_zone| static_zone.names.keys().cloned()));
+            if let Some(served) = self.layer.snapshot.zone(&zone.apex) {
+                names.extend(served.entries().map(|(name, _)| name));
+            }
+        }
+        let wanted = self.layer.records.values().flat_map(RecordState::names);
+        let claimed = self.layer.records.values().flat_map(|state| state.claims.iter().map(|claim| &claim.name));
+        let others =
+            self.layer.foreign.names().chain(self.dynamic.names()).chain(self.context.facts.default_view_names());
+        for name in wanted.chain(claimed).chain(others) {
+            if let Some(zone) = self.context.zones.zone_of(name) {
+                by_zone.entry(zone).or_default().push(name.clone());
+            }
+        }
+        // Once at the end: a set would compare each name with dozens of others when it is added.
+        for names in by_zone.values_mut() {
+            names.sort_unstable();
+            names.dedup();
+        }
+    }
+}

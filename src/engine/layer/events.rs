@@ -1,0 +1,110 @@
+//! Attributes each changed name to the observation that caused the change.
+//!
+//! A batch contains whatever changed within a moment: while a person deletes records, a cluster may report its Nodes.
+//! So the names of a record get the observation that affected that record, and only the other names get the cause of
+//! the batch. If the record itself is deleted, that is always the cause.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{ClusterName, ObjectKey, Observation, RecordId, ResourceKind};
+
+use super::{Layer, LayerReader, record_state::RecordState};
+use crate::{
+    facts::Facts,
+    store::Touched,
+    update::{Causes, Event, Update, cause},
+};
+
+/// What the observations of a batch concern.
+#[derive(Debug, Default)]
+pub(crate) struct Events {
+    records: BTreeMap<RecordId, Arc<Event>>,
+    /// The names of records that were edited or deleted, as they were before: they may be nobody's now.
+    before: BTreeMap<OwnerName, Arc<Event>>,
+    others: Arc<str>,
+}
+
+/// Collects [`Events`] while the layer still has the results of the previous step.
+pub(crate) struct EventCollector<'a> {
+    layer: &'a Layer,
+    events: Events,
+}
+
+impl<'a> EventCollector<'a> {
+    pub(super) fn new(layer: &'a Layer) -> Self {
+        Self { layer, events: Events::default() }
+    }
+
+    /// Notes what an observation has touched.
+    pub(crate) fn note(&mut self, observation: &Observation, touched: &Touched) {
+        match touched {
+            // At the start, everything is new.
+            _ if self.layer.records.is_empty() => {}
+            Touched::Record(record) => self.note_record(record, &Arc::new(Event::of(observation))),
+            Touched::HostName(host) => {
+                let event = Arc::new(Event::of(observation));
+                self.layer.host_users.of(host).for_each(|record| self.note_record(record, &event));
+            }
+            _ if self.events.others.is_empty() => self.events.others = cause(&observation.key),
+            _ => {}
+        }
+    }
+
+    /// Adds the records that adapters have changed, each with the object that caused that.
+    pub(crate) fn finish(
+        mut self,
+        derived: BTreeMap<RecordId, ObjectKey>,
+        accepted: &[Observation],
+        facts: &Facts,
+    ) -> Events {
+        let is_start = self.layer.records.is_empty();
+        for (record, key) in derived.into_iter().filter(|_| !is_start) {
+            let cluster = facts.clusters().states.get(&key.name).filter(|_| key.kind == ResourceKind::Cluster);
+            let is_reported = facts.discovery().is_substituted(&key) || facts.discovery().is_remote(&key);
+            let is_gone = !facts.model().contains(&key) && !is_reported;
+            let event = Arc::new(Event::new(key, cluster.map(|cluster| &*cluster.object), is_gone));
+            self.note_previous_names(&record, &event);
+            self.events.records.insert(record, event);
+        }
+        if let Some(first) = accepted.first().filter(|_| self.events.others.is_empty()) {
+            self.events.others = cause(&first.key);
+        }
+        self.events
+    }
+
+    fn note_record(&mut self, record: &RecordId, event: &Arc<Event>) {
+        let is_own = |event: &Event| RecordId::of(&event.key).as_ref() == Some(record);
+        if self.events.records.get(record).is_some_and(|known| known.is_gone && is_own(known)) {
+            return;
+        }
+        if is_own(event) {
+            self.note_previous_names(record, event);
+        }
+        self.events.records.insert(record.clone(), event.clone());
+    }
+
+    fn note_previous_names(&mut self, record: &RecordId, event: &Arc<Event>) {
+        let names = self.layer.records.get(record).into_iter().flat_map(RecordState::names);
+        self.events.before.extend(names.map(|name| (name.clone(), event.clone())));
+    }
+}
+
+impl Events {
+    /// Returns the causes of the changes in each served layer. Names whose records had no event changed because of
+    /// `clusters`, if there are any.
+    pub(crate) fn into_causes<'a>(
+        self,
+        clusters: &[ClusterName],
+        served: impl Iterator<Item = (LayerReader<'a>, &'a Update)>,
+    ) -> Causes {
+        let Self { records, before, others } = self;
+        let mut causes = if clusters.is_empty() { Causes::all(&others) } else { Causes::of_clusters(clusters) };
+        for (layer, update) in served.filter(|_| !records.is_empty()) {
+            let event = |name: &OwnerName| before.get(name).or_else(|| records.get(&layer.owner_of(name)?));
+            let changes = update.changes.iter();
+            causes.names.extend(changes.filter_map(|one| Some((one.owner.clone(), event(&one.owner)?.clone()))));
+        }
+        causes
+    }
+}

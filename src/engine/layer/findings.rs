@@ -1,0 +1,261 @@
+//! Findings about one record that depend on no other record. They are computed and kept with it.
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ClusterName,
+    check::{Diagnostic, FindingCode, Reason, Severity, mistakes::host_correction},
+    steering::{Choice, TargetProblem, Terms},
+};
+
+use super::{
+    Context,
+    compute::{Computed, LeftOut, Refusal, Wanted},
+    presence::Presence,
+};
+use crate::{
+    adapters::{NameClaim, Names, Workload},
+    store::Lookup,
+};
+
+impl Context<'_> {
+    /// Returns the findings about one record by itself, and why it has no targets if that is so.
+    pub(super) fn record_findings(
+        &self,
+        workload: Workload<'_>,
+        claim: &NameClaim<'_>,
+        computed: &Computed,
+    ) -> (Box<[Diagnostic]>, Option<Box<str>>) {
+        let locate = |finding: Diagnostic| finding.with_subject(claim.source.clone()).at_origin(claim.origin);
+        let about = |reason, message: String| locate(Diagnostic::new(reason, message));
+        if let Some(finding) = self.outside_domains(claim, computed) {
+            return (Box::new([locate(finding)]), None);
+        }
+        let refusals = computed.refusals.iter().map(|one| one.finding(*self, claim.namespace, computed.terms));
+        let too_large = computed
+            .too_large
+            .iter()
+            .map(|(name, one)| one.clone().diagnostic(Reason::RrsetTooLarge, Severity::Error).with_dns_name(name));
+        let probes = computed.traffic.iter().flat_map(|traffic| self.evaluator().probe_findings(traffic));
+        let probes = probes.chain(computed.traffic.as_ref().and_then(|traffic| traffic.family_finding()));
+        let probes = probes.chain(self.evaluator().unusable_outside_pools(workload));
+        let mut findings: Vec<Diagnostic> =
+            refusals.chain(too_large).chain(probes).chain(self.name_advice(claim, computed)).map(locate).collect();
+        for left_out in &computed.left_out {
+            let usual = "use a host name of letters, digits and inner hyphens, at most 253 characters long, that \
+                         the zone itself does not use";
+            let help = host_correction(&left_out.name).unwrap_or_else(|| usual.to_owned());
+            findings.push(locate(left_out.finding(left_out.reason)).help(help));
+        }
+        for contribution in &computed.chosen.contributions {
+            for problem in &contribution.problems {
+                let (reason, help) = match problem {
+                    TargetProblem::Unresolved(_) => (
+                        Reason::Code(FindingCode::HostNameUnresolved),
+                        "check the name with your resolver, or give its addresses in a hosts file (--hosts)",
+                    ),
+                    TargetProblem::Unreachable(_) | TargetProblem::Unreadable(_) => (
+                        Reason::UnusableTarget,
+                        "the load balancer must show an address or a host name that clients can reach",
+                    ),
+                };
+                let message = format!("target in {}: {problem}", contribution.cluster);
+                let (TargetProblem::Unresolved(target)
+                | TargetProblem::Unreachable(target)
+                | TargetProblem::Unreadable(target)) = problem;
+                let finding = about(reason, message).help(help).with_dns_name(target);
+                findings.push(at_target_annotation(finding, workload, &contribution.cluster));
+            }
+        }
+        if computed.chosen.all_down && computed.in_force() {
+            let message = "every cluster with targets is unready; the last known targets stay in use".to_owned();
+            findings.push(about(Reason::AllClustersUnready, message));
+        }
+        if let Some(why) = no_names(computed) {
+            findings.push(
+                about(Reason::NoHosts, why.to_owned())
+                    .field(claim.names_field)
+                    .help("list the host names that the Ingress serves, such as www.example.com"),
+            );
+        }
+        let has_no_targets =
+            computed.in_force() && computed.presence == Presence::Present && computed.used_pools().is_empty();
+        let why = match computed.terms {
+            Terms::RecordObject => has_no_targets.then(|| no_targets(computed).into()),
+            // No status has the reasons.
+            Terms::Workload => (has_no_targets && !computed.claims.is_empty()).then(|| why_no_targets(computed).into()),
+        };
+        (findings.into(), why)
+    }
+
+    /// Returns the only finding of a discovered host that is in no Domain. Members have many hosts that are not ours.
+    fn outside_domains(&self, claim: &NameClaim<'_>, computed: &Computed) -> Option<Diagnostic> {
+        let (Names::Hosts([host]), [left_out], true) = (claim.names, &computed.left_out[..], claim.rules.needs_domain)
+        else {
+            return None;
+        };
+        self.is_outside_domains(host).then(|| {
+            let finding = left_out.finding(Reason::HostOutsideDomains);
+            finding.with_severity(Severity::Info).help("create a Domain for its zone if mcdns is to publish it")
+        })
+    }
+
+    /// Whether a host is valid, and in the zone of no Domain.
+    pub(crate) fn is_outside_domains(&self, host: &str) -> bool {
+        let zone = OwnerName::parse_host(host, true).map(|name| self.zones.zone_of(&name));
+        zone.is_ok_and(|zone| zone.is_none_or(|index| self.zones.list[index].domains.is_empty()))
+    }
+
+    /// Warnings about names of a record that are not answered here, or are probably not the intended ones.
+    fn name_advice(&self, claim: &NameClaim<'_>, computed: &Computed) -> Vec<Diagnostic> {
+        let advice = |name| {
+            let finding = self.zones.advice(name)?.with_dns_name(name);
+            Some(match computed.wanted.get(name) {
+                Some(Wanted::Prefix(_)) if finding.reason == Reason::RepeatedZone => {
+                    finding.field("spec.dnsPrefix").help("leave the zone out of dnsPrefix; it is appended")
+                }
+                _ => finding.field(claim.names_field),
+            })
+        };
+        let mut findings: Vec<Diagnostic> = computed.explicit_names().filter_map(advice).collect();
+        if let (Some(template), Some(apex), Some(global)) = (claim.names.template(), &computed.domain, &computed.global)
+            && apex.label_count() > 1
+            && OwnerName::parse_host(template.service, false).is_ok_and(|name| name.is_at_or_below(apex))
+        {
+            let finding = Diagnostic::new(Reason::RepeatedZone, format!("the zone {apex} appears twice in {global}"))
+                .with_dns_name(global);
+            let help = "it replaces only the first label of the names; for a name directly in the zone, use dnsPrefix";
+            findings.push(finding.with_severity(Severity::Warning).field(claim.names_field).help(help));
+        }
+        findings.sort();
+        findings.dedup();
+        findings
+    }
+}
+
+impl LeftOut {
+    fn finding(&self, reason: Reason) -> Diagnostic {
+        Diagnostic::new(reason, self.to_string()).field(self.field).with_dns_name(&self.name)
+    }
+}
+
+impl Refusal {
+    /// The finding for an object in `namespace`.
+    pub(super) fn finding(&self, context: Context<'_>, namespace: &str, terms: Terms) -> Diagnostic {
+        let finding = |code: FindingCode, field| match terms {
+            Terms::RecordObject => Diagnostic::new(code, self.to_string()).field(field),
+            Terms::Workload => Diagnostic::new(code, self.to_string()),
+        };
+        match self {
+            Self::DomainMissing { domain_ref, invalid } => {
+                let help = if terms == Terms::Workload && invalid.is_none() {
+                    let create =
+                        if domain_ref.is_empty() { "" } else { ", or create this one in the system namespace" };
+                    format!("set sources.discovery.domain to the name of a Domain{create}")
+                } else if domain_ref.is_empty() {
+                    "specify the name of a Domain".to_owned()
+                } else if invalid.is_some() {
+                    format!("set `domain` of Domain {domain_ref} to a DNS name such as example.com")
+                } else if let Some(intended) = context.zones.intended_domain(domain_ref) {
+                    format!("did you mean `{intended}`?")
+                } else {
+                    format!(
+                        "create Domain {domain_ref} in {}, or refer to one that exists",
+                        context.facts.options().system_namespace
+                    )
+                };
+                finding(FindingCode::DomainMissing, "spec.domainRef").help(help)
+            }
+            Self::TtlOutOfRange { .. } => {
+                finding(FindingCode::TtlOutOfRange, "spec.recordTTL").help("use 0 to 2147483647 seconds; 0 means 180")
+            }
+            Self::NamespaceNotAllowed { name, denial } => {
+                let finding = Diagnostic::new(FindingCode::NamespaceNotAllowed, self.to_string());
+                name.iter().fold(finding.help(denial.help(namespace)), Diagnostic::with_dns_name)
+            }
+        }
+    }
+}
+
+impl std::fmt::Display for Refusal {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::DomainMissing { domain_ref, .. } if domain_ref.is_empty() => {
+                f.write_str("the record does not reference a Domain")
+            }
+            Self::DomainMissing { domain_ref, invalid: Some(domain) } => {
+                write!(
+                    f,
+                    "the Domain {domain_ref} is ignored, because its `domain`, `{domain}`, is not a valid zone name"
+                )
+            }
+            Self::DomainMissing { domain_ref, invalid: None } => write!(f, "there is no Domain {domain_ref}"),
+            Self::TtlOutOfRange { ttl } => write!(f, "a TTL of {ttl} is not between 0 and 2147483647 seconds"),
+            Self::NamespaceNotAllowed { name: Some(name), denial } => {
+                write!(f, "the Domain {} does not let this namespace claim {name}{}", denial.apex, denial.because())
+            }
+            Self::NamespaceNotAllowed { name: None, denial } => {
+                write!(f, "the Domain {} does not let this namespace claim names", denial.apex)
+            }
+        }
+    }
+}
+
+/// Points a finding about a target to the annotation that has the target, if one does.
+fn at_target_annotation(finding: Diagnostic, workload: Workload<'_>, cluster: &ClusterName) -> Diagnostic {
+    let Lookup::Found(export) = workload.export_in(cluster) else { return finding };
+    let Some(key) = &export.target_annotation else { return finding };
+    let help = "list addresses or host names that clients can reach, separated by commas";
+    match export.forwarding.iter().find_map(|forwarding| forwarding.gateways.first()) {
+        Some(gateway) => {
+            finding.help(format!("in the annotation {key} of Gateway {gateway} or its ListenerSet, {help}"))
+        }
+        None => finding.field(format!("metadata.annotations[{key}]")).help(help),
+    }
+}
+
+/// That a record asks for no name at all, which only an `IngressDNSRecord` can.
+pub(crate) fn no_names(computed: &Computed) -> Option<&'static str> {
+    let Computed { claims, left_out, refusals, .. } = computed;
+    let is_nameless = claims.is_empty() && left_out.is_empty() && refusals.is_empty();
+    is_nameless.then_some("the record lists no hosts, so it has no DNS names")
+}
+
+fn is_cordoned(computed: &Computed) -> bool {
+    computed.chosen.contributions.iter().any(|one| one.choice == Choice::Cordoned)
+}
+
+/// That a record has no target that may be used, in one sentence.
+fn no_targets(computed: &Computed) -> &'static str {
+    if is_cordoned(computed) {
+        "every cluster with a usable target is cordoned"
+    } else {
+        "no cluster has a usable target"
+    }
+}
+
+/// [`no_targets`] with the different reasons of the clusters. They name neither clusters nor numbers, so the text stays
+/// the same while endpoints come and go.
+pub(crate) fn why_no_targets(computed: &Computed) -> String {
+    let (what, contributions) = (no_targets(computed), &computed.chosen.contributions);
+    if is_cordoned(computed) {
+        return what.to_owned();
+    }
+    if computed.presence == Presence::Elsewhere {
+        return format!("{what}: none of its addresses is in this view");
+    }
+    let mut reasons: Vec<String> = Vec::new();
+    for choice in contributions.iter().map(|one| one.choice).filter(|choice| *choice != Choice::NotPlaced) {
+        let reason = match choice {
+            Choice::NoReadyEndpoint { endpoints } if endpoints > 0 => "no endpoint is ready".to_owned(),
+            choice => choice.describe(computed.terms).into_owned(),
+        };
+        if !reasons.contains(&reason) {
+            reasons.push(reason);
+        }
+    }
+    match (contributions.is_empty(), reasons.is_empty()) {
+        (true, _) => format!("{what}: there are no clusters"),
+        (false, true) => format!("{what}: the placement selects no cluster"),
+        (false, false) => format!("{what}: {}", reasons.join("; ")),
+    }
+}

@@ -1,0 +1,184 @@
+//! Combines the entries that DNSEndpoints have for one name.
+//!
+//! As in external-dns, different types coexist, and entries with the same type, set identifier and TTL are merged. If
+//! entries contradict each other, the oldest DNSEndpoint wins.
+
+use std::collections::BTreeMap;
+
+use mcdns_dns::{RecordType, Rrset};
+use mcdns_model::{Routing, endpoint::Entry, traffic::AnswerPool};
+
+use super::{
+    Declaration,
+    weighted::{self, is_weighted, weight},
+};
+use crate::layer::compose::{Holder, Slot};
+
+/// The result for one name.
+#[derive(Debug, Default)]
+pub(super) struct Merged<'a> {
+    /// The entries that lost no conflict.
+    pub(super) accepted: Vec<&'a Declaration>,
+    /// The content of the zone.
+    pub(super) served: Vec<Rrset>,
+    /// The weighted sets, of which a query gets one instead of that content.
+    pub(super) pools: Vec<AnswerPool>,
+    /// The entries that are not served exactly as written.
+    pub(super) notes: Vec<(&'a Declaration, Note<'a>)>,
+}
+
+/// What happens to an entry.
+#[derive(Debug)]
+pub(super) enum Note<'a> {
+    /// Something with precedence over DNSEndpoints occupies its slot.
+    Taken(Holder<'a>),
+    /// It contradicts an earlier entry, for this reason.
+    Overridden(&'a Declaration, &'static str),
+    /// It is served with the TTL of this entry.
+    OtherTtl(&'a Declaration),
+    /// Together with others it makes this RRset, which no message can carry.
+    TooLarge(RecordType, usize),
+    /// This property keeps it out of the answer while there are other entries.
+    Standby(&'static str),
+    /// Only publishers can apply it, for this reason.
+    NotServed(&'static str),
+    /// The built-in server ignores these properties.
+    Ignored(Vec<&'a str>),
+}
+
+/// Merges `entries`, which are in order of precedence, around the slots that are `taken`. An RRset is served only if it
+/// `fits` into a message.
+pub(super) fn merge<'a>(
+    fits: impl Fn(&Rrset) -> bool,
+    entries: impl Iterator<Item = &'a Declaration>,
+    taken: &[(Slot, Holder<'a>)],
+) -> Merged<'a> {
+    let mut merged = Merged::default();
+    let mut sets: BTreeMap<(RecordType, &str), &Declaration> = BTreeMap::new();
+    let mut slots: BTreeMap<Slot, Vec<&Declaration>> = BTreeMap::new();
+    for declared in entries {
+        let (entry, slot) = (&declared.entry, super::slot_of(&declared.entry));
+        let is_cname_alias = entry.is_alias && entry.written_type == RecordType::CNAME;
+        let set = (if is_cname_alias { RecordType::A } else { entry.written_type }, &*entry.routing.set_identifier);
+        let mut taken = taken.iter().filter(|(_, holder)| !holder.yields_to(&declared.object.name.namespace));
+        let taken = taken.find(|(other, _)| other.excludes(slot)).map(|(_, holder)| Note::Taken(*holder));
+        let beside_cname = || {
+            let first = merged
+                .accepted
+                .first()
+                .filter(|first| (super::slot_of(&first.entry) == Slot::Name) != (slot == Slot::Name));
+            Some(Note::Overridden(first?, "a CNAME cannot coexist with other data"))
+        };
+        let contradicted =
+            || sets.get(&set).and_then(|first| Some(Note::Overridden(first, contradiction(first, declared)?)));
+        if let Some(note) = taken.or_else(beside_cname).or_else(contradicted) {
+            merged.notes.push((declared, note));
+            continue;
+        }
+        sets.entry(set).or_insert(declared);
+        slots.entry(slot).or_default().push(declared);
+        merged.accepted.push(declared);
+    }
+    let is_shared = taken.iter().any(|(_, holder)| !holder.is_absent()) || slots.len() > 1;
+    for entries in slots.into_values() {
+        merged.serve(&fits, entries, is_shared);
+    }
+    merged
+}
+
+/// Why two entries of one set cannot be merged.
+fn contradiction(first: &Declaration, later: &Declaration) -> Option<&'static str> {
+    let (one, other) = (&first.entry, &later.entry);
+    if one.is_alias != other.is_alias {
+        Some("an alias cannot be combined with addresses")
+    } else if one.rrset.ttl != other.rrset.ttl && first.object != later.object {
+        Some("records of one type must have the same TTL (RFC 2181 section 5.2)")
+    } else if one.rrset.record_type == RecordType::CNAME && one.rrset.data() != other.rrset.data() {
+        Some("a name can have only one CNAME")
+    } else if !one.routing.set_identifier.is_empty() && one.routing != other.routing {
+        Some("entries with one setIdentifier must have the same properties")
+    } else {
+        None
+    }
+}
+
+impl<'a> Merged<'a> {
+    /// Chooses what the built-in server answers for one slot. `is_shared` says that the name has other data.
+    fn serve(&mut self, fits: impl Fn(&Rrset) -> bool, mut entries: Vec<&'a Declaration>, is_shared: bool) {
+        if entries.iter().any(|declared| standby(&declared.entry).is_none()) {
+            self.leave_out(&mut entries, |entry| standby(entry).map(Note::Standby));
+        }
+        let is_cname = |entry: &Entry| entry.rrset.record_type == RecordType::CNAME;
+        if is_shared || !entries.iter().all(|declared| is_cname(&declared.entry)) {
+            let why = "it answers an alias with a CNAME, which cannot be at the apex or beside other data";
+            self.leave_out(&mut entries, |entry| is_cname(entry).then_some(Note::NotServed(why)));
+        } else if let Some(heaviest) = entries.iter().copied().rev().max_by_key(|declared| weight(&declared.entry)) {
+            if is_weighted(&entries) {
+                self.pools.extend(weighted::pools(&entries));
+                let ttl = entries[0].entry.rrset.ttl;
+                self.served.push(Rrset::new(RecordType::CNAME, ttl, heaviest.entry.rrset.data().to_vec()));
+                self.note_ignored(&entries, true);
+                self.note_other_ttls(&entries);
+                return;
+            }
+            let why = "it answers with one CNAME, unless each has a setIdentifier and an aws/weight";
+            let differs = |entry: &Entry| entry.rrset.data() != heaviest.entry.rrset.data();
+            self.leave_out(&mut entries, |entry| differs(entry).then_some(Note::NotServed(why)));
+        }
+        let mut types: BTreeMap<RecordType, Vec<&Declaration>> = BTreeMap::new();
+        for declared in entries {
+            types.entry(declared.entry.rrset.record_type).or_default().push(declared);
+        }
+        for (record_type, entries) in types {
+            let is_even = entries.windows(2).all(|pair| weight(&pair[0].entry) == weight(&pair[1].entry));
+            let (is_weighted, ttl) = (is_weighted(&entries), entries[0].entry.rrset.ttl);
+            self.note_ignored(&entries, is_even || is_weighted);
+            let data = entries.iter().flat_map(|declared| declared.entry.rrset.data()).cloned().collect();
+            let rrset = Rrset::new(record_type, ttl, data);
+            if fits(&rrset) {
+                self.note_other_ttls(&entries);
+                self.pools.extend(if is_weighted { weighted::pools(&entries) } else { Vec::new() });
+                self.served.push(rrset);
+            } else {
+                let count = rrset.data().len();
+                self.notes.extend(entries.into_iter().map(|declared| (declared, Note::TooLarge(record_type, count))));
+            }
+        }
+    }
+
+    fn note_ignored(&mut self, entries: &[&'a Declaration], follows_weights: bool) {
+        for declared in entries {
+            let ignored = ignored_properties(&declared.entry, follows_weights);
+            self.notes.extend((!ignored.is_empty()).then_some((*declared, Note::Ignored(ignored))));
+        }
+    }
+
+    fn note_other_ttls(&mut self, entries: &[&'a Declaration]) {
+        let differing = entries.iter().filter(|declared| declared.entry.rrset.ttl != entries[0].entry.rrset.ttl);
+        self.notes.extend(differing.map(|declared| (*declared, Note::OtherTtl(entries[0]))));
+    }
+
+    /// Removes the entries for which there is a note.
+    fn leave_out(&mut self, entries: &mut Vec<&'a Declaration>, note: impl Fn(&Entry) -> Option<Note<'a>>) {
+        entries.retain(|declared| note(&declared.entry).map(|note| self.notes.push((declared, note))).is_none());
+    }
+}
+
+/// The property that keeps an entry from getting traffic while others can.
+fn standby(entry: &Entry) -> Option<&'static str> {
+    let is_secondary =
+        entry.routing.properties.get(Routing::FAILOVER).is_some_and(|role| role.eq_ignore_ascii_case("SECONDARY"));
+    if weight(entry) == Some(0) { Some("aws/weight is 0") } else { is_secondary.then_some("aws/failover is SECONDARY") }
+}
+
+/// The properties that the answer does not reflect.
+fn ignored_properties(entry: &Entry, follows_weights: bool) -> Vec<&str> {
+    let is_applied = |name: &str, value: &str| match name {
+        Routing::ALIAS => entry.is_alias || value == "false",
+        Routing::WEIGHT => follows_weights && weight(entry).is_some(),
+        Routing::FAILOVER => ["PRIMARY", "SECONDARY"].iter().any(|role| value.eq_ignore_ascii_case(role)),
+        _ => false,
+    };
+    let properties = entry.routing.properties.iter();
+    properties.filter(|(name, value)| !is_applied(name, value)).map(|(name, _)| name.as_str()).collect()
+}

@@ -1,0 +1,258 @@
+//! Foreign RRsets, which others want published: DNSEndpoints that mcdns did not write.
+//!
+//! Each object is read and admitted on its own and indexed by name. The entries of a name are merged when the name is
+//! composed, so a batch of objects that share a name merges it once.
+
+mod merge;
+mod report;
+mod weighted;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_dns::{OwnerName, RecordType, Rrset};
+use mcdns_model::{
+    EndpointEntry, EndpointId, Object, ObjectKey, Resource, Timestamp,
+    check::{Diagnostic, Reason, Severity, mistakes::Mistake},
+    endpoint::{self, Entry, Reading},
+    steering::Terms,
+    traffic::SteeredName,
+};
+use mcdns_plan::RoutedSet;
+
+use self::merge::Merged;
+use super::{Context, LayerReader, compose::Slot, compute::Refusal};
+use crate::wire::NameMap;
+
+/// The admitted entries of all DNSEndpoints.
+#[derive(Debug, Default)]
+pub(crate) struct Foreign {
+    objects: BTreeMap<EndpointId, Indexed>,
+    /// In order of precedence. Most names have one entry, for which a tree would waste a node.
+    by_name: NameMap<Vec<Declaration>>,
+    /// Names with entries, by the global name whose level they would be.
+    beneath: NameMap<BTreeSet<OwnerName>>,
+}
+
+/// Orders DNSEndpoints by precedence: oldest first.
+type Rank<'a> = (Timestamp, &'a EndpointId);
+
+/// What is kept of one DNSEndpoint beside its entries.
+#[derive(Debug)]
+struct Indexed {
+    created: Timestamp,
+    names: Box<[OwnerName]>,
+    /// Findings that do not depend on other objects, each with the name of its entry if that is valid.
+    findings: Vec<(Option<OwnerName>, Diagnostic)>,
+}
+
+/// An entry and where it is written.
+#[derive(Debug)]
+struct Declaration {
+    object: EndpointId,
+    created: Timestamp,
+    /// Position in `spec.endpoints`.
+    index: usize,
+    entry: Box<Entry>,
+}
+
+fn slot_of(entry: &Entry) -> Slot {
+    if entry.is_alias { Slot::Addresses } else { Slot::of(entry.rrset.record_type) }
+}
+
+impl Declaration {
+    fn rank(&self) -> Rank<'_> {
+        (self.created, &self.object)
+    }
+}
+
+impl Foreign {
+    /// Reads the DNSEndpoint `key` again. Adds the names that it had or has to `names`, and those that had routed
+    /// entries to `routed`.
+    pub(super) fn update(
+        &mut self,
+        context: Context<'_>,
+        key: &EndpointId,
+        names: &mut BTreeSet<OwnerName>,
+        routed: &mut BTreeSet<OwnerName>,
+    ) {
+        if let Some(before) = self.objects.remove(key) {
+            for name in before.names {
+                if self.remove(context, &name, (before.created, key)).iter().any(|declared| declared.entry.is_routed())
+                {
+                    routed.insert(name.clone());
+                }
+                names.insert(name);
+            }
+        }
+        if let Some(object) = context.model.foreign.get(key).filter(|_| !context.model.is_output(key)) {
+            names.extend(self.insert(context, key, object).iter().cloned());
+        }
+    }
+
+    fn remove(&mut self, context: Context<'_>, name: &OwnerName, rank: Rank<'_>) -> Vec<Declaration> {
+        let Some(all) = self.by_name.get_mut(name) else { return Vec::new() };
+        let own = all.partition_point(|declared| declared.rank() < rank)
+            ..all.partition_point(|declared| declared.rank() <= rank);
+        let entries = all.drain(own).collect();
+        if all.is_empty() {
+            self.by_name.remove(name);
+            for global in context.globals_above(name) {
+                if self.beneath.get_mut(&global).is_some_and(|names| names.remove(name) && names.is_empty()) {
+                    self.beneath.remove(&global);
+                }
+            }
+        }
+        entries
+    }
+
+    /// Adds an object that is not in the index, and returns its names.
+    pub(super) fn insert(&mut self, context: Context<'_>, key: &EndpointId, object: &Object) -> &[OwnerName] {
+        let created = object.created.unwrap_or(Timestamp(i64::MAX));
+        let mut indexed = Indexed { created, names: Box::default(), findings: Vec::new() };
+        let entries = match &object.resource {
+            Resource::DnsEndpoint(entries) if context.model.admits(object.views.as_ref()) => &entries[..],
+            _ => &[],
+        };
+        let mut admitted = Vec::new();
+        for (index, EndpointEntry { rrset: written, routing }) in entries.iter().enumerate() {
+            let mut findings = Vec::new();
+            match endpoint::read(written, routing.clone(), |owner| context.zones.by_apex(owner).is_some()) {
+                Ok(reading) => {
+                    admitted.extend(context.admit_entry(key, reading, &mut findings).map(|one| (index, one)));
+                }
+                Err(mistake) => findings.push(mistake.diagnostic(Reason::InvalidEntry, Severity::Error)),
+            }
+            let located = |finding| (written.owner.parse().ok(), report::locate(finding, key, object, index));
+            indexed.findings.extend(findings.into_iter().map(located));
+        }
+        // Within one object, other types win against a CNAME.
+        admitted.sort_by_key(|(_, (_, entry))| slot_of(entry) == Slot::Name);
+        indexed.names =
+            admitted.iter().map(|(_, (name, _))| name).collect::<BTreeSet<_>>().into_iter().cloned().collect();
+        for (index, (name, entry)) in admitted {
+            for global in context.globals_above(&name) {
+                self.beneath.entry(global).or_default().insert(name.clone());
+            }
+            let entries = self.by_name.entry(name).or_insert_with(|| Vec::with_capacity(1));
+            let position = entries.partition_point(|declared| declared.rank() <= (created, key));
+            entries.insert(position, Declaration { object: key.clone(), created, index, entry: Box::new(entry) });
+        }
+        &self.objects.entry(key.clone()).or_insert(indexed).names
+    }
+
+    /// True if the DNSEndpoint was read and none of its entries was admitted.
+    pub(super) fn has_no_names(&self, key: &EndpointId) -> bool {
+        self.objects.get(key).is_some_and(|object| object.names.is_empty())
+    }
+
+    pub(crate) fn has(&self, name: &OwnerName) -> bool {
+        self.by_name.contains_key(name)
+    }
+
+    /// All names with entries, in no particular order.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &OwnerName> {
+        self.by_name.keys()
+    }
+
+    /// The DNSEndpoints that have a name in common with another, each once for every such entry.
+    pub(crate) fn sharing_names(&self) -> impl Iterator<Item = ObjectKey> {
+        let shared = self.by_name.values().filter(|all| all.windows(2).any(|pair| pair[0].object != pair[1].object));
+        shared.flatten().map(|declared| declared.object.key())
+    }
+
+    /// Names with entries that would be levels of this global name.
+    pub(super) fn beneath(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
+        self.beneath.get(global).into_iter().flatten()
+    }
+
+    /// True if publishers may get more for the name than its RRsets.
+    pub(super) fn is_routed(&self, name: &OwnerName) -> bool {
+        self.entries(name).any(|declared| declared.entry.is_routed())
+    }
+
+    fn entries(&self, name: &OwnerName) -> impl Iterator<Item = &Declaration> + use<'_> {
+        self.by_name.get(name).into_iter().flatten()
+    }
+}
+
+impl Context<'_> {
+    /// True for what may be an ownership record of external-dns, about which its user can change nothing.
+    fn is_webhook_text(&self, key: &EndpointId, entry: &Entry) -> bool {
+        entry.written_type == RecordType::TXT && key.is_from_webhook(&self.facts.options().system_namespace)
+    }
+
+    /// Returns the entry if its object may have it in one of the zones.
+    fn admit_entry(
+        &self,
+        key: &EndpointId,
+        reading: Reading,
+        findings: &mut Vec<Diagnostic>,
+    ) -> Option<(OwnerName, Entry)> {
+        let Reading { owner, entry, errors, warnings } = reading;
+        let system = &self.facts.options().system_namespace;
+        let is_tenant = key.name.namespace != *system && !key.is_from_webhook(system);
+        if let Some(denial) = self.zones.admit(&key.name.namespace, &owner).err().filter(|_| is_tenant) {
+            let refusal = Refusal::NamespaceNotAllowed { name: Some(owner), denial };
+            findings.push(refusal.finding(*self, &key.name.namespace, Terms::RecordObject));
+            return None;
+        }
+        let omitted =
+            |Mistake { message, help }| Mistake { message: format!("{message}; it is omitted from {owner}"), help };
+        findings.extend(
+            errors.into_iter().map(|error| omitted(error).diagnostic(Reason::InvalidEntryTarget, Severity::Error)),
+        );
+        findings
+            .extend(warnings.into_iter().map(|warning| warning.diagnostic(Reason::DoubtfulEntry, Severity::Warning)));
+        let zone = self.zones.zone_of(&owner).map(|index| &self.zones.list[index]);
+        // external-dns puts the ownership record of an apex beside the zone, at `a-example.com`.
+        let is_ownership = zone.is_none() && self.is_webhook_text(key, &entry);
+        findings.extend(self.zones.advice(&owner).filter(|_| !is_ownership));
+        if let Some(why) = zone?.forbids(&owner, slot_of(&entry) == Slot::Name) {
+            findings.push(Diagnostic::new(Reason::NameNotAllowed, format!("{owner} is omitted: {why}")));
+            return None;
+        }
+        Some((owner, Entry { rrset: self.model.narrow(entry.rrset)?, ..entry }))
+    }
+}
+
+impl<'a> LayerReader<'a> {
+    /// The RRsets that DNSEndpoints add to a name.
+    pub(super) fn foreign_rrsets(self, name: &OwnerName) -> Vec<Rrset> {
+        self.merge_foreign(name).served
+    }
+
+    /// The answers at a name where DNSEndpoints have weighted sets.
+    pub(super) fn steered_by_endpoints(self, name: &OwnerName) -> Option<SteeredName> {
+        let merged = self.layer.foreign.is_routed(name).then(|| self.merge_foreign(name))?;
+        weighted::steered(merged.pools, merged.served)
+    }
+
+    fn merge_foreign(self, name: &OwnerName) -> Merged<'a> {
+        if self.layer.foreign.by_name.contains_key(name) {
+            merge::merge(
+                |rrset| self.context.zones.fits(name, rrset),
+                self.layer.foreign.entries(name),
+                &self.taken(name),
+            )
+        } else {
+            Merged::default()
+        }
+    }
+
+    /// The entries at `owner` that plain RRsets cannot express, oldest first. Plain entries of the same types are
+    /// included, with empty routing.
+    pub(crate) fn routed_sets(&self, owner: &OwnerName) -> Vec<RoutedSet> {
+        if !self.layer.foreign.is_routed(owner) {
+            return Vec::new();
+        }
+        let accepted = self.merge_foreign(owner).accepted;
+        let entries = || accepted.iter().map(|declared| &*declared.entry);
+        let routed: BTreeSet<_> = entries().filter(|entry| entry.is_routed()).map(|entry| entry.written_type).collect();
+        let set = |entry: &Entry| RoutedSet {
+            rrset: entry.rrset.clone(),
+            record_type: entry.written_type,
+            routing: entry.routing.clone(),
+        };
+        entries().filter(|entry| routed.contains(&entry.written_type)).map(set).collect()
+    }
+}

@@ -1,0 +1,109 @@
+//! Updates of published names while a list of any site is neither read nor reported.
+//!
+//! A published name may then have addresses of the unknown member, which must stay, beside known ones, which must go when
+//! they fail. So the engine remembers every target that it has seen for a record. Once one of them has failed or gone,
+//! the outputs replace these *known targets* with the wanted ones, and keep all others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    RecordId,
+    steering::{Choice, ClusterTarget, Target},
+    traffic::Removal,
+};
+
+use super::{Context, compute::Computed};
+
+/// What the records have had since lists became unknown, by the names of their DNSEndpoints.
+#[derive(Debug, Default)]
+pub(crate) struct KnownTargets(BTreeMap<String, BTreeMap<RecordId, RecordTargets>>);
+
+#[derive(Debug, Default)]
+pub(crate) struct RecordTargets {
+    pub(crate) names: BTreeSet<OwnerName>,
+    pub(crate) targets: BTreeSet<Target>,
+    /// One of the targets has failed or gone at some time.
+    pub(crate) has_lost: bool,
+}
+
+impl KnownTargets {
+    pub(crate) fn all(&self) -> impl Iterator<Item = (&RecordId, &RecordTargets)> {
+        self.0.values().flatten()
+    }
+
+    /// Returns the records of a DNSEndpoint.
+    pub(crate) fn records_in(&self, endpoint: &str) -> impl Iterator<Item = &RecordId> {
+        self.0.get(endpoint).into_iter().flat_map(BTreeMap::keys)
+    }
+
+    pub(crate) fn of(&self, key: &RecordId) -> Option<&RecordTargets> {
+        self.0.get(&key.system_endpoint_name())?.get(key)
+    }
+
+    /// Returns the records that have had targets.
+    pub(super) fn records(&self) -> impl Iterator<Item = &RecordId> {
+        self.0.values().flat_map(BTreeMap::keys)
+    }
+
+    /// Adds the current targets of a record; `computed` is `None` if the record has gone.
+    pub(super) fn note_targets(&mut self, context: &Context<'_>, key: &RecordId, computed: Option<&Computed>) {
+        if context.facts.unknown_lists().next().is_none() {
+            return self.0.clear();
+        }
+        if !context.facts.may_lack_targets(key) {
+            return;
+        }
+        let (mut names, mut seen, mut usable, mut waiting) =
+            (Vec::new(), BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+
+        match computed.map(|computed| (computed, computed.traffic.as_deref())) {
+            Some((computed, Some(traffic))) if !traffic.pools.is_empty() => {
+                names.extend(context.coverage(traffic, computed).into_keys());
+                for (index, (pool, decided)) in traffic.pools.iter().zip(&traffic.published.pools).enumerate() {
+                    if decided.removal != Some(Removal::Pending) {
+                        seen.extend(pool.targets.iter().cloned().flat_map(with_addresses));
+                    }
+                    if decided.is_in_levels() {
+                        usable.extend(traffic.kept_targets(&decided.addresses, index).flat_map(with_addresses));
+                    }
+                }
+            }
+            Some((computed, traffic)) => {
+                for one in &computed.chosen.contributions {
+                    names.extend(context.names_of(computed, &one.cluster));
+                    seen.extend(context.evaluator().cluster_targets(one).flat_map(with_addresses));
+                    // Standbys that wait for an unknown primary are wanted nowhere, but have not failed.
+                    let kept = if traffic.is_some() { &mut waiting } else { &mut usable };
+                    kept.extend(
+                        context
+                            .evaluator()
+                            .cluster_targets(one)
+                            .filter(|_| one.choice.is_used())
+                            .flat_map(with_addresses),
+                    );
+                }
+            }
+            None => {}
+        }
+        let record = self.0.entry(key.system_endpoint_name()).or_default().entry(key.clone()).or_default();
+        record.names.extend(names);
+        record.targets = &(&record.targets | &seen) - &waiting;
+        record.has_lost |= computed.is_none() || !record.targets.is_subset(&usable);
+    }
+
+    /// Whether a record is published without the unknown members, because they are withdrawn and another cluster serves
+    /// it. A health check might vouch for their addresses, so a record with one waits until it must change anyway.
+    pub(super) fn does_without_unknown(&self, context: &Context<'_>, key: &RecordId, computed: &Computed) -> bool {
+        let has_check = computed.traffic.as_ref().is_some_and(|traffic| traffic.check.is_some());
+        context.facts.are_unknown_withdrawn()
+            && computed.chosen.contributions.iter().any(|one| one.choice == Choice::Ready)
+            && computed.wanted.keys().any(|name| computed.has_addresses_at(name))
+            && (!has_check || self.of(key).is_some_and(|record| record.has_lost))
+    }
+}
+
+/// A load balancer is published by its host name or by its addresses.
+pub(super) fn with_addresses(target: ClusterTarget) -> impl Iterator<Item = Target> {
+    target.addresses.into_iter().map(Target::Address).chain([target.target])
+}

@@ -1,0 +1,228 @@
+//! Turns records into names: who gets each name, what it contains, and how the snapshot changes.
+//!
+//! Each of `serve.views` has a [`Layer`], and one more has the union of all addresses. The same code computes all of them.
+//!
+//! | File | Job |
+//! |---|---|
+//! | `all.rs` | runs each step in every layer |
+//! | `zones/`, `cluster_set.rs` | zones, name servers, delegations and admission |
+//! | `compute.rs`, `steering.rs`, `findings.rs` | the names, answers and findings of one record |
+//! | `recompute.rs` | which records and names a change affects |
+//! | `claims.rs`, `sharing.rs` | precedence among records; routes and Ingresses that serve one host together |
+//! | `foreign/`, `dynamic.rs` | DNSEndpoints of other writers; records from dynamic updates |
+//! | `compose.rs` | the content of one name, from all of these |
+//! | `difference.rs`, `accept.rs` | the patch of the snapshot |
+//! | `unsettled.rs`, `known_targets.rs` | names that wait for a resolver or an unread member |
+
+mod accept;
+mod all;
+mod claims;
+mod cluster_set;
+mod compose;
+mod compute;
+mod difference;
+mod dynamic;
+mod events;
+mod findings;
+mod foreign;
+mod host_users;
+mod known_targets;
+mod levels;
+mod presence;
+mod recompute;
+mod record_state;
+mod sharing;
+mod steering;
+mod target_history;
+mod unsettled;
+mod usage;
+mod zones;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, OnceLock},
+};
+
+use mcdns_answer::{Snapshot, Views};
+use mcdns_dns::OwnerName;
+use mcdns_model::{RecordId, view::View};
+
+pub(crate) use self::{
+    all::Layers,
+    claims::Claimant,
+    compose::{Holder, Winner},
+    compute::{Computed, Refusal, Wanted},
+    events::Events,
+    findings::{no_names, why_no_targets},
+    known_targets::RecordTargets,
+    levels::LevelNames,
+    presence::Presence,
+    recompute::Recomputed,
+    record_state::RecordState,
+    unsettled::Unsettled,
+};
+use self::{
+    claims::Claims, dynamic::Dynamic, foreign::Foreign, host_users::HostUsers, known_targets::KnownTargets,
+    target_history::TargetHistory, unsettled::Waits, zones::Zones,
+};
+pub use self::{
+    dynamic::DynamicRecords,
+    unsettled::WaitingNames,
+    usage::{NameState, PoolUsage, RecordUsage},
+};
+use crate::{
+    facts::Facts,
+    store::{SharedHost, ViewedModel},
+    traffic::{Evaluator, LayerId, Tracked, Traffic},
+};
+
+/// The records, names and answers of one view, or of the union.
+#[derive(Debug, Default)]
+struct Layer {
+    scope: LayerScope,
+    claims: Claims,
+    records: BTreeMap<RecordId, RecordState>,
+    foreign: Foreign,
+    host_users: HostUsers,
+    /// The zone of `sources.clusterSet` for clients in clusters other than the default one.
+    cluster_views: Option<Arc<Views>>,
+    /// Names that may have changed for publishers in more than their RRsets, since the last update.
+    resettled: BTreeSet<OwnerName>,
+    /// Records that wait for a resolver, and a cache of their names.
+    waiting: BTreeSet<RecordId>,
+    waiting_names: OnceLock<Arc<WaitingNames>>,
+    waits: Waits,
+    known_targets: KnownTargets,
+    /// Only the union fills this.
+    target_history: TargetHistory,
+    snapshot: Snapshot,
+}
+
+/// The part of a layer that is decided before its records are computed.
+#[derive(Debug, Default)]
+struct LayerScope {
+    id: LayerId,
+    view: Option<Arc<View>>,
+    zones: Zones,
+    shared_hosts: BTreeMap<Arc<str>, SharedHost>,
+}
+
+/// The inputs for computing one record in a layer. They include no other record.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Context<'a> {
+    facts: &'a Facts,
+    traffic: &'a Traffic,
+    model: ViewedModel<'a>,
+    zones: &'a Zones,
+    id: LayerId,
+}
+
+/// Read access to a layer whose records are computed.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LayerReader<'a> {
+    context: Context<'a>,
+    layer: &'a Layer,
+    dynamic: &'a Dynamic,
+}
+
+/// The names to compose again.
+#[derive(Debug, Clone)]
+pub(crate) enum Affected {
+    All,
+    Names(BTreeSet<OwnerName>),
+}
+
+impl LayerScope {
+    fn model<'a>(&'a self, facts: &'a Facts) -> ViewedModel<'a> {
+        ViewedModel::new(facts.model(), self.view.as_deref(), &self.shared_hosts)
+    }
+
+    fn context<'a>(&'a self, facts: &'a Facts, traffic: &'a Traffic) -> Context<'a> {
+        Context { facts, traffic, model: self.model(facts), zones: &self.zones, id: self.id }
+    }
+}
+
+impl Layer {
+    fn read<'a>(&'a self, facts: &'a Facts, traffic: &'a Traffic, dynamic: &'a Dynamic) -> LayerReader<'a> {
+        LayerReader { context: self.scope.context(facts, traffic), layer: self, dynamic }
+    }
+}
+
+impl<'a> Context<'a> {
+    pub(crate) fn evaluator(&self) -> Evaluator<'a> {
+        self.traffic.evaluator(self.facts, self.model, self.id)
+    }
+}
+
+impl<'a> LayerReader<'a> {
+    pub(crate) fn context(&self) -> &Context<'a> {
+        &self.context
+    }
+
+    pub(crate) fn model(&self) -> ViewedModel<'a> {
+        self.context.model
+    }
+
+    pub(crate) fn zones(&self) -> &'a Zones {
+        self.context.zones
+    }
+
+    pub(crate) fn claims(&self) -> &'a Claims {
+        &self.layer.claims
+    }
+
+    pub(crate) fn records(&self) -> &'a BTreeMap<RecordId, RecordState> {
+        &self.layer.records
+    }
+
+    pub(crate) fn foreign(&self) -> &'a Foreign {
+        &self.layer.foreign
+    }
+
+    pub(crate) fn dynamic(&self) -> &'a Dynamic {
+        self.dynamic
+    }
+
+    pub(crate) fn known_targets(&self) -> &'a KnownTargets {
+        &self.layer.known_targets
+    }
+
+    pub(crate) fn snapshot(&self) -> &'a Snapshot {
+        &self.layer.snapshot
+    }
+
+    /// Returns the zone of `sources.clusterSet` for clients in clusters other than the default one.
+    pub(crate) fn cluster_views(&self) -> Option<&'a Arc<Views>> {
+        self.layer.cluster_views.as_ref()
+    }
+
+    /// Returns the records that wait for a resolver.
+    pub(crate) fn waiting(&self) -> &'a BTreeSet<RecordId> {
+        &self.layer.waiting
+    }
+
+    /// Returns the last evaluation of each record that has a policy.
+    pub(crate) fn tracked(&self) -> &'a BTreeMap<RecordId, Tracked> {
+        self.context.traffic.tracked(self.context.id)
+    }
+
+    /// Returns the record that gets a name.
+    pub(crate) fn owner_of(&self, name: &OwnerName) -> Option<RecordId> {
+        Some(self.winner(name)?.claimant().key())
+    }
+
+    /// Whether a record has an address in this engine's view.
+    pub(crate) fn is_present(&self, record: &RecordId) -> bool {
+        self.layer.records.get(record).is_some_and(|state| state.claimant.presence == Presence::Present)
+    }
+
+    /// Every record that claims `name`, as itself or as one of its levels; oldest first.
+    pub(crate) fn claimants(&self, name: &OwnerName) -> BTreeSet<&Claimant> {
+        let mut claimants: BTreeSet<&Claimant> =
+            self.layer.claims.single(name).chain(self.layer.claims.families(name)).collect();
+        for global in self.context.globals_above(name) {
+            claimants.extend(self.layer.claims.families(&global));
+        }
+        claimants
+    }
+}

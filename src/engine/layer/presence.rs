@@ -1,0 +1,69 @@
+//! Whether a record has addresses in a view.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_model::{
+    LoadBalancerItem,
+    steering::{Choice, Target},
+};
+
+use super::{Context, compute::Computed};
+use crate::{adapters::Workload, store::Lookup};
+
+/// What a record has in a view. Within one namespace, the first of these gets a contested name.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Presence {
+    /// It has an address there, healthy or not. Outside a view, every record counts as present.
+    #[default]
+    Present,
+    /// A resolver may still give it one.
+    Unresolved,
+    /// It has no address yet.
+    Empty,
+    /// Its addresses are in other views.
+    Elsewhere,
+}
+
+impl<'a> Context<'a> {
+    /// Classifies a record whose targets have been chosen.
+    pub(super) fn presence(&self, workload: Workload<'_>, computed: &Computed) -> Presence {
+        let contributions = &computed.chosen.contributions;
+        let is_inside = |cluster| match workload.export_in(cluster) {
+            Lookup::Found(export) => self.model.has_any(export.addresses) == Some(true),
+            _ => false,
+        };
+        if self.model.view.is_none()
+            || contributions.iter().any(|one| match one.choice {
+                Choice::NoReadyEndpoint { .. } => is_inside(&one.cluster),
+                _ => !one.addresses.is_empty(),
+            })
+            || computed.traffic.iter().flat_map(|traffic| &traffic.pools).any(|pool| !pool.targets.is_empty())
+        {
+            Presence::Present
+        } else if contributions.iter().flat_map(|one| &one.targets).any(|target| self.model.is_unread(target)) {
+            Presence::Unresolved
+        } else if contributions.iter().any(|one| one.choice == Choice::NotPlaced) {
+            Presence::Elsewhere
+        } else {
+            Presence::Empty
+        }
+    }
+
+    /// Returns the host names whose addresses decide whether the load balancers of a workload are in the view.
+    pub(super) fn deciding_hosts(&self, workload: Workload<'a>) -> BTreeSet<Arc<str>> {
+        if self.model.view.is_none() {
+            return BTreeSet::new();
+        }
+        let mut all: Vec<&[LoadBalancerItem]> =
+            workload.stored_exports().map(|one| &one.export.addresses[..]).collect();
+        all.extend(workload.reported().iter().map(|(_, items)| &items[..]));
+        all.extend(self.evaluator().reported_pools(workload).iter().map(|pool| &pool.items[..]));
+        for cluster in workload.clusters() {
+            if let Lookup::Found(export) = workload.export_in(cluster) {
+                all.push(export.addresses);
+            }
+        }
+        let targets = all.into_iter().flat_map(Target::all_in);
+        targets.filter_map(|target| if let Target::HostName(host) = target { Some(host) } else { None }).collect()
+    }
+}

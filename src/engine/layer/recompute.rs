@@ -1,0 +1,327 @@
+//! Recomputes the records that a change affects, and collects the names that may differ.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{ClusterName, RecordId, steering::Target};
+
+use super::{
+    Layer,
+    claims::{Claimant, Claims},
+    compute::{Claim, Computed},
+    dynamic::Dynamic,
+    presence::Presence,
+    record_state::RecordState,
+    sharing::HostRequesters,
+    usage::RecordUsage,
+};
+use crate::{
+    adapters::Workload,
+    facts::Facts,
+    guard::GuardReader,
+    store::Touched,
+    traffic::{LayerId, Traffic},
+};
+
+/// What a layer needs from outside while it computes records.
+pub(super) struct Step<'a> {
+    pub(super) facts: &'a Facts,
+    pub(super) guard: GuardReader<'a>,
+    /// Records register their probes, deadlines and effects on drains here.
+    pub(super) traffic: &'a mut Traffic,
+    pub(super) dynamic: &'a Dynamic,
+    pub(super) requesters: &'a HostRequesters,
+    pub(super) has_views: bool,
+}
+
+/// The names and records that may have changed.
+#[derive(Debug, Default)]
+pub(crate) struct Recomputed {
+    pub(crate) names: BTreeSet<OwnerName>,
+    pub(crate) records: BTreeSet<RecordId>,
+}
+
+/// What recomputed records may change.
+#[derive(Default)]
+struct AffectedSets {
+    names: BTreeSet<OwnerName>,
+    /// Their claims that other records have too; true if a claim was made, withdrawn or reranked.
+    shared: BTreeMap<OwnerName, bool>,
+}
+
+impl Recomputed {
+    pub(crate) fn add(&mut self, other: Self) {
+        self.names.extend(other.names);
+        self.records.extend(other.records);
+    }
+}
+
+impl Layer {
+    /// Computes all records and reads all DNSEndpoints.
+    pub(super) fn rebuild(&mut self, step: &mut Step<'_>) {
+        self.claims = Claims::default();
+        for name in self.scope.zones.reserved_names() {
+            self.claims.add_reserved(name, self.scope.context(step.facts, step.traffic).globals_above(name));
+        }
+        for (key, state) in std::mem::take(&mut self.records) {
+            state.traffic.iter().for_each(|traffic| step.traffic.withdraw(self.scope.id, &key, traffic));
+            self.resettled.extend(state.unsettled.into_iter().flat_map(|unsettled| unsettled.names));
+        }
+        self.host_users.remove_all();
+        self.waiting.clear();
+        self.waiting_names.take();
+
+        let keys: Vec<RecordId> = self.scope.model(step.facts).workloads().filter_map(Workload::record_id).collect();
+        self.scope.shared_hosts.clear();
+        self.scope.share_hosts(step.facts, step.traffic, step.requesters, &keys);
+        for key in &keys {
+            self.recompute_record(step, key, None);
+        }
+        let exists = |key: &RecordId| self.records.contains_key(key);
+        self.waits.retain(exists);
+        self.target_history.retain(exists);
+        step.traffic.retain(self.scope.id, exists);
+        let context = self.scope.context(step.facts, step.traffic);
+        for key in &self.known_targets.records().filter(|key| !exists(key)).cloned().collect::<Vec<_>>() {
+            self.known_targets.note_targets(&context, key, None);
+        }
+
+        let before = std::mem::take(&mut self.foreign);
+        self.resettled.extend(before.names().filter(|name| before.is_routed(name)).cloned());
+        for (key, object) in context.model.foreign.iter().filter(|(key, _)| !context.model.is_output(key)) {
+            self.foreign.insert(context, key, object);
+        }
+        self.resettled.extend(self.foreign.names().filter(|name| self.foreign.is_routed(name)).cloned());
+    }
+
+    /// Recomputes the records and DNSEndpoints that depend on `touched` and `clusters`.
+    pub(super) fn recompute(
+        &mut self,
+        step: &mut Step<'_>,
+        touched: &BTreeSet<Touched>,
+        clusters: &[ClusterName],
+    ) -> Recomputed {
+        let (mut records, mut foreign) = (self.records_of_clusters(step, clusters), BTreeSet::new());
+        for touched in touched {
+            match touched {
+                Touched::Record(key) => {
+                    foreign.extend(step.facts.model().endpoints_named_after(key));
+                    records.insert(key.clone());
+                }
+                Touched::HostName(host) => records.extend(self.host_users.of(host).cloned()),
+                Touched::Foreign(key) => {
+                    foreign.insert(key.clone());
+                }
+                // If the change of a cluster matters, the cluster is in `clusters`.
+                Touched::Domain(_) | Touched::Cluster(_) | Touched::Resource => {}
+            }
+        }
+        let sharing = self.scope.share_hosts(step.facts, step.traffic, step.requesters, &records);
+        records.extend(sharing);
+
+        let mut affected = AffectedSets::default();
+        for key in &records {
+            self.recompute_record(step, key, Some(&mut affected));
+        }
+        let mut rivals = self.take_rivals(&mut affected);
+        // A rival that was deleted since it was computed, and is only held, now ranks last.
+        let held: Vec<RecordId> = rivals.iter().filter(|key| step.guard.is_record_held(key)).cloned().collect();
+        for key in &held {
+            self.recompute_record(step, key, Some(&mut affected));
+        }
+        rivals.append(&mut self.take_rivals(&mut affected));
+        records.extend(rivals);
+
+        let mut names = affected.names;
+        for key in &foreign {
+            self.foreign.update(self.scope.context(step.facts, step.traffic), key, &mut names, &mut self.resettled);
+        }
+        self.resettled.extend(names.iter().filter(|name| self.foreign.is_routed(name)).cloned());
+        Recomputed { names, records }
+    }
+
+    /// Returns the records that depend on the state of these clusters.
+    fn records_of_clusters(&self, step: &Step<'_>, clusters: &[ClusterName]) -> BTreeSet<RecordId> {
+        if clusters.is_empty() {
+            return BTreeSet::new();
+        }
+        let model = self.scope.model(step.facts);
+        let inside = model.workloads().filter(|workload| clusters.iter().any(|cluster| workload.is_in(cluster)));
+        let mut records: BTreeSet<_> = inside.filter_map(Workload::record_id).collect();
+        // A policy depends on every cluster, even on one without an object of the record.
+        records.extend(step.traffic.tracked(self.scope.id).keys().cloned());
+        // Whether an unknown list matters depends on its cluster.
+        let mut unknown = model.reported.all_unknown();
+        if unknown.any(|list| list.member().is_some_and(|cluster| clusters.contains(cluster))) {
+            records.extend(self.records.keys().cloned());
+        }
+        records
+    }
+
+    /// Recomputes one record, and notes in `affected` what may differ now.
+    fn recompute_record(&mut self, step: &mut Step<'_>, key: &RecordId, affected: Option<&mut AffectedSets>) {
+        let (before, mut state) = (self.records.remove(key), self.compute_state(step, key));
+        if before.is_some() != state.is_some() && self.scope.id == LayerId::Union {
+            step.traffic.note_record(key, state.is_some());
+            if state.is_none() {
+                self.target_history.forget(key);
+            }
+        }
+        if before.is_some() && state.is_none() {
+            self.known_targets.note_targets(&self.scope.context(step.facts, step.traffic), key, None);
+        }
+        let unsettled = self.waits.note(key, state.as_mut().and_then(|state| state.unsettled.take()), step.facts.now());
+        let mut state = state.map(|state| RecordState { unsettled, ..state });
+        let keeps_claims = before.as_ref().zip(state.as_ref()).is_some_and(|(before, state)| before.claims_like(state));
+        if let Some(before) = &before {
+            if !keeps_claims {
+                self.withdraw_claims(step, before);
+            }
+            self.withdraw_hosts(key, before);
+            before.traffic.iter().for_each(|traffic| step.traffic.withdraw(self.scope.id, key, traffic));
+        }
+        step.traffic.enter(self.scope.id, key, state.as_mut().and_then(|state| state.traffic.as_deref_mut()));
+        if let Some(state) = &state {
+            if !keeps_claims {
+                self.enter_claims(step, state);
+            }
+            self.enter_hosts(key, state);
+        }
+        match (affected, &before, &state) {
+            // What others can have is as before, so only names at which the record wants something else may differ.
+            (Some(affected), Some(before), Some(state)) if keeps_claims => {
+                affected.names.extend(before.names_that_differ(state).cloned());
+                self.note_shared(state, false, affected);
+            }
+            (Some(affected), ..) => {
+                before.iter().chain(&state).for_each(|one| self.note_affected(step.dynamic, one, affected))
+            }
+            (None, ..) => {}
+        }
+        let unsettled = before.and_then(|before| before.unsettled);
+        self.resettled.extend(unsettled.into_iter().flat_map(|unsettled| unsettled.names));
+        self.records.extend(state.map(|state| (key.clone(), state)));
+    }
+
+    fn compute_state(&mut self, step: &Step<'_>, key: &RecordId) -> Option<RecordState> {
+        let context = self.scope.context(step.facts, step.traffic);
+        let workload = context.model.workload(key)?;
+        let claim = workload.claim()?;
+        let computed = context.compute_claim(workload, &claim, false);
+        let (findings, no_targets) = context.record_findings(workload, &claim, &computed);
+        let targets = computed.chosen.contributions.iter().flat_map(|contribution| &contribution.targets);
+        let hosts = targets.filter_map(|target| match target {
+            Target::HostName(host) => Some(host.clone()),
+            Target::Address(_) => None,
+        });
+        let hosts = hosts.chain(context.deciding_hosts(workload)).collect();
+        // Only the namespace that owns a shared host may pass it on.
+        let is_guest = workload.shared_host().is_some_and(|shared| shared.namespace != key.name.namespace);
+        let presence = if is_guest { Presence::Present } else { computed.presence };
+        let (claimant, rules) = (Claimant::new(key, &claim, step.guard.ranks_last(key), presence), claim.rules);
+        self.known_targets.note_targets(&context, key, Some(&computed));
+        if self.scope.id == LayerId::Union {
+            self.target_history.note(key, &computed);
+        }
+        let unsettled = context.unsettled(key, &computed, &self.known_targets);
+        let served = (self.scope.view.is_some() || !step.has_views).then_some(&self.snapshot);
+        let traffic = context.record_traffic(key, &computed, served).map(Box::new);
+        let usage = RecordUsage::of(&computed);
+        let Computed { global, climb, mut claims, wanted, .. } = computed;
+        claims.shrink_to_fit();
+        let wanted = wanted.into_iter().collect();
+        Some(RecordState {
+            claimant,
+            global,
+            climb,
+            claims,
+            wanted,
+            hosts,
+            unsettled,
+            rules,
+            findings,
+            no_targets,
+            traffic,
+            usage,
+        })
+    }
+
+    fn enter_claims(&mut self, step: &Step<'_>, state: &RecordState) {
+        for claim in &state.claims {
+            if claim.family {
+                self.claims.add_family(&claim.name, &state.claimant);
+            } else {
+                let globals = self.scope.context(step.facts, step.traffic).globals_above(&claim.name);
+                self.claims.add_single(&claim.name, globals, &state.claimant);
+            }
+        }
+    }
+
+    fn withdraw_claims(&mut self, step: &Step<'_>, state: &RecordState) {
+        for claim in &state.claims {
+            if claim.family {
+                self.claims.remove_family(&claim.name, &state.claimant);
+            } else {
+                let globals = self.scope.context(step.facts, step.traffic).globals_above(&claim.name);
+                self.claims.remove_single(&claim.name, &globals, &state.claimant);
+            }
+        }
+    }
+
+    fn enter_hosts(&mut self, key: &RecordId, state: &RecordState) {
+        for host in &state.hosts {
+            self.host_users.add(host, key);
+        }
+        if state.unsettled.is_some() {
+            self.waiting.insert(key.clone());
+            self.waiting_names.take();
+        }
+    }
+
+    fn withdraw_hosts(&mut self, key: &RecordId, state: &RecordState) {
+        for host in &state.hosts {
+            self.host_users.remove(host, key);
+        }
+        if self.waiting.remove(key) {
+            self.waiting_names.take();
+        }
+    }
+
+    /// Notes the names whose entry can depend on this state of a record.
+    fn note_affected(&self, dynamic: &Dynamic, state: &RecordState, affected: &mut AffectedSets) {
+        affected.names.extend(state.names().cloned());
+        for claim in &state.claims {
+            affected.names.insert(claim.name.clone());
+            if claim.family {
+                let levels = self.claims.beneath(&claim.name).chain(self.foreign.beneath(&claim.name));
+                affected.names.extend(levels.chain(dynamic.beneath(&claim.name)).cloned());
+            }
+        }
+        self.note_shared(state, true, affected);
+    }
+
+    /// Notes the claims that this record shares with others.
+    fn note_shared(&self, state: &RecordState, has_changed: bool, affected: &mut AffectedSets) {
+        for Claim { name, .. } in &state.claims {
+            if self.claims.single(name).chain(self.claims.families(name)).any(|rival| *rival != state.claimant) {
+                *affected.shared.entry(name.clone()).or_default() |= has_changed;
+            }
+        }
+    }
+
+    /// Returns the records with the shared claims, and notes their names where a claim has changed. Each claim and
+    /// each record is visited once, however many recomputed records share it.
+    fn take_rivals(&self, affected: &mut AffectedSets) -> BTreeSet<RecordId> {
+        let mut rivals: BTreeMap<RecordId, bool> = BTreeMap::new();
+        for (name, has_changed) in std::mem::take(&mut affected.shared) {
+            for claimant in self.claims.single(&name).chain(self.claims.families(&name)) {
+                *rivals.entry(claimant.key()).or_default() |= has_changed;
+            }
+        }
+        let changed = rivals.iter().filter(|(_, has_changed)| **has_changed);
+        affected
+            .names
+            .extend(changed.filter_map(|(key, _)| self.records.get(key)).flat_map(RecordState::names).cloned());
+        rivals.into_keys().collect()
+    }
+}

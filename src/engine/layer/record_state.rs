@@ -1,0 +1,87 @@
+//! What the engine knows of one record after it was computed.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_model::check::Diagnostic;
+
+use super::{
+    claims::Claimant,
+    compute::{Claim, Wanted},
+    unsettled::Unsettled,
+    usage::RecordUsage,
+};
+use crate::{adapters::ClaimRules, traffic::RecordTraffic};
+
+/// What is kept of a computed record: as much as other records and later changes need.
+#[derive(Debug)]
+pub(crate) struct RecordState {
+    pub(crate) claimant: Claimant,
+    pub(crate) global: Option<OwnerName>,
+    pub(crate) climb: Option<Ttl>,
+    pub(crate) claims: Vec<Claim>,
+    /// Views share it with the union if it is the same.
+    pub(crate) wanted: Arc<[(OwnerName, Wanted)]>,
+    pub(super) hosts: BTreeSet<Arc<str>>,
+    pub(crate) unsettled: Option<Unsettled>,
+    pub(crate) rules: &'static ClaimRules,
+    pub(crate) findings: Box<[Diagnostic]>,
+    /// Set if no cluster has a usable target. Its finding depends on other records, so it is rendered when it is read.
+    pub(crate) no_targets: Option<Box<str>>,
+    pub(crate) traffic: Option<Box<RecordTraffic>>,
+    pub(crate) usage: RecordUsage,
+}
+
+impl RecordState {
+    /// What the record wants at a name.
+    pub(crate) fn wanted(&self, name: &OwnerName) -> Option<&Wanted> {
+        let index = self.wanted.binary_search_by(|(other, _)| other.cmp(name)).ok()?;
+        Some(&self.wanted[index].1)
+    }
+
+    /// Names at which the record wants anything, in the zone's content or in this server's answers.
+    pub(super) fn names(&self) -> impl Iterator<Item = &OwnerName> {
+        let steered = self.traffic.iter().flat_map(|traffic| traffic.steered.keys());
+        self.wanted.iter().map(|(name, _)| name).chain(steered.filter(|name| self.wanted(name).is_none()))
+    }
+
+    /// True if both claim the same with the same precedence, so that every name goes to the same record with either.
+    pub(super) fn claims_like(&self, other: &Self) -> bool {
+        self.claimant == other.claimant
+            && self.global == other.global
+            && self.climb == other.climb
+            && self.claims == other.claims
+    }
+
+    /// The names whose contents can differ between two states with the same claims.
+    pub(super) fn names_that_differ<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a OwnerName> {
+        let differing = |one: &'a Self, other: &'a Self| {
+            // A prefix follows the addresses of the global name.
+            let differs = |name: &OwnerName, wanted: &Wanted| {
+                matches!(wanted, Wanted::Prefix(_)) || other.wanted(name) != Some(wanted)
+            };
+            one.wanted.iter().filter(move |(name, wanted)| differs(name, wanted)).map(|(name, _)| name)
+        };
+        differing(self, other).chain(differing(other, self))
+    }
+
+    /// Names at which the record wants addresses.
+    pub(crate) fn names_with_addresses(&self) -> impl Iterator<Item = &OwnerName> {
+        self.wanted.iter().filter(|(_, wanted)| matches!(wanted, Wanted::Addresses(_))).map(|(name, _)| name)
+    }
+
+    /// True if clients get an address at one of its names.
+    pub(crate) fn has_address(&self) -> bool {
+        self.wanted.iter().any(|(_, wanted)| matches!(wanted, Wanted::Addresses(rrsets) if !rrsets.is_empty()))
+    }
+
+    /// Names whose contents are not settled yet (see `unsettled.rs`).
+    pub(crate) fn unsettled_names(&self) -> impl Iterator<Item = &OwnerName> {
+        self.unsettled.iter().flat_map(|unsettled| &unsettled.names)
+    }
+
+    /// All names that the record claims.
+    pub(crate) fn claims(&self) -> &[Claim] {
+        &self.claims
+    }
+}

@@ -1,0 +1,160 @@
+//! Applies the traffic decision about a record to its names.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_answer::Snapshot;
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_model::{
+    RecordId,
+    steering::ClusterTarget,
+    traffic::{Decision, Eligibility, Location, Pool, SteeredName},
+};
+
+use super::{Affected, Context, LayerReader, compute::Computed, levels::LevelNames, presence::Presence};
+use crate::traffic::{Coverage, Evaluation, RecordEffect, RecordTraffic};
+
+impl Context<'_> {
+    /// Returns the names at which the pools of a record in force can be.
+    pub(crate) fn coverage(&self, evaluation: &Evaluation, computed: &Computed) -> BTreeMap<OwnerName, Coverage> {
+        if !computed.has_levels {
+            let hosts = computed.claims.iter().map(|claim| &claim.name);
+            return hosts.map(|name| (name.clone(), Coverage::Host(name.to_string()))).collect();
+        }
+        let (Some(global), Some(apex)) = (&computed.global, &computed.domain) else { return BTreeMap::new() };
+        let mut names = BTreeMap::from([(global.clone(), Coverage::Global)]);
+        let levels = LevelNames { prefix: global.strip_suffix(apex).unwrap_or_default(), apex };
+        for location in evaluation.pools.iter().filter(|pool| !pool.targets.is_empty()).map(|pool| &pool.location) {
+            // Only clusters make levels; an external target joins those that exist.
+            let known =
+                location.region.as_ref().and_then(|region| self.facts.clusters().levels.regions.get_key_value(region));
+            let Some((region, availability_zones)) = known else { continue };
+            let Some(regional) = levels.region(region) else { continue };
+            let level = |label: Option<&str>, above: &OwnerName| Coverage::Level {
+                region: region.clone(),
+                availability_zone: label.map(Box::from),
+                above: above.clone(),
+            };
+            for label in location.availability_zones.intersection(availability_zones) {
+                names.extend(levels.availability_zone(label, region).map(|name| (name, level(Some(label), &regional))));
+            }
+            names.insert(regional, level(None, global));
+        }
+        names
+    }
+
+    /// Returns the targets in the zone's content at each name that has any.
+    pub(crate) fn published_targets(
+        &self,
+        evaluation: &Evaluation,
+        computed: &Computed,
+    ) -> BTreeMap<OwnerName, Vec<ClusterTarget>> {
+        let names = self.coverage(evaluation, computed).into_iter();
+        let targets = names.map(|(name, coverage)| (name, evaluation.published_targets(&coverage)));
+        targets.filter(|(_, targets)| !targets.is_empty()).collect()
+    }
+
+    /// Takes the evaluation of a record. One without a policy or a drain gets that of an empty policy.
+    pub(crate) fn take_evaluation(&self, computed: &mut Computed) -> Evaluation {
+        if let Some(evaluation) = computed.traffic.take() {
+            return *evaluation;
+        }
+        let pools = computed.chosen.contributions.iter().filter_map(|contribution| {
+            let locality = &self.facts.clusters().states.get(&contribution.cluster)?.locality;
+            Some(Pool {
+                name: contribution.cluster.clone(),
+                is_external: false,
+                location: Location {
+                    cluster: contribution.cluster.clone(),
+                    region: locality.region.clone(),
+                    availability_zones: locality.availability_zones.clone(),
+                },
+                targets: self.evaluator().cluster_targets(contribution).collect(),
+                eligibility: Eligibility { choice: contribution.choice, is_expired: false },
+                tier: 0,
+                weight: 1,
+            })
+        });
+        let mut evaluation = Evaluation { pools: pools.collect(), terms: computed.terms, ..Evaluation::default() };
+        evaluation.stages.push((100, Decision::new(&evaluation.pools, &evaluation.policy, &evaluation.view, &[])));
+        evaluation
+    }
+
+    /// Returns `spec.ttl` of the policy that governs a record.
+    pub(super) fn policy_ttl(&self, computed: &Computed) -> Option<Ttl> {
+        self.facts.policy_with_object(computed.traffic.as_ref()?.source.as_ref()?)?.1.ttl
+    }
+
+    /// Returns this server's answers at the names of a record. Each shares its allocation with equal answers that are
+    /// already served, or with those of the previous name: a region often has the same as its availability zones.
+    fn steered_names(
+        &self,
+        evaluation: &Evaluation,
+        computed: &Computed,
+        served: &Snapshot,
+    ) -> BTreeMap<OwnerName, Arc<SteeredName>> {
+        let names = self.coverage(evaluation, computed).into_iter();
+        let mut previous = None;
+        let steered = names.filter(|(name, _)| !computed.is_removed(name)).filter_map(|(name, coverage)| {
+            let steered = evaluation.steered(&coverage, computed.ttl, computed.has_addresses_at(&name))?;
+            let mut known = served.steering().get(&name).into_iter().chain(previous.as_ref());
+            let shared = known.find(|known| ***known == steered).cloned().unwrap_or_else(|| Arc::new(steered));
+            previous = Some(Arc::clone(&shared));
+            Some((name, shared))
+        });
+        steered.collect()
+    }
+
+    /// Returns the traffic state to keep for a computed record. A record that is not in force probes nothing and blocks
+    /// no drain. `served` is the layer's snapshot, if clients get answers from it.
+    pub(super) fn record_traffic(
+        &self,
+        key: &RecordId,
+        computed: &Computed,
+        served: Option<&Snapshot>,
+    ) -> Option<RecordTraffic> {
+        let is_active = computed.in_force() && !computed.claims.is_empty() && computed.presence != Presence::Elsewhere;
+        let evaluation = computed.traffic.as_deref().filter(|_| is_active)?;
+        // Only the lead of a shared host has its policy, and so knows where the traffic can go.
+        let leads = self.model.shared_host_of(key).is_none_or(|shared| shared.lead == *key);
+        let effects = evaluation.effects.iter().filter(|_| leads && served.is_some()).map(|(drain, effect)| {
+            let hosts = computed.claims.iter().map(|claim| &claim.name).filter(|_| !computed.has_levels);
+            (drain.clone(), RecordEffect::new(*effect, computed.undrained_ttl, computed.global.iter().chain(hosts)))
+        });
+        let steered = served.map(|snapshot| self.steered_names(evaluation, computed, snapshot).into());
+        Some(self.evaluator().record_traffic(key, evaluation, steered.unwrap_or_default(), effects.collect()))
+    }
+}
+
+impl LayerReader<'_> {
+    /// Returns the names whose steered answers differ from those in the snapshot, among `names` and the affected ones.
+    pub(super) fn steering_changes(
+        &self,
+        mut names: BTreeSet<OwnerName>,
+        affected: &Affected,
+    ) -> Vec<(OwnerName, Option<Arc<SteeredName>>)> {
+        let table = self.snapshot().steering();
+        match affected {
+            Affected::All => {
+                let routed = self.layer.foreign.names().filter(|name| self.layer.foreign.is_routed(name));
+                names.extend(table.names().chain(routed).cloned());
+            }
+            // A name may have changed hands between two records, of which only one was computed again.
+            Affected::Names(affected) => names.extend(affected.iter().cloned()),
+        }
+        let changes = names.into_iter().map(|name| (self.steered_at(&name), name));
+        changes.filter(|(now, name)| now.as_ref() != table.get(name)).map(|(now, name)| (name, now)).collect()
+    }
+
+    fn steered_at(&self, name: &OwnerName) -> Option<Arc<SteeredName>> {
+        self.steered_by_record(name).or_else(|| self.steered_by_endpoints(name).map(Arc::new))
+    }
+
+    fn steered_by_record(&self, name: &OwnerName) -> Option<Arc<SteeredName>> {
+        let claimant = self.winner(name)?.claimant();
+        let steered = self.layer.records.get(&claimant.key())?.traffic.as_ref()?.steered.get(name)?;
+        (self.context.zones.zone_of(name).is_some() && !self.is_reserved(name)).then(|| steered.clone())
+    }
+}

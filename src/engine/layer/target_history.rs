@@ -1,0 +1,51 @@
+//! The targets that workloads have given up. A publisher that has missed an edit may replace these, but no unknown ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_model::{RecordId, steering::Target};
+
+use super::{compute::Computed, known_targets::with_addresses};
+
+/// The most former targets of one record. The addresses of some load balancers change all the time.
+const MAX_FORMER: usize = 64;
+
+/// The targets that each record has had in any cluster, the most recent ones first.
+#[derive(Debug, Default)]
+pub(crate) struct TargetHistory(BTreeMap<RecordId, Box<[Target]>>);
+
+impl TargetHistory {
+    pub(super) fn note(&mut self, key: &RecordId, computed: &Computed) {
+        let known = self.0.get(key).map_or(&[][..], |targets| targets);
+        let current = offered(computed);
+        if known.len() <= current.len() + MAX_FORMER && known.iter().take(current.len()).eq(&current) {
+            return;
+        }
+        let former: Vec<_> = self.without(key, &current).take(MAX_FORMER).cloned().collect();
+        self.0.insert(key.clone(), current.into_iter().chain(former).collect());
+    }
+
+    pub(super) fn forget(&mut self, key: &RecordId) {
+        self.0.remove(key);
+    }
+
+    pub(super) fn retain(&mut self, exists: impl Fn(&RecordId) -> bool) {
+        self.0.retain(|key, _| exists(key));
+    }
+
+    /// Returns the targets that the record no longer has in any cluster or pool.
+    pub(crate) fn former(&self, key: &RecordId, computed: &Computed) -> BTreeSet<Target> {
+        let pools = computed.traffic.iter().flat_map(|traffic| &traffic.pools);
+        let mut current = offered(computed);
+        current.extend(pools.flat_map(|pool| &pool.targets).cloned().flat_map(with_addresses));
+        self.without(key, &current).cloned().collect()
+    }
+
+    fn without(&self, key: &RecordId, current: &BTreeSet<Target>) -> impl Iterator<Item = &Target> {
+        self.0.get(key).into_iter().flatten().filter(|target| !current.contains(target))
+    }
+}
+
+fn offered(computed: &Computed) -> BTreeSet<Target> {
+    let all = computed.chosen.contributions.iter();
+    all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain(one.targets.iter().cloned())).collect()
+}

@@ -1,0 +1,103 @@
+//! The health of a record and the shares of its pools, for overviews.
+
+use std::net::IpAddr;
+
+use mcdns_model::{
+    ClusterName,
+    steering::Contribution,
+    traffic::{AddressVerdict, Pool},
+};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::compute::Computed;
+use crate::traffic::{Coverage, Evaluation, is_down, size};
+
+/// The health of the names of a record, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub enum NameState {
+    /// No pool is in use.
+    NoAddresses,
+    /// No address passes its health check, so all are served.
+    FailedOpen,
+    /// Every cluster with targets is unready, so the last known targets are served.
+    AllUnready,
+    /// A tier other than the first is active.
+    FailedOver,
+    /// A pool or an address is down, and others answer.
+    Degraded,
+    /// Nothing is down.
+    Healthy,
+}
+
+/// The state and the shares of a record at its global name or hosts. It is computed with the record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RecordUsage {
+    /// The worst state that applies.
+    pub state: NameState,
+    /// Its pools, in use or not.
+    pub pools: Box<[PoolUsage]>,
+}
+
+/// One pool of a record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PoolUsage {
+    /// The cluster or external target.
+    pub name: ClusterName,
+    /// Its parts of [`RecordUsage::WHOLE`].
+    pub parts: u32,
+    /// Whether the cluster, its endpoints or one of its addresses is down.
+    pub is_down: bool,
+}
+
+impl RecordUsage {
+    /// All traffic of a record.
+    pub const WHOLE: u32 = 1_000_000;
+
+    pub(super) fn of(computed: &Computed) -> Self {
+        let contributions = &computed.chosen.contributions;
+        let traffic = computed.traffic.as_deref();
+        let pools: Box<[PoolUsage]> = if let Some(traffic) = traffic {
+            let fails = |address: &IpAddr| traffic.view.verdict(*address) == AddressVerdict::Failing;
+            let usage = |(pool, percent): (&Pool, f64)| PoolUsage {
+                name: pool.name.clone(),
+                parts: parts(percent),
+                is_down: is_down(pool.eligibility.choice) || pool.addresses().iter().any(fails),
+            };
+            traffic.pools.iter().zip(traffic.actual_shares(&Coverage::Global, None)).map(usage).collect()
+        } else {
+            let used = |one: &Contribution| size(one.addresses.len() * usize::from(one.choice.is_used()));
+            let total = contributions.iter().map(used).sum::<f64>().max(1.0);
+            let usage = |one: &Contribution| PoolUsage {
+                name: one.cluster.clone(),
+                parts: parts(100.0 * used(one) / total),
+                is_down: is_down(one.choice),
+            };
+            contributions.iter().filter(|one| !one.targets.is_empty() || is_down(one.choice)).map(usage).collect()
+        };
+        let verdicts = || traffic.into_iter().flat_map(|traffic| traffic.view.addresses.values().copied());
+        let state = if pools.iter().all(|pool| pool.parts == 0) {
+            NameState::NoAddresses
+        } else if traffic.is_some_and(|traffic| traffic.own().failed_open()) {
+            NameState::FailedOpen
+        } else if computed.chosen.all_down && !verdicts().any(|verdict| verdict == AddressVerdict::Passing) {
+            NameState::AllUnready
+        } else if traffic.is_some_and(Evaluation::is_failed_over) {
+            NameState::FailedOver
+        } else if pools.iter().any(|pool| pool.is_down) {
+            NameState::Degraded
+        } else {
+            NameState::Healthy
+        };
+        Self { state, pools }
+    }
+}
+
+/// Converts a percentage to parts of [`RecordUsage::WHOLE`]. A share above zero stays above zero.
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a percentage is between 0 and 100")]
+fn parts(percent: f64) -> u32 {
+    ((percent * f64::from(RecordUsage::WHOLE / 100)).round() as u32).max(u32::from(percent > 0.0))
+}

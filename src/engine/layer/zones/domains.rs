@@ -1,0 +1,120 @@
+//! Reads the Domains, and reports their mistakes.
+
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    DomainFact, NamespacedName, Object, ObjectKey, Resource, ResourceKind, Scope,
+    check::{Diagnostic, FindingCode, mistakes::host_correction},
+};
+
+use super::{DomainInfo, default_server};
+use crate::{
+    options::{NameServer, Options},
+    store::Model,
+};
+
+pub(super) fn read_domains(
+    model: &Model,
+    options: &Options,
+    findings: &mut Vec<Diagnostic>,
+) -> BTreeMap<Arc<str>, DomainInfo> {
+    let mut domains = BTreeMap::new();
+    for (key, object) in &model.domains {
+        let Resource::Domain(fact) = &object.resource else { continue };
+        if key.namespace != options.system_namespace {
+            findings.push(
+                about(FindingCode::DomainNamespace, key, object, "a Domain outside the system namespace is ignored")
+                    .field("metadata.namespace")
+                    .help(format!("move it to {}", options.system_namespace)),
+            );
+            continue;
+        }
+        if let Some(refused) = &fact.refused
+            && let Err(error) = OwnerName::parse_host(refused, false)
+        {
+            let message = format!("`{refused}` is not a valid zone name: {error}; the zone {} stays", fact.domain);
+            findings.push(bad_name(key, object, refused, &message));
+        }
+        match OwnerName::parse_host(&fact.domain, false) {
+            Ok(apex) => {
+                let name_server = read_name_server(key, object, fact, &apex, options, findings);
+                let rules = match model.resource(ResourceKind::DomainRules, &Scope::Host, key) {
+                    Some((_, Resource::DomainRules(rules))) => rules.clone(),
+                    _ => Arc::default(),
+                };
+                let allowed_namespaces =
+                    fact.allowed_namespaces.as_ref().map(|all| Arc::new(all.iter().cloned().collect()));
+                let (created, name) = (object.created, key.name.clone());
+                let domain = DomainInfo { apex, allowed_namespaces, rules, created, name, name_server };
+                findings.extend(domain.rule_findings().into_iter().map(|finding| locate(finding, key, object)));
+                domains.insert(key.name.clone(), domain);
+            }
+            Err(error) => {
+                let message = format!("`{}` is not a valid zone name: {error}", fact.domain);
+                findings.push(bad_name(key, object, &fact.domain, &message));
+            }
+        }
+    }
+    domains
+}
+
+fn bad_name(key: &NamespacedName, object: &Object, written: &str, message: &str) -> Diagnostic {
+    let help = host_correction(written).unwrap_or_else(|| "use a host name such as example.com".to_owned());
+    about(FindingCode::DomainName, key, object, message).field("domain").help(help)
+}
+
+/// Reads `nameServer`: a host name becomes the NS target, an IP address that of `ns1.<apex>`.
+fn read_name_server(
+    key: &NamespacedName,
+    object: &Object,
+    fact: &DomainFact,
+    apex: &OwnerName,
+    options: &Options,
+    findings: &mut Vec<Diagnostic>,
+) -> Option<NameServer> {
+    let written = fact.name_server.as_deref().filter(|written| !written.is_empty())?;
+    if let Ok(address) = written.parse::<IpAddr>() {
+        return Some(default_server(apex, vec![address.to_canonical()]));
+    }
+    match OwnerName::parse_host(written, false) {
+        Ok(name) => Some(NameServer { name, addresses: Vec::new() }),
+        Err(error) => {
+            let server = default_server(apex, options.advertise.clone()).name;
+            findings.push(
+                about(
+                    FindingCode::NameServer,
+                    key,
+                    object,
+                    &format!("`{written}` is not a valid name server: {error}"),
+                )
+                .field("nameServer")
+                .help(format!("use a host name or an IP address; until then the zone has {server}")),
+            );
+            None
+        }
+    }
+}
+
+pub(super) fn shared_apex(first: &DomainInfo, other: &DomainInfo, model: &Model, options: &Options) -> Diagnostic {
+    let key = NamespacedName { namespace: options.system_namespace.clone(), name: other.name.clone() };
+    let message = format!("Domain {} also uses {}; both create names in the same zone", first.name, other.apex);
+    let finding = match model.domains.get(&key) {
+        Some(object) => about(FindingCode::DomainShared, &key, object, &message),
+        None => Diagnostic::new(FindingCode::DomainShared, message),
+    };
+    finding.field("domain").help(format!(
+        "the older one, {}, sets the name servers; give one of them another domain if that is not intended",
+        first.name
+    ))
+}
+
+fn about(code: FindingCode, key: &NamespacedName, object: &Object, message: &str) -> Diagnostic {
+    locate(Diagnostic::new(code, message), key, object)
+}
+
+pub(crate) fn locate(finding: Diagnostic, key: &NamespacedName, object: &Object) -> Diagnostic {
+    finding
+        .with_subject(ObjectKey::host(ResourceKind::Domain, &key.namespace, &key.name))
+        .at_origin(object.origin.as_ref())
+}

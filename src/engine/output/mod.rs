@@ -1,0 +1,90 @@
+//! What leaves the engine for clients: the snapshot, DNSEndpoints and the names for publishers.
+
+mod endpoints;
+mod names;
+mod partial;
+mod routing;
+
+use std::{ops::Deref, sync::Arc};
+
+use mcdns_answer::{Snapshot, Views};
+use mcdns_dns::OwnerName;
+use mcdns_plan::RoutedSet;
+
+pub use self::{
+    endpoints::EndpointRrset,
+    names::ChangedNames,
+    routing::{DrainedNames, NamePolicy, RoutedPool},
+};
+use crate::{inspect::Inspector, layer::WaitingNames};
+
+/// The answers and names of one view, or of an engine without views. Only [`Engine::served`] and [`Engine::in_view`]
+/// return one, so code cannot serve or publish the union of several views by mistake.
+///
+/// ```
+/// # let engine = mcdns_engine::Engine::new(Default::default());
+/// # let apex = "example.com".parse().unwrap();
+/// let view = engine.served().next().unwrap();
+/// assert_eq!((view.snapshot().zones().len(), view.wanted_names(&apex).len()), (0, 0));
+/// assert_eq!(engine.inspect().apexes().count(), 0);
+/// ```
+///
+/// The union is an [`Inspector`], which has no snapshot:
+///
+/// ```compile_fail,E0599
+/// # let engine = mcdns_engine::Engine::new(Default::default());
+/// engine.inspect().snapshot();
+/// ```
+///
+/// It has no names to publish either:
+///
+/// ```compile_fail,E0599
+/// # let engine = mcdns_engine::Engine::new(Default::default());
+/// # let apex = "example.com".parse().unwrap();
+/// engine.inspect().wanted_names(&apex);
+/// ```
+///
+/// And it cannot be turned into a view:
+///
+/// ```compile_fail,E0603
+/// # let engine = mcdns_engine::Engine::new(Default::default());
+/// mcdns_engine::ServedView(engine.inspect());
+/// ```
+#[derive(Debug, Clone, Copy)]
+pub struct ServedView<'a>(pub(crate) Inspector<'a>);
+
+impl<'a> ServedView<'a> {
+    /// Returns the zones that queries and transfers are answered from.
+    pub fn snapshot(&self) -> &'a Snapshot {
+        self.layer.snapshot()
+    }
+
+    /// Returns the names that may get addresses once a resolver answers.
+    pub fn unsettled_names(&self) -> Arc<WaitingNames> {
+        self.layer.unsettled_names()
+    }
+
+    /// Returns the entries of DNSEndpoints at a name that plain RRsets cannot express, oldest first. Plain entries of
+    /// the same types are included, with empty routing.
+    pub fn routed_sets(&self, owner: &OwnerName) -> Vec<RoutedSet> {
+        self.layer.routed_sets(owner)
+    }
+
+    /// Returns what answers for the zone of the cluster set while its default cluster has not been read.
+    pub fn unread_cluster_set(&self) -> Option<Arc<Views>> {
+        let zone = &self.facts.cluster_set()?.zone;
+        // A server without zones is not ready, and must not become so by this one.
+        self.layer
+            .cluster_views()
+            .cloned()
+            .filter(|_| !self.facts.clusters().states.is_empty() && self.layer.zones().by_apex(zone).is_none())
+    }
+}
+
+impl<'a> Deref for ServedView<'a> {
+    type Target = Inspector<'a>;
+
+    fn deref(&self) -> &Inspector<'a> {
+        &self.0
+    }
+}

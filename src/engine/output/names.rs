@@ -1,0 +1,221 @@
+//! What publishers are told: every name of a zone, what it holds, and which clusters that comes from.
+//!
+//! The names and RRsets are those of the snapshot, so that publishers say what the server answers. Where they come from
+//! is computed again here, record by record, because a snapshot does not store it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_answer::AuthoritativeZone;
+use mcdns_dns::{OwnerName, RecordType, Rrset};
+use mcdns_model::{RecordId, steering::ClusterTarget};
+use mcdns_plan::WantedName;
+
+use super::ServedView;
+use crate::{
+    layer::{RecordState, Unsettled, Winner},
+    options::DEFAULT_TTL,
+    update::Update,
+};
+
+/// Names of one zone that may have changed for publishers.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ChangedNames {
+    /// Any name may have changed: the zone is new, gone, or its levels changed.
+    pub whole_zone: bool,
+    /// The names that are known to have changed, each with the cause that a loss counts for, as text for people. Equal
+    /// texts mean the same cause.
+    pub names: BTreeMap<OwnerName, Arc<str>>,
+}
+
+/// The targets that each record gives at each name, computed once for each record.
+type Givers = BTreeMap<RecordId, BTreeMap<OwnerName, Vec<ClusterTarget>>>;
+
+impl ServedView<'_> {
+    /// Every name of the zone that has records or is not settled yet, in canonical order; empty if there is no such
+    /// zone. [`Options::empty_levels`](crate::options::Options::empty_levels) decides whether empty levels are included; a
+    /// publisher that omits them leaves out names for which [`Engine::is_empty_level`] is true.
+    pub fn wanted_names(&self, apex: &OwnerName) -> Vec<WantedName> {
+        let Some(zone) = self.authoritative(apex) else { return Vec::new() };
+        let mut givers = Givers::new();
+        let mut names = zone.expanded();
+        if names.first().is_none_or(|(owner, _)| owner != apex) {
+            names.insert(0, (apex.clone(), Vec::new()));
+        }
+        let waiting = self.layer.waiting().iter().filter_map(|key| self.layer.records().get(key));
+        let mut more: BTreeSet<&OwnerName> =
+            waiting.flat_map(RecordState::unsettled_names).filter(|name| name.is_at_or_below(apex)).collect();
+        if !more.is_empty() {
+            for (owner, _) in &names {
+                more.remove(owner);
+            }
+            names.extend(more.into_iter().map(|owner| (owner.clone(), Vec::new())));
+            names.sort_by(|(one, _), (other, _)| one.cmp(other));
+        }
+        names.into_iter().filter_map(|(owner, rrsets)| self.wanted(zone, owner, rrsets, &mut givers)).collect()
+    }
+
+    /// One name of the zone, as in [`Engine::wanted_names`]; none if it holds nothing.
+    pub fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<WantedName> {
+        let zone = self.authoritative(apex)?;
+        let rrsets = zone.rrsets_at(owner);
+        self.wanted(zone, owner.clone(), rrsets, &mut Givers::new())
+    }
+
+    /// True if the name is a level of a service record without targets, which holds a CNAME to the level above.
+    pub fn is_empty_level(&self, wanted: &WantedName) -> bool {
+        let Some(record) = wanted.record.as_ref().and_then(|_| self.owner_of(&wanted.owner)) else { return false };
+        // While a host name has no answer, the name may hold less than before.
+        let settled = wanted.unsettled.is_none();
+        let Some(alias) = wanted.rrset(RecordType::CNAME).filter(|_| settled) else { return false };
+        let Some(global) = self.layer.records().get(&record).and_then(|state| state.global.as_ref()) else {
+            return false;
+        };
+        let target = alias.data().first().and_then(|data| OwnerName::from_wire(data).ok());
+        let above = self.layer.context().globals_above(&wanted.owner);
+        above.contains(global) && target.is_some_and(|target| target != wanted.owner)
+    }
+
+    /// The names that an update may have changed for publishers, by zone: entries that changed, the levels that
+    /// climb to them, and names whose addresses are the same but come from other targets.
+    pub fn names_changed_by(&self, update: &Update) -> BTreeMap<OwnerName, ChangedNames> {
+        let mut changed: BTreeMap<OwnerName, ChangedNames> = BTreeMap::new();
+        for apex in &update.patch.removed_zones {
+            changed.entry(apex.clone()).or_default().whole_zone = true;
+        }
+        for (apex, zone) in &update.patch.zones {
+            if zone.levels.is_some() {
+                changed.entry(apex.clone()).or_default().whole_zone = true;
+            } else if zone.soa.is_some() {
+                note(&mut changed, apex, [apex.clone()], &update.causes.of(apex));
+            }
+        }
+        let own = self.own_part(update);
+        for change in &own.changes {
+            let cause = update.causes.of(&change.owner);
+            note(&mut changed, &change.apex, [change.owner.clone()], &cause);
+            let climb = |entry: &Option<mcdns_answer::Entry>| entry.as_ref().and_then(|entry| entry.climb);
+            if climb(&change.before) != climb(&change.after) {
+                let levels = self.authoritative(&change.apex).map(|zone| zone.levels_below(&change.owner));
+                note(&mut changed, &change.apex, levels.unwrap_or_default(), &cause);
+            }
+        }
+        for record in &update.records {
+            let Some(state) = self.layer.records().get(record) else { continue };
+            for name in state.names_with_addresses().chain(state.unsettled_names()) {
+                self.note_name(&mut changed, name, update);
+            }
+        }
+        for name in &own.resettled {
+            self.note_name(&mut changed, name, update);
+        }
+        changed
+    }
+
+    fn note_name(&self, changed: &mut BTreeMap<OwnerName, ChangedNames>, name: &OwnerName, update: &Update) {
+        if let Some(zone) = self.layer.zones().zone_of(name) {
+            note(changed, &self.layer.zones().list[zone].apex, [name.clone()], &update.causes.of(name));
+        }
+    }
+
+    fn authoritative(&self, apex: &OwnerName) -> Option<&AuthoritativeZone> {
+        self.snapshot().authoritative(apex).map(|zone| &**zone)
+    }
+
+    fn wanted(
+        &self,
+        zone: &AuthoritativeZone,
+        owner: OwnerName,
+        mut rrsets: Vec<Rrset>,
+        givers: &mut Givers,
+    ) -> Option<WantedName> {
+        let apex = zone.apex().clone();
+        if owner == apex {
+            rrsets.push(Rrset::new(RecordType::SOA, zone.soa().ttl, vec![zone.soa().data().into()]));
+        }
+        rrsets.sort_by_key(|rrset| rrset.record_type);
+        let address = |rrset: &&Rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA);
+        let with_addresses = rrsets.iter().find(address);
+        let ttl = with_addresses.or(rrsets.first()).map_or(DEFAULT_TTL, |rrset| rrset.ttl);
+        let (record, targets, reason) = self.giver(&apex, &owner, with_addresses.is_some(), givers);
+        let state = record.as_ref().and_then(|record| self.layer.records().get(record));
+        let unsettled = state.and_then(|state| state.unsettled.as_ref()).filter(|one| one.names.contains(&owner));
+        let unsettled = unsettled.map(Unsettled::why);
+        if rrsets.is_empty() && unsettled.is_none() {
+            return None;
+        }
+        let infrastructure = self.layer.zones().infrastructure(&apex, &owner);
+        let record = record.as_ref().map(Into::into);
+        Some(WantedName { owner, apex, rrsets, targets, ttl, record, reason, unsettled, infrastructure })
+    }
+
+    /// The record behind a name, what its clusters give there, and the reason as text.
+    fn giver(
+        &self,
+        apex: &OwnerName,
+        owner: &OwnerName,
+        has_addresses: bool,
+        givers: &mut Givers,
+    ) -> (Option<RecordId>, Vec<ClusterTarget>, String) {
+        let layer = self.layer;
+        let in_zone = self.layer.zones().zone_of(owner).is_some_and(|zone| self.layer.zones().list[zone].apex == *apex);
+        if !in_zone {
+            return (None, Vec::new(), format!("delegation to {owner} or glue of it"));
+        }
+        let endpoints = self.layer.endpoints_at(owner).map(|endpoints| endpoints.to_string());
+        let with_endpoints =
+            |reason: String| endpoints.as_ref().map_or(reason.clone(), |more| format!("{reason}; {more}"));
+        if layer.is_reserved(owner) {
+            return (None, Vec::new(), with_endpoints("static record of the zone".to_owned()));
+        }
+        if let Some(winner) = layer.winner(owner) {
+            let family = matches!(winner, Winner::Family(_));
+            let key = winner.claimant().key();
+            if !has_addresses || !self.layer.is_present(&key) {
+                let what = if family { "empty level" } else { "alias" };
+                let reason = endpoints.unwrap_or_else(|| format!("{key}: {what}"));
+                return (Some(key), Vec::new(), reason);
+            }
+            let by_name = givers.entry(key.clone()).or_insert_with(|| self.targets_by_name(&key));
+            let targets = by_name.get(owner).cloned().unwrap_or_default();
+            // At the apex the addresses may be those of a name server.
+            let mut clusters: Vec<&str> = targets.iter().map(|one| &*one.cluster).collect();
+            clusters.dedup();
+            let reason = with_endpoints(format!("{key}: {}", clusters.join(", ")));
+            return (Some(key), targets, reason);
+        }
+        (None, Vec::new(), endpoints.or_else(|| self.import_at(owner)).unwrap_or_else(|| "the zone itself".to_owned()))
+    }
+
+    fn targets_by_name(&self, key: &RecordId) -> BTreeMap<OwnerName, Vec<ClusterTarget>> {
+        let Some(computed) = self.layer.context().compute(key, false) else { return BTreeMap::new() };
+        if let Some(traffic) = &computed.traffic {
+            return self.layer.context().published_targets(traffic, &computed);
+        }
+        let mut by_name: BTreeMap<OwnerName, BTreeSet<ClusterTarget>> = BTreeMap::new();
+        for contribution in computed.chosen.contributions.iter().filter(|one| one.choice.is_used()) {
+            let names = self.layer.context().names_of(&computed, &contribution.cluster);
+            for target in self.layer.context().evaluator().cluster_targets(contribution) {
+                for name in &names {
+                    by_name.entry(name.clone()).or_default().insert(target.clone());
+                }
+            }
+        }
+        by_name.into_iter().map(|(name, targets)| (name, targets.into_iter().collect())).collect()
+    }
+}
+
+/// Adds names that are not there yet.
+fn note(
+    changed: &mut BTreeMap<OwnerName, ChangedNames>,
+    apex: &OwnerName,
+    names: impl IntoIterator<Item = OwnerName>,
+    cause: &Arc<str>,
+) {
+    let known = &mut changed.entry(apex.clone()).or_default().names;
+    for name in names {
+        known.entry(name).or_insert_with(|| cause.clone());
+    }
+}

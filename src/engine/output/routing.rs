@@ -1,0 +1,253 @@
+//! Policies and drains in the form that publishers need.
+//!
+//! Everything here follows from the published view, so that all replicas describe a name alike.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ClusterName, NamespacedName, RecordId,
+    health::Standing,
+    steering::{Candidate, Choice, ClusterTarget, Offer, Target, choose_with},
+    traffic::{
+        AddressVerdict, Decision, DrainEffect, DrainPhase, HealthCheck, HealthView, ReadyEndpoints, Removal,
+        TrafficPolicy,
+    },
+};
+use mcdns_plan::WantedName;
+
+use super::ServedView;
+use crate::{
+    store::Lookup,
+    traffic::{Coverage, DrainState, Evaluation, unite},
+};
+
+/// A TrafficPolicy as it applies at one name, for a provider that can route by itself.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NamePolicy {
+    /// The TrafficPolicy.
+    pub source: NamespacedName,
+    /// Its spec.
+    pub spec: Arc<TrafficPolicy>,
+    /// Its check, with the record's default host.
+    pub check: Option<Arc<HealthCheck>>,
+    /// True at a region or availability-zone name, where tiers and proximity do not apply.
+    pub is_level: bool,
+    /// The pools of the static result, which [`WantedName`] holds. All have rank 0.
+    pub active: Vec<RoutedPool>,
+    /// The pools that pass mcdns's check, standbys included.
+    pub healthy: Vec<RoutedPool>,
+    /// The pools whether or not they pass, for a provider that runs the check itself.
+    pub candidates: Vec<RoutedPool>,
+}
+
+/// One pool of a [`NamePolicy`]. If its rank, weight or regions differ by address family, it is listed for each.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RoutedPool {
+    /// The cluster or external target.
+    pub name: ClusterName,
+    /// Never empty.
+    pub targets: Vec<ClusterTarget>,
+    /// A pool answers only if none with a lower rank is healthy. Each tier has two ranks; the second is for weight 0.
+    pub rank: usize,
+    /// Its weight within the rank; at least 1. It ignores small changes of ready endpoints.
+    pub weight: u32,
+    /// Its region, and those of the pools that were drained to it.
+    pub regions: BTreeSet<Option<Box<str>>>,
+}
+
+/// The names that publishers must hold before a drain goes on.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DrainedNames {
+    /// By apex. They include the levels that the drain has emptied.
+    pub names: BTreeMap<OwnerName, BTreeSet<OwnerName>>,
+    /// Whether a pool has a host name, which a provider may have published as an alias.
+    pub has_host_names: bool,
+}
+
+impl Evaluation {
+    /// Returns the pools at a name: the active ones with rank 0 or, `with_standbys`, all that may answer with their ranks.
+    fn routed_pools(
+        &self,
+        decision: &Decision,
+        coverage: &Coverage,
+        ready: &BTreeMap<ClusterName, ReadyEndpoints>,
+        with_standbys: bool,
+    ) -> Vec<RoutedPool> {
+        let mut entries = Vec::new();
+        for family in &decision.families {
+            let coverage = self.source_of(decision, family, coverage);
+            let pools: Vec<_> = if with_standbys {
+                let located = family.pools().filter(|(index, _)| coverage.includes(&self.pools[*index]));
+                located.filter(|(_, decided)| decided.is_in_levels()).collect()
+            } else {
+                self.left_at(family, &coverage).into_iter().map(|one| (one.index, one.decided)).collect()
+            };
+            for (index, decided) in pools {
+                let weight = self.merged_weight(decided, index, &coverage, ready);
+                let rank = if family.failed_open { 0 } else { 2 * decided.tier } + usize::from(weight == 0);
+                let regions: BTreeSet<_> =
+                    self.merged(decided, index, &coverage).map(|pool| pool.location.region.clone()).collect();
+                entries.push(((index, if with_standbys { rank } else { 0 }, weight.max(1), regions), decided));
+            }
+        }
+        let routed = unite(entries).into_iter().map(|((index, rank, weight, regions), addresses)| {
+            let targets = self.kept_targets(&addresses, index).collect();
+            RoutedPool { name: self.pools[index].name.clone(), targets, rank, weight, regions }
+        });
+        routed.filter(|pool| !pool.targets.is_empty()).collect()
+    }
+}
+
+impl ServedView<'_> {
+    /// Returns the policy at each of these names that has one.
+    pub fn name_policies(&self, names: &[WantedName]) -> BTreeMap<OwnerName, NamePolicy> {
+        let mut by_record: BTreeMap<RecordId, Vec<&OwnerName>> = BTreeMap::new();
+        for name in names.iter().filter(|name| !name.targets.is_empty()) {
+            if let Some(record) = name
+                .record
+                .as_ref()
+                .and_then(|_| self.owner_of(&name.owner))
+                .filter(|record| self.traffic.governing_policy(record).is_some())
+            {
+                by_record.entry(record).or_default().push(&name.owner);
+            }
+        }
+        let mut policies = BTreeMap::new();
+        for (record, owners) in &by_record {
+            let Some((evaluation, coverages)) = self.covered(record) else { continue };
+            let Some(source) = &evaluation.source else { continue };
+            let ready = self.layer.tracked().get(record).map_or(&evaluation.ready, |tracked| &tracked.damped);
+            let (published, unchecked) = (&evaluation.published, self.unchecked(record, &evaluation));
+            for (owner, coverage) in owners.iter().filter_map(|owner| coverages.get_key_value(*owner)) {
+                let policy = NamePolicy {
+                    source: source.clone(),
+                    spec: evaluation.policy.clone(),
+                    check: evaluation.check.clone(),
+                    is_level: matches!(coverage, Coverage::Level { .. }),
+                    active: evaluation.routed_pools(published, coverage, ready, false),
+                    healthy: evaluation.routed_pools(published, coverage, ready, true),
+                    candidates: evaluation.routed_pools(&unchecked, coverage, ready, true),
+                };
+                policies.insert(owner.clone(), policy);
+            }
+        }
+        policies
+    }
+
+    /// Returns the targets of a name's record that fail their check, that it has given up, or whose cluster is
+    /// withdrawn or has no ready backend.
+    #[doc(hidden)]
+    pub fn failed_targets(&self, name: &OwnerName) -> BTreeSet<Target> {
+        let mut failed = BTreeSet::new();
+        let Some(record) = self.owner_of(name) else { return failed };
+        let (Some(workload), Some(computed)) =
+            (self.layer.model().workload(&record), self.layer.context().compute(&record, false))
+        else {
+            return failed;
+        };
+        failed.extend(self.layers.target_history().former(&record, &computed));
+        let mut down = Vec::new();
+        for one in &computed.chosen.contributions {
+            match (one.choice, workload.export_in(&one.cluster)) {
+                (Choice::Withdrawn, _) => down.push(one.clone()),
+                // Such a contribution has no targets.
+                (Choice::NoReadyEndpoint { .. }, Lookup::Found(export)) => {
+                    let (cluster, offer) = (one.cluster.clone(), Offer::LoadBalancer(export.addresses));
+                    let ready = [Candidate { cluster, standing: Standing::Counted, offer }];
+                    down.extend(
+                        choose_with(
+                            &ready,
+                            &self.layer.model().host_addresses,
+                            self.layer.context().evaluator().loopback(),
+                        )
+                        .contributions,
+                    );
+                }
+                _ => {}
+            }
+        }
+        for one in down {
+            failed.extend(one.addresses.into_iter().map(Target::Address).chain(one.targets));
+        }
+        let Some(traffic) = &computed.traffic else { return failed };
+        for one in traffic.pools.iter().flat_map(|pool| &pool.targets) {
+            let addresses = one.addresses.iter().copied();
+            let failing =
+                addresses.filter(|address| traffic.published_view.verdict(*address) == AddressVerdict::Failing);
+            let failing: Vec<_> = failing.map(Target::Address).collect();
+            failed.extend((failing.len() == one.addresses.len()).then(|| one.target.clone()));
+            failed.extend(failing);
+        }
+        failed
+    }
+
+    /// Returns those of these region and availability-zone names from which a health check or a drain has removed a
+    /// pool. If such a name is empty, that is intended.
+    pub fn withdrawn_levels(&self, names: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        let records: BTreeSet<RecordId> = names.iter().filter_map(|name| self.owner_of(name)).collect();
+        let mut withdrawn = BTreeSet::new();
+        for (evaluation, coverages) in records.iter().filter_map(|record| self.covered(record)) {
+            let removed = evaluation.pools.iter().zip(&evaluation.published.pools).filter(|(_, decided)| {
+                matches!(decided.removal, Some(Removal::Failing | Removal::Pending | Removal::Drained(_)))
+            });
+            let levels = coverages.into_iter().filter(|(name, coverage)| {
+                matches!(coverage, Coverage::Level { .. })
+                    && names.contains(name)
+                    && removed.clone().any(|(pool, _)| coverage.includes(pool))
+            });
+            withdrawn.extend(levels.map(|(name, _)| name));
+        }
+        withdrawn
+    }
+
+    /// Returns the names of the records that a drain concerns.
+    pub fn drained_names(&self, drain: &str) -> DrainedNames {
+        let records = self.traffic.drains().states().get(drain).map(DrainState::records).unwrap_or_default();
+        let mut drained = DrainedNames::default();
+        for (record, _) in &records {
+            let Some((evaluation, coverages)) = self.covered(record) else { continue };
+            let mut targets = evaluation.pools.iter().flat_map(|pool| &pool.targets);
+            drained.has_host_names |= targets.any(|one| matches!(one.target, Target::HostName(_)));
+            for name in coverages.into_keys().filter(|name| self.owner_of(name).is_none_or(|owner| owner == *record)) {
+                if let Some(zone) = self.layer.zones().zone_of(&name) {
+                    drained.names.entry(self.layer.zones().list[zone].apex.clone()).or_default().insert(name);
+                }
+            }
+        }
+        drained
+    }
+
+    /// Evaluates a record that has a policy or a drain, and returns the names at which its pools can be.
+    fn covered(&self, record: &RecordId) -> Option<(Box<Evaluation>, BTreeMap<OwnerName, Coverage>)> {
+        self.layer.records().get(record)?.traffic.as_ref()?;
+        let computed = self.layer.context().compute(record, false)?;
+        let coverages = self.layer.context().coverage(computed.traffic.as_ref()?, &computed);
+        Some((computed.traffic?, coverages))
+    }
+
+    /// Decides as if every failing address passed. A drain that is blocked in the published decision stays blocked.
+    fn unchecked(&self, record: &RecordId, evaluation: &Evaluation) -> Decision {
+        let mut view = HealthView { addresses: evaluation.published_view.addresses.clone(), ..HealthView::default() };
+        for verdict in view.addresses.values_mut().filter(|verdict| **verdict == AddressVerdict::Failing) {
+            *verdict = AddressVerdict::Passing;
+        }
+        let withdrawn = self.traffic.drains().applying(record, self.layer.model()).into_iter().filter(|drain| {
+            drain.phase().is_some_and(DrainPhase::is_withdrawn)
+                && evaluation.pools.iter().any(|pool| pool.name == drain.spec.cluster)
+        });
+        let unblocked = withdrawn
+            .zip(&evaluation.published.drains)
+            .filter(|(_, effect)| matches!(effect, DrainEffect::Moved | DrainEffect::Idle));
+        let drains: Vec<_> = unblocked.map(|(drain, _)| &*drain.spec).collect();
+        let mut decision = Decision::new(&evaluation.pools, &evaluation.policy, &view, &drains);
+        // A provider would fail open to the IPv6 addresses of pools that IPv4 has left.
+        if matches!(&evaluation.published.families[..], [ipv4, ipv6] if ipv4.has_answer() && !ipv6.has_answer()) {
+            decision.families.pop();
+        }
+        decision
+    }
+}

@@ -1,0 +1,422 @@
+//! What a failure or a drain would do, computed by a second engine with the same objects.
+
+mod result;
+mod scenario;
+mod survival;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    iter::repeat,
+    net::IpAddr,
+    sync::Arc,
+    time::Duration,
+};
+
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_model::{
+    ClusterFact, ClusterName, Condition, ConditionStatus, InventoryReport, ObjectKey, Observation, RecordId, Resource,
+    ResourceKind, Scope,
+    check::suggestion,
+    health::Health,
+    level_label,
+    steering::{Choice, TargetProblem},
+    traffic::{AddressVerdict, Drain, Family, Pool, ProbeResult},
+};
+
+pub use self::{
+    result::{Detection, PublishingEstimate, SimulatedName, SimulatedOutcome, Simulation, UnknownLocation},
+    scenario::Scenario,
+    survival::{PublisherSurvival, Survival},
+};
+use crate::{
+    engine::Engine,
+    inspect::Inspector,
+    layer::{Computed, Wanted},
+    options::EmptyLevels,
+    traffic::{Coverage, DrainScope, Evaluation},
+};
+
+/// A copy of an engine's inputs. It has no clock, so every grace period and delay counts as over.
+#[derive(Debug)]
+pub struct Simulator(Engine);
+
+/// What happens to the pools, which decides how soon answers change.
+#[derive(Clone, Copy)]
+enum Cause<'a> {
+    /// They fail. Probes of a cluster take this long to make it unready.
+    Failure(Duration),
+    Drain(&'a Drain),
+    /// An action that takes effect at once.
+    Action,
+}
+
+/// The pools in the answers at a name for each family, each with whether it is healthy.
+type Answers = BTreeMap<(ClusterName, Family), bool>;
+
+/// By record and the name of the view.
+type AllAnswers = BTreeMap<(RecordId, Option<String>), RecordAnswers>;
+
+/// The answers at the names of one record.
+#[derive(Debug, Default)]
+struct RecordAnswers {
+    names: BTreeMap<OwnerName, Answers>,
+    /// The members of the shared host that it leads.
+    members: Vec<RecordId>,
+    ttl: Ttl,
+    /// The pools whose addresses are all probed, each with the time that its check takes to fail.
+    checked: BTreeMap<ClusterName, Duration>,
+    /// Host names of load balancers that have no address, each with its cluster.
+    unresolved: Vec<(ClusterName, Arc<str>)>,
+}
+
+impl Simulator {
+    /// Copies the objects, options, cordons, drains and verdicts. Nothing is computed until the copy is used.
+    pub fn new(engine: &Engine) -> Self {
+        Self(engine.copy_for_simulation(None))
+    }
+
+    /// The copy, in the state that [`Simulator::apply`] has left.
+    #[doc(hidden)]
+    pub fn engine(&self) -> &Engine {
+        &self.0
+    }
+
+    /// Fails clusters, external targets and whole regions: the clusters are unready, and all their addresses fail
+    /// their checks. Other addresses pass, except those of clusters that are down already.
+    fn simulate_failure(
+        &mut self,
+        clusters: &[String],
+        regions: &[String],
+        until_unready: Duration,
+        inspect: &mut dyn FnMut(&Engine),
+    ) -> Result<Simulation, UnknownLocation> {
+        self.observe(&[]);
+        let mut pools = Vec::new();
+        for engine in self.0.served() {
+            pools.extend(evaluations(&engine).flat_map(|(_, _, one)| self.with_health(one)));
+        }
+        let failed = self.select(&pools, clusters, regions)?;
+        let addresses = |is_wanted: &dyn Fn(&Pool, bool) -> bool| -> BTreeSet<IpAddr> {
+            pools
+                .iter()
+                .filter(|(pool, is_up)| is_wanted(pool, *is_up))
+                .flat_map(|(pool, _)| pool.addresses())
+                .collect()
+        };
+        self.set_failing(&addresses(&|_, is_up| !is_up));
+        inspect(&self.0);
+        let before = self.answers();
+
+        let unready =
+            self.0.facts().cluster_states().filter(|(name, _)| failed.contains(*name)).map(|(name, state)| {
+                let ready = Some(Condition { status: ConditionStatus::False, since: None, reason: None });
+                let fact = Resource::Cluster(ClusterFact { ready, ..state.fact().clone() }.into());
+                let namespace = self.0.facts().options().system_namespace.clone();
+                Observation {
+                    key: ObjectKey { scope: Scope::Host, kind: ResourceKind::Cluster, namespace, name: name.clone() },
+                    object: Some(Arc::new(state.object.with_resource(fact))),
+                }
+            });
+        let unready: Vec<_> = unready.collect();
+        self.observe(&unready);
+        self.set_failing(&addresses(&|pool, is_up| !is_up || failed.contains(&pool.name)));
+        let is_lost =
+            |after: &Answers| !after.iter().any(|((pool, _), is_healthy)| *is_healthy && !failed.contains(pool));
+        Ok(self.compare(&before, &failed, Cause::Failure(until_unready), is_lost))
+    }
+
+    /// Completes a drain. It replaces any drain of the same name.
+    pub fn simulate_drain(mut self, name: &Arc<str>, drain: &Drain) -> Simulation {
+        self.complete_drain(name, drain, &mut |_| {})
+    }
+
+    fn complete_drain(&mut self, name: &Arc<str>, drain: &Drain, inspect: &mut dyn FnMut(&Engine)) -> Simulation {
+        self.remove_drain(name);
+        inspect(&self.0);
+        let before = self.answers();
+        self.0.set_local_drain(name, Some(drain.clone()), None);
+        self.compare(&before, &[drain.cluster.clone()].into(), Cause::Drain(drain), Answers::is_empty)
+    }
+
+    /// Removes drains of a cluster.
+    fn undrain(&mut self, cluster: &ClusterName, names: &[Arc<str>], inspect: &mut dyn FnMut(&Engine)) -> Simulation {
+        self.observe(&[]);
+        inspect(&self.0);
+        let before = self.answers();
+        for name in names {
+            self.remove_drain(name);
+        }
+        self.compare_after_return(&before, cluster)
+    }
+
+    /// Cordons or uncordons a cluster.
+    fn cordon(&mut self, cluster: &ClusterName, cordoned: bool, inspect: &mut dyn FnMut(&Engine)) -> Simulation {
+        self.observe(&[]);
+        inspect(&self.0);
+        let before = self.answers();
+        self.0.request_cordon(cluster, cordoned, None);
+        if cordoned {
+            let is_lost = |after: &Answers| !after.values().any(|is_healthy| *is_healthy);
+            return self.compare(&before, &[cluster.clone()].into(), Cause::Action, is_lost);
+        }
+        self.compare_after_return(&before, cluster)
+    }
+
+    /// Lists the names whose pools have changed since a cluster has returned.
+    fn compare_after_return(&self, before: &AllAnswers, cluster: &ClusterName) -> Simulation {
+        let changed = self.compare(before, &BTreeSet::new(), Cause::Action, Answers::is_empty);
+        Simulation { pools: [cluster.clone()].into(), ..changed }
+    }
+
+    fn remove_drain(&mut self, name: &Arc<str>) {
+        let key = ObjectKey::host(ResourceKind::Drain, &self.0.facts().options().system_namespace, name);
+        self.observe(&[Observation { key, object: None }]);
+        self.0.set_local_drain(name, None, None);
+    }
+
+    /// Applies observations as if no host had reported them, so that local cordons stay.
+    fn observe(&mut self, observations: &[Observation]) {
+        self.0.apply(observations, &InventoryReport::default(), None);
+    }
+
+    /// Gives every probe a result, which takes precedence over what a leader has published.
+    fn set_failing(&mut self, failing: &BTreeSet<IpAddr>) {
+        let verdict =
+            |address| if failing.contains(address) { AddressVerdict::Failing } else { AddressVerdict::Passing };
+        let results = self
+            .0
+            .traffic()
+            .probe_results()
+            .map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(&probe.key.address))));
+        let results = results.collect();
+        self.0.apply_probes(results, &BTreeSet::new(), None);
+    }
+
+    /// Returns the pools of a record, each with whether it is up. Only a check vouches for an unready cluster.
+    fn with_health(&self, evaluation: Evaluation) -> impl Iterator<Item = (Pool, bool)> {
+        let Evaluation { pools, view, .. } = evaluation;
+        pools.into_iter().map(move |pool| {
+            let is_ready =
+                self.0.facts().clusters().states.get(&pool.name).is_none_or(|state| state.health == Health::Ready);
+            let passes = pool.addresses().into_iter().any(|address| view.verdict(address) == AddressVerdict::Passing);
+            (pool, is_ready || passes)
+        })
+    }
+
+    /// Returns the clusters and external targets with these names or in these regions.
+    fn select(
+        &self,
+        pools: &[(Pool, bool)],
+        names: &[String],
+        regions: &[String],
+    ) -> Result<BTreeSet<ClusterName>, UnknownLocation> {
+        let clusters = self.0.facts().cluster_states().map(|(name, state)| (name, state.locality.region.as_deref()));
+        let pools = pools.iter().map(|(pool, _)| (&pool.name, pool.location.region.as_deref()));
+        let known: BTreeSet<(&ClusterName, Option<&str>)> = clusters.chain(pools).collect();
+        let unknown = |kind, name: &str, known: BTreeSet<&str>| UnknownLocation {
+            kind,
+            name: name.to_owned(),
+            help: suggestion(name, known, &format!("{kind}s")),
+        };
+        let mut selected = BTreeSet::new();
+        for name in names {
+            let all = || known.iter().map(|(name, _)| *name);
+            let found = all().find(|other| other.as_ref() == name.as_str());
+            selected.insert(found.ok_or_else(|| unknown("cluster", name, all().map(|one| &**one).collect()))?.clone());
+        }
+        for region in regions {
+            let label = level_label(region);
+            let inside = known.iter().filter(|(_, other)| other.is_some() && *other == label.as_deref());
+            if inside.clone().next().is_none() {
+                return Err(unknown("region", region, known.iter().filter_map(|(_, region)| *region).collect()));
+            }
+            selected.extend(inside.map(|(name, _)| ClusterName::clone(name)));
+        }
+        Ok(selected)
+    }
+
+    /// Returns this server's answers at every name that a record holds and has a pool for.
+    fn answers(&self) -> AllAnswers {
+        self.0.served().flat_map(|engine| self.answers_in(&engine)).collect()
+    }
+
+    fn answers_in(&self, engine: &Inspector<'_>) -> AllAnswers {
+        let (layer, mut all) = (engine.layer, BTreeMap::new());
+        for (key, computed, evaluation) in evaluations(engine) {
+            let mut names = engine.layer.context().coverage(&evaluation, &computed);
+            let aliases = computed.wanted.iter().filter(|(_, wanted)| matches!(wanted, Wanted::Prefix(_)));
+            names.extend(aliases.map(|(name, _)| (name.clone(), Coverage::Global)));
+            let is_own = |name: &OwnerName| {
+                layer.winner(name).is_some_and(|winner| winner.claimant().key() == *key) && !layer.is_reserved(name)
+            };
+            let mut record =
+                RecordAnswers { ttl: computed.ttl, checked: self.checked(&evaluation), ..RecordAnswers::default() };
+            for (name, coverage) in names.iter().filter(|(name, _)| is_own(name)) {
+                record.names.insert(name.clone(), self.answers_at(&evaluation, &names, coverage));
+            }
+            for contribution in computed.chosen.contributions {
+                record.unresolved.extend(contribution.problems.into_iter().filter_map(|problem| match problem {
+                    TargetProblem::Unresolved(host) => Some((contribution.cluster.clone(), host)),
+                    _ => None,
+                }));
+            }
+            let shared = engine.layer.model().shared_host_of(key).filter(|shared| shared.lead == *key);
+            record.members.extend(shared.into_iter().flat_map(|shared| shared.members.keys().cloned()));
+            all.insert((key.clone(), engine.view().map(|view| view.name.to_string())), record);
+        }
+        all
+    }
+
+    /// Returns [`RecordAnswers::checked`].
+    fn checked(&self, evaluation: &Evaluation) -> BTreeMap<ClusterName, Duration> {
+        let Some(check) = &evaluation.check else { return BTreeMap::new() };
+        let time = evaluation.detection_time();
+        let is_allowed = |address| self.0.traffic().options().limits.refusal((address, check.port).into()).is_none();
+        let pools = evaluation.pools.iter().filter(|pool| pool.addresses().into_iter().all(is_allowed));
+        pools.map(|pool| (pool.name.clone(), time)).collect()
+    }
+
+    /// Returns what notices the failure of a pool, and how long it takes to leave the answers then.
+    fn detect(
+        &self,
+        record: &RecordAnswers,
+        pool: &ClusterName,
+        until_unready: Duration,
+        has_host: bool,
+    ) -> (Detection, Option<Duration>) {
+        let grace = Duration::from_secs(self.0.facts().options().grace_seconds.try_into().unwrap_or(0));
+        match record.checked.get(pool) {
+            Some(time) => (Detection::HealthCheck, Some(*time)),
+            None if has_host && self.0.facts().clusters().states.contains_key(pool) => {
+                (Detection::ClusterStatus, until_unready.checked_add(grace))
+            }
+            None => (Detection::Undetected, None),
+        }
+    }
+
+    fn answers_at(&self, evaluation: &Evaluation, names: &BTreeMap<OwnerName, Coverage>, at: &Coverage) -> Answers {
+        let mut answers = Answers::new();
+        for (_, decision) in &evaluation.stages {
+            for family in &decision.families {
+                answers.extend(evaluation.family_at(decision, family, at).into_iter().map(|one| {
+                    let pool = &evaluation.pools[one.index];
+                    let passes = |address: &IpAddr| evaluation.view.verdict(*address) == AddressVerdict::Passing;
+                    let is_up = pool.eligibility.choice == Choice::Ready || pool.addresses().iter().any(passes);
+                    ((pool.name.clone(), family.family), is_up && !family.failed_open)
+                }));
+            }
+        }
+        match at {
+            Coverage::Level { above, .. }
+                if answers.is_empty() && self.0.facts().options().empty_levels == EmptyLevels::Climb =>
+            {
+                names.get(above).map_or(answers, |above| self.answers_at(evaluation, names, above))
+            }
+            _ => answers,
+        }
+    }
+
+    /// Lists the names whose pools have changed, or still include one of `pools`.
+    fn compare(
+        &self,
+        before: &AllAnswers,
+        pools: &BTreeSet<ClusterName>,
+        cause: Cause<'_>,
+        is_lost: impl Fn(&Answers) -> bool,
+    ) -> Simulation {
+        let scope = if let Cause::Drain(drain) = cause { Some(DrainScope::new(drain)) } else { None };
+        let is_covered = |key: &RecordId, members: &[RecordId]| {
+            scope.as_ref().is_none_or(|scope| members.iter().chain([key]).any(|member| scope.covers(member)))
+        };
+        let is_host =
+            |pool: &&ClusterName| self.0.facts().clusters().states.get(*pool).is_some_and(|state| state.fact().is_host);
+        let failed_host = pools.iter().find(is_host).filter(|_| matches!(cause, Cause::Failure(_))).cloned();
+        // Linked servers notice that a site is silent.
+        let failed_host = failed_host.filter(|_| !self.0.traffic().drains().are_shared());
+        let (mut all, mut names) = (self.answers(), Vec::new());
+        let covered = || before.iter().filter(|((key, _), record)| is_covered(key, &record.members));
+        let in_pools =
+            covered().filter(|(_, record)| record.names.values().flat_map(pools_in).any(|pool| pools.contains(pool)));
+        let longest_ttl = in_pools.map(|(_, record)| record.ttl).max().unwrap_or(0);
+        for ((key, record), (name, before)) in covered().flat_map(|one| repeat(one).zip(&one.1.names)) {
+            let after = all.get_mut(key).and_then(|record| record.names.remove(name)).unwrap_or_default();
+            if before.is_empty() && after.is_empty() {
+                continue;
+            }
+            let is_kept = pools_in(&after).any(|pool| pools.contains(pool));
+            let lost = Family::ALL.into_iter().find(|family| {
+                let mut own = after.clone();
+                own.retain(|(_, other), _| other == family);
+                is_lost(&own) && before.keys().any(|(pool, other)| other == family && pools.contains(pool))
+            });
+            let outcome = match (is_lost(&after) || lost.is_some(), is_kept) {
+                (_, false) if after == *before => continue,
+                (true, _) => SimulatedOutcome::NoHealthyTarget,
+                (_, true) => SimulatedOutcome::Kept,
+                _ => SimulatedOutcome::Moved,
+            };
+            let seconds = |ttl: Ttl| Duration::from_secs(ttl.into());
+            let (detection, time) = match cause {
+                Cause::Failure(until_unready) => {
+                    let failed = pools_in(before).chain(pools_in(&after)).filter(|pool| pools.contains(*pool));
+                    let slowest =
+                        failed.map(|pool| self.detect(record, pool, until_unready, failed_host.is_none())).max();
+                    let time = slowest.and_then(|(_, time)| time?.checked_add(seconds(record.ttl)));
+                    (slowest.map(|(detection, _)| detection), time)
+                }
+                Cause::Drain(drain) => {
+                    let lowering = if longest_ttl > drain.ttl { longest_ttl } else { 0 };
+                    (None, drain.over.checked_add(seconds(lowering) + seconds(record.ttl.min(drain.ttl))))
+                }
+                Cause::Action => (None, Some(seconds(record.ttl))),
+            };
+            let time = time.filter(|_| outcome == SimulatedOutcome::Moved);
+            names.push(SimulatedName {
+                name: name.clone(),
+                view: key.1.clone(),
+                record: key.0.to_string(),
+                before: pools_in(before).cloned().collect(),
+                after: pools_in(&after).cloned().collect(),
+                outcome,
+                lost_type: lost.filter(|_| !is_lost(&after)).map(|family| family.record_type().to_string()),
+                ttl: Some(record.ttl),
+                detection,
+                move_seconds: time.and_then(|time| time.as_millis().div_ceil(1000).try_into().ok()),
+            });
+        }
+        names.sort_by_cached_key(|one| (one.view.clone(), one.record.clone(), one.name.label_count()));
+        let unresolved = all
+            .into_iter()
+            .filter(|((key, _), record)| is_covered(key, &record.members))
+            .flat_map(|(_, record)| record.unresolved);
+        let unresolved = unresolved.filter(|(cluster, _)| pools.contains(cluster)).map(|(_, host)| host);
+        let unread = self
+            .0
+            .facts()
+            .unread_workloads()
+            .filter(|workload| is_covered(&RecordId::of_workload(workload, None), &[]));
+        Simulation {
+            pools: pools.clone(),
+            names,
+            unresolved_hosts: unresolved.collect(),
+            unread_workloads: unread.map(|workload| workload.to_string()).collect(),
+            unknown_lists: self.0.facts().unknown_lists().map(ToString::to_string).collect(),
+            failed_host,
+            sites: None,
+            estimates: Vec::new(),
+        }
+    }
+}
+
+/// Computes every record.
+fn evaluations<'a>(engine: &Inspector<'a>) -> impl Iterator<Item = (&'a RecordId, Computed, Evaluation)> {
+    engine.layer.records().keys().filter_map(|key| {
+        let mut computed = engine.layer.context().compute(key, false)?;
+        let evaluation = engine.layer.context().take_evaluation(&mut computed);
+        Some((key, computed, evaluation))
+    })
+}
+
+fn pools_in(answers: &Answers) -> impl Iterator<Item = &ClusterName> {
+    answers.keys().map(|(pool, _)| pool)
+}

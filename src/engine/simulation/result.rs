@@ -1,0 +1,188 @@
+//! The result of a simulation.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_model::{ClusterName, check::OneLine, units::TimeSpan};
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use utoipa::ToSchema;
+
+use super::survival::Survival;
+
+/// The result of a simulation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Simulation {
+    /// The clusters and external targets that fail or are drained.
+    #[schema(value_type = Vec<String>)]
+    pub pools: BTreeSet<ClusterName>,
+    /// The affected names, by view and record.
+    pub names: Vec<SimulatedName>,
+    /// Host names of load balancers in those clusters that have no address. Their names may be missing from `names`.
+    #[schema(value_type = Vec<String>)]
+    pub unresolved_hosts: BTreeSet<Arc<str>>,
+    /// Discovered workloads whose clusters are unknown, because no member was read. They are missing from `names`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unread_workloads: Vec<String>,
+    /// Lists of objects that have not been read and are in no report. Their names are missing from `names`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unknown_lists: Vec<String>,
+    /// The failed cluster that is the host, if one is known to be.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub failed_host: Option<ClusterName>,
+    /// What a failure leaves of the linked sites. Absent without a link.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sites: Option<Survival>,
+    /// How long the publishers with rate limits would take. Absent if none is affected.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub estimates: Vec<PublishingEstimate>,
+}
+
+/// How long changes would wait for the rate limits of one account, if nothing else uses it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PublishingEstimate {
+    /// The publishers that share the limits.
+    pub publishers: BTreeSet<String>,
+    /// The names that change.
+    pub names: usize,
+    /// What they cost of the limit on changes.
+    pub tokens: u64,
+    /// The health checks to create.
+    pub health_checks: usize,
+    /// Seconds until everything is sent, including the health checks.
+    pub total_seconds: u64,
+    /// The global names and hosts that lose a target, except `automaticNames`.
+    pub global_names: usize,
+    /// Seconds until those are sent.
+    pub global_seconds: u64,
+    /// The global names and hosts that the provider fails over by itself in a simulated failure.
+    pub automatic_names: usize,
+    /// The names that the publisher's `policy` keeps from changing.
+    pub blocked_names: usize,
+    /// Whether the provider's own health checks would fail over sooner.
+    pub needs_health_checks: bool,
+}
+
+/// What happens to one name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SimulatedName {
+    /// The name.
+    #[schema(value_type = String)]
+    pub name: OwnerName,
+    /// The view in which this happens. Absent without views.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub view: Option<String>,
+    /// `Kind namespace/name` of its record.
+    pub record: String,
+    /// The pools that answer now, after following CNAMEs.
+    #[schema(value_type = Vec<String>)]
+    pub before: BTreeSet<ClusterName>,
+    /// The pools that would answer.
+    #[schema(value_type = Vec<String>)]
+    pub after: BTreeSet<ClusterName>,
+    /// What that means for clients.
+    pub outcome: SimulatedOutcome,
+    /// `A` or `AAAA`, if only that type would have no healthy target.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_type: Option<String>,
+    /// Its TTL now, in seconds. Only a server of an older release leaves it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ttl: Option<Ttl>,
+    /// What would notice the failure. Absent if an action is simulated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detection: Option<Detection>,
+    /// Seconds until the last cached answer with the old pools has expired, which includes the TTL. Absent unless the
+    /// name is certain to move.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub move_seconds: Option<u64>,
+}
+
+/// What notices that the pools of a name have failed. The last one that applies to any of them counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+pub enum Detection {
+    /// The health check of its TrafficPolicy, at every server.
+    HealthCheck,
+    /// Only the readiness of the cluster, which a host-only server learns from the host.
+    ClusterStatus,
+    /// No health check covers a failed pool, and either that is an external target or the host has failed too.
+    Undetected,
+}
+
+/// What a change means for the clients of a name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub enum SimulatedOutcome {
+    /// Other pools take the traffic.
+    Moved,
+    /// The failed or drained pool stays in the answers.
+    Kept,
+    /// The answer is empty, or has only addresses that are down.
+    NoHealthyTarget,
+}
+
+/// A cluster or region that the federation does not have.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("there is no {kind} {}\n  help: {}", OneLine(.name), OneLine(.help))]
+pub struct UnknownLocation {
+    pub(super) kind: &'static str,
+    pub(super) name: String,
+    pub(super) help: String,
+}
+
+impl UnknownLocation {
+    /// `cluster` or `region`.
+    pub fn kind(&self) -> &'static str {
+        self.kind
+    }
+}
+
+impl Simulation {
+    /// Counts the names with an outcome, once for each view.
+    pub fn count(&self, outcome: SimulatedOutcome) -> usize {
+        self.names.iter().filter(|name| name.outcome == outcome).count()
+    }
+
+    /// Whether every name that discovery may give was examined.
+    pub fn has_all_workloads(&self) -> bool {
+        self.unread_workloads.is_empty() && self.unknown_lists.is_empty()
+    }
+
+    /// Warns of the names whose failure no health check would notice, in one sentence for each cause.
+    pub fn unchecked_warnings(&self) -> Vec<String> {
+        let undetected = match &self.failed_host {
+            Some(host) => format!(
+                "the host {host} fails too, so no cluster is marked unready; only a replica that probes the members \
+                 from elsewhere withdraws a cluster, and nothing withdraws an external target"
+            ),
+            None => "nothing withdraws a failed external target".to_owned(),
+        };
+        let by_status = "only the readiness of the cluster shows the failure, and a host-only server misses that if the \
+                         host fails too";
+        let warning = |(detection, effect): (Detection, &str)| {
+            let count = self.names.iter().filter(|name| name.detection == Some(detection)).count();
+            let names = if count == 1 { "name" } else { "names" };
+            (count > 0).then(|| format!("no health check would notice the failure for {count} {names}: {effect}"))
+        };
+        [(Detection::Undetected, &*undetected), (Detection::ClusterStatus, by_status)]
+            .into_iter()
+            .filter_map(warning)
+            .collect()
+    }
+}
+
+impl SimulatedName {
+    /// Says how soon the name would move, for people.
+    pub fn timing(&self) -> String {
+        let time = self.move_seconds.map(|seconds| TimeSpan(Duration::from_secs(seconds)));
+        match (time, self.detection) {
+            (_, Some(Detection::Undetected)) => "undetected".to_owned(),
+            (None, _) => "-".to_owned(),
+            (Some(time), Some(Detection::ClusterStatus)) => format!("{time} (no check)"),
+            (Some(time), _) => time.to_string(),
+        }
+    }
+}

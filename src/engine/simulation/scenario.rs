@@ -1,0 +1,102 @@
+//! Simulations for a running server. They copy only the records that can be affected, because the engine waits meanwhile.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use mcdns_model::{ClusterName, RecordId, RecordKind, level_label, traffic::Drain};
+
+use super::{
+    Simulator,
+    result::{Simulation, UnknownLocation},
+};
+use crate::{engine::Engine, inspect::Inspector, layer::Claimant, traffic::DrainScope};
+
+/// A change whose effect on names is wanted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Scenario {
+    /// Clusters, external targets and whole regions fail.
+    Fail {
+        /// Names of clusters and external targets.
+        clusters: Vec<String>,
+        /// Regions.
+        regions: Vec<String>,
+    },
+    /// The drain of this name completes.
+    Drain(Arc<str>, Drain),
+    /// These drains of a cluster are removed.
+    Undrain(ClusterName, Vec<Arc<str>>),
+    /// A cluster is cordoned (true) or uncordoned.
+    Cordon(ClusterName, bool),
+}
+
+impl Simulator {
+    /// Like [`Simulator::new`], but valid only for this scenario.
+    pub fn for_scenario(engine: &Engine, scenario: &Scenario) -> Self {
+        Self(engine.copy_for_simulation(Some(&records_for(engine.inspect(), scenario))))
+    }
+
+    /// Returns what a scenario does. Only a failure can name an unknown location. `until_unready` is the time
+    /// that the probes of a failed cluster take to make it unready.
+    pub fn simulate(mut self, scenario: &Scenario, until_unready: Duration) -> Result<Simulation, UnknownLocation> {
+        self.apply(scenario, until_unready, &mut |_| {})
+    }
+
+    /// Like [`Simulator::simulate`]. `inspect` sees the copy just before the scenario changes it.
+    #[doc(hidden)]
+    pub fn apply(
+        &mut self,
+        scenario: &Scenario,
+        until_unready: Duration,
+        inspect: &mut dyn FnMut(&Engine),
+    ) -> Result<Simulation, UnknownLocation> {
+        match scenario {
+            Scenario::Fail { clusters, regions } => self.simulate_failure(clusters, regions, until_unready, inspect),
+            Scenario::Drain(name, drain) => Ok(self.complete_drain(name, drain, inspect)),
+            Scenario::Undrain(cluster, names) => Ok(self.undrain(cluster, names, inspect)),
+            Scenario::Cordon(cluster, cordoned) => Ok(self.cordon(cluster, *cordoned, inspect)),
+        }
+    }
+}
+
+/// Returns the records that a scenario can affect, and those that they depend on.
+fn records_for(engine: Inspector<'_>, scenario: &Scenario) -> BTreeSet<RecordId> {
+    // The progress of a drain depends on all its records.
+    let mut drains: Vec<&Drain> = engine.traffic.drains().specs().collect();
+    let mut affected: BTreeSet<&str> = BTreeSet::new();
+    match scenario {
+        Scenario::Fail { clusters, regions } => {
+            let regions: Vec<_> = regions.iter().map(|region| level_label(region)).collect();
+            let inside = engine.facts.cluster_states().filter(|(_, state)| regions.contains(&state.locality.region));
+            affected.extend(inside.map(|(name, _)| &**name).chain(clusters.iter().map(String::as_str)));
+        }
+        Scenario::Drain(_, drain) => drains.push(drain),
+        Scenario::Undrain(cluster, _) | Scenario::Cordon(cluster, _) => affected.extend([&**cluster]),
+    }
+    affected.extend(drains.iter().map(|drain| &*drain.cluster));
+    drains.retain(|drain| !drain.namespaces.is_empty() || !drain.records.is_empty());
+    let listed: BTreeSet<_> = drains
+        .iter()
+        .flat_map(|drain| engine.traffic.records_in(engine.layer.records(), &DrainScope::new(drain)))
+        .collect();
+
+    let mut records = BTreeSet::new();
+    // A record can supply a shared host in a view without doing so in the union.
+    let layers: Vec<_> = engine.each_view().chain([engine]).map(|one| one.layer).collect();
+    for (key, state) in layers.iter().flat_map(|layer| layer.records().iter()) {
+        // Only the simulation knows the region of an external target.
+        let is_external = |pool| state.traffic.is_some() && !engine.facts.clusters().states.contains_key(pool);
+        if state.usage.pools.iter().any(|pool| affected.contains(&*pool.name) || is_external(&pool.name))
+            || listed.contains(key)
+        {
+            records.insert(key.clone());
+            let backends = state.traffic.iter().flat_map(|traffic| &traffic.backends);
+            records.extend(backends.map(|name| RecordId::object(RecordKind::Service, name.clone())));
+        }
+    }
+    for layer in &layers {
+        for name in layer.claims().contested() {
+            records.extend(layer.claimants(&name).into_iter().map(Claimant::key));
+        }
+    }
+    records
+}

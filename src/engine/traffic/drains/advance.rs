@@ -1,0 +1,208 @@
+//! Starts drains, and advances them through their phases.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_model::{
+    NamespacedName, Resource, ResourceKind, Scope, Timestamp,
+    check::{Diagnostic, Reason, Severity, suggestion},
+    traffic::{Confirmation, Drain, DrainStatus},
+};
+
+use super::{
+    DrainState, clock,
+    scope::{DrainScope, RecordIds},
+};
+use crate::{
+    facts::Facts,
+    store::{Model, Touched, ViewedModel},
+    traffic::Traffic,
+};
+
+/// What drains need to know about the other parts of the engine.
+#[derive(Clone, Copy)]
+pub(crate) struct DrainInputs<'a> {
+    pub(crate) facts: &'a Facts,
+    pub(crate) model: ViewedModel<'a>,
+    pub(crate) records: &'a dyn RecordIds,
+}
+
+impl Traffic {
+    /// Advances the drains by one step. Returns the records to compute again, or `None` if no drain needed a review.
+    pub(crate) fn review_drains(&mut self, inputs: DrainInputs<'_>) -> Option<BTreeSet<Touched>> {
+        let names = Some(self.drains.take_unreviewed()).filter(|names| !names.is_empty())?;
+        self.drains.revision += 1;
+        let mut records = BTreeSet::new();
+        for name in names {
+            let before = self.drains.states.remove(&name);
+            let applied = before.as_ref().map(DrainState::applied);
+            let old = before.as_ref().map(|state| (state.spec.clone(), state.scope.clone()));
+            let state = self.review_drain(inputs, &name, before);
+            if applied != state.as_ref().map(DrainState::applied) {
+                let mut old = old.as_ref().map(|(spec, scope)| (spec, &**scope));
+                let new = state.as_ref().map(|state| (&state.spec, &*state.scope));
+                if old.map(|(spec, _)| spec) == new.map(|(spec, _)| spec) {
+                    old = None;
+                } else {
+                    self.drains.reindex(&name, old.map(|(_, scope)| scope), new.map(|(_, scope)| scope));
+                }
+                for (spec, scope) in old.into_iter().chain(new) {
+                    let concerned = self.records_in(inputs.records, scope).into_iter().filter(|key| {
+                        self.governing_policy(key).is_some()
+                            || inputs.model.shared_host_of(key).is_some()
+                            || !self.views.is_empty() && key.shareable_host().is_some()
+                            || inputs.model.workload(key).is_some_and(|workload| workload.is_in(&spec.cluster))
+                    });
+                    records.extend(concerned.cloned().map(Touched::Record));
+                }
+            }
+            let local = state.as_ref().filter(|state| state.is_local());
+            let local = local.and_then(|state| Some((state.spec.clone(), state.status.clone()?)));
+            let drains = &mut self.drains;
+            if drains.memory.statuses.get(&name) != local.as_ref() {
+                drains.memory.statuses.remove(&name);
+                drains.memory.statuses.extend(local.map(|local| (name.clone(), local)));
+                drains.reload(name.clone());
+                self.changes.memory = true;
+            }
+            if state.as_ref().is_none_or(|state| state.status.is_some()) {
+                drains.early_steps.remove(&name);
+            }
+            drains.states.extend(state.map(|state| (name.clone(), state)));
+            self.changes.drains.insert(name);
+        }
+        Some(records)
+    }
+
+    /// Returns the next state of a drain; `None` if it is gone.
+    fn review_drain(
+        &mut self,
+        inputs: DrainInputs<'_>,
+        name: &Arc<str>,
+        before: Option<DrainState>,
+    ) -> Option<DrainState> {
+        let facts = inputs.facts;
+        let key = NamespacedName { namespace: facts.options().system_namespace.clone(), name: name.clone() };
+        let memory = &self.drains.memory;
+        let (object, spec) =
+            match (memory.requested.get(name), facts.model().resource(ResourceKind::Drain, &Scope::Host, &key)) {
+                (Some(spec), _) => (None, spec.clone()),
+                (None, Some((object, Resource::Drain(spec)))) => (Some(object.clone()), spec.clone()),
+                _ => return None,
+            };
+        let is_in_host = object.as_ref().is_some_and(|object| object.origin.is_none());
+        let shared = self.drains.shared.as_ref().filter(|_| is_in_host);
+        let shared = shared.map(|all| all.get(name).cloned().unwrap_or_default());
+        if shared.as_ref().is_some_and(|shared| shared.is_removed) {
+            return None;
+        }
+        // A new spec has no effects until its records have been computed, so it is advanced in the next round.
+        let scope = before.as_ref().filter(|before| before.spec == spec).map(|before| before.scope.clone());
+        let (is_new, scope) = (scope.is_none(), scope.unwrap_or_else(|| Arc::new(DrainScope::new(&spec))));
+        let (previous, status, confirmation, effects) = before
+            .map(|before| (before.written, before.status, before.confirmation, before.effects))
+            .unwrap_or_default();
+        let confirmation = confirmation.filter(|_| shared.is_none());
+        let generation = object.as_ref().and_then(|object| object.object_generation).unwrap_or(1);
+        let (name, percent, written, deadline) = (name.clone(), 0, None, None);
+        let mut state = DrainState {
+            name,
+            spec,
+            percent,
+            object,
+            generation,
+            scope,
+            written,
+            shared,
+            status,
+            confirmation,
+            effects,
+            deadline,
+        };
+        let status = if state.is_local() {
+            memory.statuses.get(&state.name).map(|(spec, status)| {
+                state.generation = status.observed_generation + i64::from(*spec != state.spec);
+                let recovered_at = facts.now().filter(|_| state.status.is_none());
+                state.spec.edited(state.generation, &clock::localize(status, None, recovered_at))
+            })
+        } else if let Some(mut status) = stored_status(&state, &key, facts.model()) {
+            state.written = Some(status.clone());
+            let drains = &self.drains;
+            if let Some((millis, now)) = drains.early_steps.get(&state.name).zip(facts.now())
+                && clock::predates_step(status.start, drains.latest_start, *millis, now)
+            {
+                clock::shift(&mut status, *millis);
+            }
+            Some(clock::localize(&status, previous.as_ref().zip(state.status.as_ref()), facts.now()))
+        } else {
+            None
+        };
+        state.set_status(status.filter(|status| status.cluster == state.spec.cluster));
+        if is_new {
+            self.drains.reload(state.name.clone());
+        } else if state.is_local() {
+            state.set_status(self.next_status(inputs, &state, facts.now()));
+        }
+        if let Some(status) = &state.status {
+            self.drains.latest_start = self.drains.latest_start.max(Some(status.start));
+            state.percent = facts.now().map_or(status.percent, |now| status.percent_at(now));
+            state.deadline = facts.now().and_then(|now| status.next_change(now));
+            if !self.options.awaits_publishers && state.confirmation.is_none() && state.shared.is_none() {
+                state.confirmation = facts.now().map(|now| (Confirmation { fixed_ttl: 0 }, now));
+            }
+        }
+        Some(state)
+    }
+
+    /// Returns the status that follows the one in force; `None` while the drain cannot start.
+    pub(crate) fn next_status(
+        &self,
+        inputs: DrainInputs<'_>,
+        state: &DrainState,
+        now: Option<Timestamp>,
+    ) -> Option<DrainStatus> {
+        if state.status.is_none() && !self.diagnose_drain(inputs, &state.spec).is_empty() {
+            return None;
+        }
+        match now {
+            Some(now) => {
+                let mut next = state.spec.advance(state.generation, state.status.as_ref(), &state.facts(), now);
+                // A new drain comes last even if the clock was set back, so that it never undoes an earlier one.
+                if let Some(latest) = self.drains.latest_start.filter(|at| state.status.is_none() && now < *at) {
+                    next.start = Timestamp(latest.0.saturating_add(1));
+                }
+                Some(next)
+            }
+            None if state.is_local() => Some(state.spec.completed(state.generation, &state.facts())),
+            None => state.status.clone(),
+        }
+    }
+
+    /// Returns why a drain must not start, each with the reason of its condition. A drain with a misspelt name would
+    /// move nothing, and then report that the cluster can be stopped.
+    pub(crate) fn diagnose_drain(&self, inputs: DrainInputs<'_>, drain: &Drain) -> Vec<(&'static str, Diagnostic)> {
+        let (mut problems, clusters) = (Vec::new(), &inputs.facts.clusters().states);
+        let error = |reason: Reason, message: String| Diagnostic::new(reason, message).with_severity(Severity::Error);
+        for (field, name) in [("spec.cluster", Some(&drain.cluster)), ("spec.to", drain.to.as_ref())] {
+            let Some(name) = name else { continue };
+            if !clusters.contains_key(name) && !self.policies.has_external_target(name) {
+                let finding = error(Reason::NoSuchCluster, format!("there is no cluster {name}")).field(field);
+                let help = suggestion(name, clusters.keys().map(|name| &**name), "clusters");
+                problems.push(("UnknownCluster", finding.help(help)));
+            }
+        }
+        for (field, entry) in self.unmatched_entries(inputs, drain) {
+            let finding = error(Reason::DrainRecordMissing, format!("{entry} matches no record")).field(field);
+            problems.push(("TargetNotFound", finding.help("correct or remove the entry")));
+        }
+        problems
+    }
+}
+
+/// Returns the status that a leader has written, here or at a linked site.
+fn stored_status(state: &DrainState, key: &NamespacedName, model: &Model) -> Option<DrainStatus> {
+    let written: Option<&DrainStatus> = match model.resource(ResourceKind::DrainStatus, &Scope::Host, key) {
+        Some((_, Resource::DrainStatus(status))) => Some(status),
+        _ => None,
+    };
+    state.shared.as_ref().map_or_else(|| written.cloned(), |shared| shared.status(state, written))
+}

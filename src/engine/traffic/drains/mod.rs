@@ -1,0 +1,310 @@
+//! Which drains are in force, and their progress.
+//!
+//! A Drain in the host follows the status that the leader has written. A *local* drain, from a file or the admin port,
+//! has nowhere to write one, so this server advances it and keeps its status in the state directory.
+
+mod advance;
+mod clock;
+mod scope;
+mod sites;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_model::{
+    Object, RecordId, Timestamp,
+    traffic::{Confirmation, Drain, DrainEffect, DrainFacts, DrainPhase, DrainStatus},
+};
+use serde::{Deserialize, Serialize};
+
+use self::scope::Selector;
+pub use self::sites::{AppliedDrain, SharedDrain};
+pub(crate) use self::{advance::DrainInputs, scope::DrainScope};
+use super::{LayeredRecord, Traffic};
+use crate::store::ViewedModel;
+
+/// All drains, by name.
+#[derive(Debug, Default)]
+pub(crate) struct Drains {
+    states: BTreeMap<Arc<str>, DrainState>,
+    /// The drains that have each selector in their scope.
+    by_selector: BTreeMap<Selector, BTreeSet<Arc<str>>>,
+    /// What the effects that were set since the last review had been.
+    previous_effects: BTreeMap<(Arc<str>, LayeredRecord), Option<RecordEffect>>,
+    /// The milliseconds by which the clock has stepped while a drain had no status.
+    early_steps: BTreeMap<Arc<str>, i64>,
+    /// When the last drain started.
+    latest_start: Option<Timestamp>,
+    /// Drains to examine before the update is complete.
+    unreviewed: BTreeSet<Arc<str>>,
+    pub(super) memory: DrainMemory,
+    /// `None` unless this site is linked.
+    pub(super) shared: Option<BTreeMap<Arc<str>, SharedDrain>>,
+    revision: u64,
+}
+
+/// What is kept of local drains.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct DrainMemory {
+    /// Those from the admin port. They override a Drain of the same name.
+    requested: BTreeMap<Arc<str>, Arc<Drain>>,
+    /// Each status, with the spec that it follows from.
+    statuses: BTreeMap<Arc<str>, (Arc<Drain>, DrainStatus)>,
+}
+
+#[derive(Debug)]
+pub(crate) struct DrainState {
+    pub(crate) name: Arc<str>,
+    pub(crate) spec: Arc<Drain>,
+    /// The share of this server's answers that has moved.
+    pub(crate) percent: u8,
+    /// `None` for a drain from the admin port.
+    pub(crate) object: Option<Arc<Object>>,
+    generation: i64,
+    scope: Arc<DrainScope>,
+    /// The status as the leader wrote it; `None` for a local drain.
+    written: Option<DrainStatus>,
+    /// `None` for a local drain, and without a link.
+    pub(crate) shared: Option<SharedDrain>,
+    /// The status in force, in this server's time; `None` until the drain has started.
+    pub(crate) status: Option<DrainStatus>,
+    confirmation: Option<(Confirmation, Timestamp)>,
+    effects: BTreeMap<LayeredRecord, RecordEffect>,
+    deadline: Option<Timestamp>,
+}
+
+/// What a drain does to a record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct RecordEffect {
+    effect: DrainEffect,
+    /// The TTL without any drain.
+    ttl: Ttl,
+    /// The global name or the hosts, if they keep the cluster.
+    blocked: Vec<String>,
+}
+
+/// A point in a drain's schedule at which it waits for the publishers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DrainCheckpoint {
+    /// The drain.
+    pub name: Arc<str>,
+    status: DrainStatus,
+    shared_spec: Option<Arc<Drain>>,
+}
+
+impl RecordEffect {
+    pub(crate) fn new<'a>(effect: DrainEffect, ttl: Ttl, names: impl Iterator<Item = &'a OwnerName>) -> Self {
+        let is_blocked = matches!(effect, DrainEffect::LastPool | DrainEffect::DestinationUnhealthy);
+        let blocked = names.filter(|_| is_blocked).map(OwnerName::to_string).collect();
+        Self { effect, ttl, blocked }
+    }
+}
+
+impl DrainState {
+    pub(crate) fn phase(&self) -> Option<DrainPhase> {
+        self.status.as_ref().map(|status| status.phase)
+    }
+
+    fn is_local(&self) -> bool {
+        self.object.as_ref().is_none_or(|object| object.origin.is_some())
+    }
+
+    /// Everything that records depend on.
+    fn applied(&self) -> (Arc<Drain>, Option<(Timestamp, DrainPhase)>, u8) {
+        (self.spec.clone(), self.status.as_ref().map(|status| (status.start, status.phase)), self.percent)
+    }
+
+    pub(crate) fn facts(&self) -> DrainFacts {
+        let any = |effect| self.effects.values().any(|one| one.effect == effect);
+        let blocked: BTreeSet<&String> = self.effects.values().flat_map(|one| &one.blocked).collect();
+        DrainFacts {
+            longest_ttl: self.effects.values().map(|one| one.ttl).max().unwrap_or_default(),
+            any_moves: any(DrainEffect::Moved),
+            any_unhealthy: any(DrainEffect::DestinationUnhealthy),
+            blocked: blocked.into_iter().cloned().collect(),
+            confirmation: self.confirmation,
+        }
+    }
+
+    /// Returns each record with its worst effect in any view.
+    pub(crate) fn records(&self) -> Vec<(RecordId, DrainEffect)> {
+        let mut records: Vec<_> = self.effects.iter().map(|((key, _), one)| (key.clone(), one.effect)).collect();
+        let rank = |effect| (effect == DrainEffect::Idle, effect == DrainEffect::Moved);
+        records.sort_by(|one, other| (&one.0, rank(one.1)).cmp(&(&other.0, rank(other.1))));
+        records.dedup_by(|later, first| later.0 == first.0);
+        records
+    }
+
+    fn checkpoint(&self) -> Option<DrainCheckpoint> {
+        let status =
+            self.status.as_ref().filter(|status| self.confirmation.is_none() && status.awaits_confirmation())?;
+        let status = DrainStatus { percent: 0, blocked: Vec::new(), ..status.clone() };
+        let shared_spec = self.shared.as_ref().map(|_| self.spec.clone());
+        Some(DrainCheckpoint { name: self.name.clone(), status, shared_spec })
+    }
+
+    /// Puts a status in force. A confirmation holds for one phase of one generation.
+    fn set_status(&mut self, status: Option<DrainStatus>) {
+        let identity = |status: &DrainStatus| (status.start, status.observed_generation, status.phase);
+        if self.status.as_ref().map(identity) != status.as_ref().map(identity) {
+            self.confirmation = None;
+        }
+        self.status = status;
+    }
+}
+
+impl Drains {
+    pub(crate) fn states(&self) -> &BTreeMap<Arc<str>, DrainState> {
+        &self.states
+    }
+
+    /// Whether this site is linked, so that drains follow a schedule that all sites share.
+    pub(crate) fn are_shared(&self) -> bool {
+        self.shared.is_some()
+    }
+
+    pub(super) fn recover(&mut self, memory: DrainMemory) {
+        self.unreviewed.extend(memory.requested.keys().chain(memory.statuses.keys()).cloned());
+        self.memory = memory;
+    }
+
+    /// Returns the drains that cover a record, in the order in which they started.
+    fn covering(&self, record: &RecordId) -> Vec<&DrainState> {
+        if self.states.is_empty() {
+            return Vec::new();
+        }
+        let names: BTreeSet<_> =
+            Selector::matching(record).iter().filter_map(|one| self.by_selector.get(one)).flatten().collect();
+        let states = names.into_iter().filter_map(|name| self.states.get(name));
+        let mut drains: Vec<_> = states.filter(|state| state.scope.allows_namespace_of(record)).collect();
+        drains.sort_by_key(|state| state.status.as_ref().map_or(Timestamp(i64::MAX), |status| status.start));
+        drains
+    }
+
+    /// Like [`Drains::covering`]. The lead of a shared host also has the drains of the other members.
+    pub(crate) fn applying(&self, record: &RecordId, model: ViewedModel<'_>) -> Vec<&DrainState> {
+        let Some(shared) = model.shared_host_of(record).filter(|shared| shared.lead == *record) else {
+            return self.covering(record);
+        };
+        let mut drains: Vec<_> = shared.members.keys().flat_map(|member| self.covering(member)).collect();
+        drains.sort_by_key(|&state| (state.status.as_ref().map_or(Timestamp(i64::MAX), |one| one.start), &state.name));
+        drains.dedup_by(|one, other| one.name == other.name);
+        drains
+    }
+
+    pub(super) fn set_effect(&mut self, name: &Arc<str>, record: &LayeredRecord, effect: Option<RecordEffect>) {
+        let Some(state) = self.states.get_mut(name) else { return };
+        let previous = match effect {
+            Some(effect) => state.effects.insert(record.clone(), effect),
+            None => state.effects.remove(record),
+        };
+        self.previous_effects.entry((name.clone(), record.clone())).or_insert(previous);
+    }
+
+    /// Takes the drains to examine. A record that was computed again concerns a drain only if its effect differs.
+    fn take_unreviewed(&mut self) -> BTreeSet<Arc<str>> {
+        for ((name, record), previous) in std::mem::take(&mut self.previous_effects) {
+            if self.states.get(&name).is_some_and(|state| state.effects.get(&record) != previous.as_ref()) {
+                self.unreviewed.insert(name);
+            }
+        }
+        std::mem::take(&mut self.unreviewed)
+    }
+
+    fn reindex(&mut self, name: &Arc<str>, old: Option<&DrainScope>, new: Option<&DrainScope>) {
+        for selector in old.into_iter().flat_map(|scope| &scope.selectors) {
+            if self.by_selector.get_mut(selector).is_some_and(|names| names.remove(name) && names.is_empty()) {
+                self.by_selector.remove(selector);
+            }
+        }
+        for selector in new.into_iter().flat_map(|scope| &scope.selectors) {
+            self.by_selector.entry(selector.clone()).or_default().insert(name.clone());
+        }
+    }
+
+    /// Moves all schedules along with a step of the clock.
+    pub(super) fn shift(&mut self, millis: i64) {
+        self.memory.statuses.values_mut().for_each(|(_, status)| clock::shift(status, millis));
+        for state in self.states.values_mut() {
+            if let Some(status) = &mut state.status {
+                clock::shift(status, millis);
+            } else {
+                let sum = self.early_steps.entry(state.name.clone()).or_default();
+                *sum = sum.saturating_add(millis);
+            }
+            if let Some((_, at)) = &mut state.confirmation {
+                at.0 = at.0.saturating_add(millis);
+            }
+        }
+        self.unreviewed.extend(self.states.keys().cloned());
+    }
+
+    /// A record has appeared or gone, so an entry may have gained or lost its match.
+    pub(super) fn review_covering(&mut self, record: &RecordId) {
+        let names: Vec<_> = self.covering(record).into_iter().map(|state| state.name.clone()).collect();
+        self.unreviewed.extend(names);
+    }
+
+    pub(crate) fn specs(&self) -> impl Iterator<Item = &Drain> {
+        self.states.values().map(|state| &*state.spec)
+    }
+
+    pub(super) fn reload(&mut self, name: Arc<str>) {
+        self.unreviewed.insert(name);
+    }
+
+    /// What keeps a drain from starting may have gone.
+    pub(super) fn review_unstarted(&mut self) {
+        self.unreviewed.extend(self.states.values().filter(|state| state.status.is_none()).map(|one| one.name.clone()));
+    }
+
+    pub(super) fn review_due(&mut self, is_due: impl Fn(&Timestamp) -> bool) {
+        let due = self.states.values().filter(|state| state.deadline.as_ref().is_some_and(&is_due));
+        self.unreviewed.extend(due.map(|state| state.name.clone()));
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        self.states.values().filter_map(|state| state.deadline).min()
+    }
+}
+
+impl Traffic {
+    /// Returns the names of all drains.
+    pub fn drain_names(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.drains.states.keys()
+    }
+
+    /// Starts, changes or ends (`None`) a drain at this server only.
+    pub(crate) fn set_local_drain(&mut self, name: &Arc<str>, drain: Option<Drain>) {
+        let requested = &mut self.drains.memory.requested;
+        match drain {
+            Some(drain) => requested.insert(name.clone(), Arc::new(drain)),
+            None => requested.remove(name),
+        };
+        self.changes.memory = true;
+        self.drains.reload(name.clone());
+    }
+
+    /// Returns the drains that wait until the publishers hold the zones' current content.
+    pub fn drain_checkpoints(&self) -> impl Iterator<Item = DrainCheckpoint> {
+        self.drains.states.values().filter_map(DrainState::checkpoint)
+    }
+
+    /// Notes that the publishers hold the content of a checkpoint. One that is out of date is ignored.
+    pub(crate) fn confirm_checkpoint(
+        &mut self,
+        checkpoint: &DrainCheckpoint,
+        confirmation: Confirmation,
+        now: Timestamp,
+    ) {
+        let state = self.drains.states.get_mut(&checkpoint.name);
+        if let Some(state) = state.filter(|state| state.checkpoint().as_ref() == Some(checkpoint)) {
+            state.confirmation = Some((confirmation, now));
+            self.drains.reload(checkpoint.name.clone());
+        }
+    }
+}

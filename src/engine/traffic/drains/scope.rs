@@ -1,0 +1,152 @@
+//! Which records a drain covers. These indexes agree with [`Drain::applies_to`], which visits every entry.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{NamespacedName, RecordId, RecordKind, WorkloadKind, traffic::Drain};
+
+use super::advance::DrainInputs;
+use crate::traffic::Traffic;
+
+/// The records that exist.
+pub(crate) trait RecordIds {
+    /// Returns them in order, from `first` on.
+    fn starting_at(&self, first: RecordId) -> Box<dyn Iterator<Item = &RecordId> + '_>;
+}
+
+impl<T> RecordIds for BTreeMap<RecordId, T> {
+    fn starting_at(&self, first: RecordId) -> Box<dyn Iterator<Item = &RecordId> + '_> {
+        Box::new(self.range(first..).map(|(key, _)| key))
+    }
+}
+
+/// Selects records. A field that is `None` matches all.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Selector {
+    name: Option<Arc<str>>,
+    namespace: Option<Arc<str>>,
+    kind: Option<WorkloadKind>,
+}
+
+/// `spec.namespaces` and `spec.records` of a drain.
+#[derive(Debug)]
+pub(crate) struct DrainScope {
+    namespaces: BTreeSet<Arc<str>>,
+    /// Every covered record matches one of these.
+    pub(super) selectors: BTreeSet<Selector>,
+}
+
+impl Selector {
+    /// Parses an entry of `spec.records`.
+    fn of_entry(entry: &str) -> Self {
+        let (kind, namespace, name) = Drain::split_entry(entry);
+        Self { name: Some(name.into()), namespace: namespace.map(Arc::from), kind }
+    }
+
+    fn of_namespace(namespace: &Arc<str>) -> Self {
+        Self { namespace: Some(namespace.clone()), ..Self::default() }
+    }
+
+    /// Returns all selectors that match a record.
+    pub(super) fn matching(record: &RecordId) -> [Self; 6] {
+        let (namespace, kind) = (&record.name.namespace, Some(record.workload_kind()));
+        let named = |namespace: Option<&Arc<str>>, kind| Self {
+            name: Some(record.name.name.clone()),
+            namespace: namespace.cloned(),
+            kind,
+        };
+        [
+            Self::default(),
+            Self::of_namespace(namespace),
+            named(None, None),
+            named(None, kind),
+            named(Some(namespace), None),
+            named(Some(namespace), kind),
+        ]
+    }
+}
+
+impl DrainScope {
+    pub(crate) fn new(drain: &Drain) -> Self {
+        let selectors = match (&drain.records[..], &drain.namespaces[..]) {
+            ([], []) => [Selector::default()].into(),
+            ([], namespaces) => namespaces.iter().map(Selector::of_namespace).collect(),
+            (records, _) => records.iter().map(|entry| Selector::of_entry(entry)).collect(),
+        };
+        Self { namespaces: drain.namespaces.iter().cloned().collect(), selectors }
+    }
+
+    pub(crate) fn covers(&self, record: &RecordId) -> bool {
+        self.allows_namespace_of(record) && Selector::matching(record).iter().any(|one| self.selectors.contains(one))
+    }
+
+    pub(super) fn allows_namespace_of(&self, record: &RecordId) -> bool {
+        self.namespaces.is_empty() || self.namespaces.contains(&record.name.namespace)
+    }
+}
+
+impl Traffic {
+    /// Returns the existing records that a drain covers; one that several entries name is repeated.
+    pub(crate) fn records_in<'a>(&'a self, all: &'a dyn RecordIds, scope: &DrainScope) -> Vec<&'a RecordId> {
+        let mut records = Vec::new();
+        for Selector { name, namespace, kind } in &scope.selectors {
+            // Records sort by whether they have hosts, and then by namespace.
+            let first = |shape, namespace| RecordId::object(shape, NamespacedName::new(namespace, ""));
+            let second_half = first(RecordKind::Service, "");
+            for shape in [RecordKind::Ingress, RecordKind::Service] {
+                let start = first(shape, namespace.as_deref().unwrap_or_default());
+                let is_inside = |key: &&RecordId| {
+                    (shape == RecordKind::Service || **key < second_half)
+                        && name.as_ref().is_none_or(|name| *name == key.name.name)
+                        && namespace.as_ref().is_none_or(|namespace| *namespace == key.name.namespace)
+                };
+                if let Some(name) = name {
+                    let named = self.records_by_name.range((name.clone(), start)..).map(|(_, key)| key);
+                    records.extend(
+                        named.take_while(is_inside).filter(|key| kind.is_none_or(|kind| kind == key.workload_kind())),
+                    );
+                } else {
+                    records.extend(all.starting_at(start).take_while(is_inside));
+                }
+            }
+        }
+        records.retain(|key| scope.allows_namespace_of(key));
+        records
+    }
+
+    /// Returns the entries of a drain that match no covered record and no unread workload, each with its field.
+    pub(super) fn unmatched_entries<'d>(
+        &self,
+        inputs: DrainInputs<'_>,
+        drain: &'d Drain,
+    ) -> Vec<(&'static str, &'d str)> {
+        if drain.namespaces.is_empty() && drain.records.is_empty() {
+            return Vec::new();
+        }
+        let scope = DrainScope::new(drain);
+        let namespaces = drain.namespaces.iter().map(|one| ("spec.namespaces", one, Selector::of_namespace(one)));
+        let records = drain.records.iter().map(|one| ("spec.records", one, Selector::of_entry(one)));
+        let entries: Vec<_> = namespaces.chain(records).collect();
+        let mut unmatched: BTreeSet<_> = entries.iter().map(|(.., selector)| selector).collect();
+        let unread = inputs
+            .facts
+            .unread_workloads()
+            .map(|one| RecordId::of_workload(&one, None))
+            .filter(|key| scope.covers(key));
+        for key in self.records_in(inputs.records, &scope).into_iter().cloned().chain(unread) {
+            for selector in Selector::matching(&key) {
+                unmatched.remove(&selector);
+            }
+            if unmatched.is_empty() {
+                break;
+            }
+        }
+        entries
+            .iter()
+            .filter(|(.., selector)| unmatched.contains(selector))
+            .map(|&(field, entry, _)| (field, &**entry))
+            .collect()
+    }
+}

@@ -1,0 +1,95 @@
+//! Drains of linked sites. Their schedule comes from the sites' reports, and the status of a Drain only mirrors it.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_model::traffic::{Drain, DrainStatus};
+
+use super::{DrainCheckpoint, DrainState};
+use crate::traffic::Traffic;
+
+/// What the linked sites know about one drain.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SharedDrain {
+    /// An operator has removed all its copies.
+    pub is_removed: bool,
+    /// The copy in this host is removed or superseded, so its status may be that of an earlier drain.
+    pub has_stale_copy: bool,
+    /// The status for all sites, with the spec that it follows from.
+    pub schedule: Option<(Arc<Drain>, DrainStatus)>,
+    /// The sites and publishers that have not confirmed it.
+    pub awaited: Vec<String>,
+    /// The servers that it does not wait for. They may be cut off rather than down.
+    pub silent: Vec<Arc<str>>,
+}
+
+/// A drain of linked sites, as this server applies it.
+#[derive(Debug)]
+pub struct AppliedDrain<'a> {
+    /// Its name.
+    pub name: &'a Arc<str>,
+    /// The spec in force.
+    pub spec: &'a Arc<Drain>,
+    /// The status in force, in this server's time.
+    pub status: Option<&'a DrainStatus>,
+    /// Set while it waits for a confirmation.
+    pub checkpoint: Option<DrainCheckpoint>,
+}
+
+impl SharedDrain {
+    /// Returns the status to follow. One that was `written` to the host counts if it started first, as before a link.
+    pub(super) fn status(&self, state: &DrainState, written: Option<&DrainStatus>) -> Option<DrainStatus> {
+        let shared = self.schedule.as_ref().map(|(spec, status)| {
+            state.spec.edited(status.observed_generation + i64::from(*spec != state.spec), status)
+        });
+        let own = written.filter(|_| !self.has_stale_copy).map(|status| state.spec.edited(state.generation, status));
+        let all = shared.into_iter().chain(own);
+        all.filter(|status| status.cluster == state.spec.cluster).min_by_key(|status| status.start)
+    }
+}
+
+impl DrainState {
+    /// The status in force, for the copy in this host.
+    pub(crate) fn mirrored_status(&self) -> Option<DrainStatus> {
+        Some(DrainStatus { observed_generation: self.generation, ..self.status.clone()? })
+    }
+}
+
+impl DrainCheckpoint {
+    /// Whether all linked servers confirm it together.
+    pub fn is_shared(&self) -> bool {
+        self.shared_spec.is_some()
+    }
+}
+
+impl Traffic {
+    /// Sets the drains of linked sites for the next update; `None` without a link. Returns whether that changes any.
+    pub(crate) fn set_shared_drains(&mut self, shared: Option<BTreeMap<Arc<str>, SharedDrain>>) -> bool {
+        let drains = &mut self.drains;
+        let (old, new) = (drains.shared.as_ref(), shared.as_ref());
+        let names = old.into_iter().chain(new).flat_map(BTreeMap::keys).chain(drains.states.keys());
+        let changed = names.filter(|name| old.map(|all| all.get(*name)) != new.map(|all| all.get(*name)));
+        drains.unreviewed.extend(changed.cloned());
+        drains.shared = shared;
+        !drains.unreviewed.is_empty()
+    }
+
+    /// Rises whenever a drain, or what it does to a record, may have changed.
+    pub fn drains_revision(&self) -> u64 {
+        self.drains.revision
+    }
+
+    /// Whether drains wait for publishers of this server.
+    pub fn awaits_publishers(&self) -> bool {
+        self.options.awaits_publishers
+    }
+
+    /// Returns the drains whose schedule the linked sites share.
+    pub fn shared_drains(&self) -> impl Iterator<Item = AppliedDrain<'_>> {
+        self.drains.states.values().filter(|state| state.shared.is_some()).map(|state| AppliedDrain {
+            name: &state.name,
+            spec: &state.spec,
+            status: state.status.as_ref(),
+            checkpoint: state.checkpoint(),
+        })
+    }
+}

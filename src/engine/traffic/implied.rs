@@ -1,0 +1,125 @@
+//! The pools, weights and policies that sources of discovered names imply without a TrafficPolicy.
+
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, RecordId,
+    check::{Diagnostic, Reason},
+    export::{ClientPolicy, Export},
+    steering::Choice,
+    traffic::{Decision, Drain, DrainEffect, ExternalTarget, Pool, TrafficPolicy, Weights},
+};
+
+use super::{Evaluator, evaluate::Evaluation};
+use crate::{adapters::Workload, store::Lookup};
+
+/// The value of [`Export::weight`] that equals one ready endpoint.
+const ENDPOINT_WEIGHT: u32 = 100;
+
+impl<'a> Evaluator<'a> {
+    /// Whether a record needs an evaluation even without a TrafficPolicy or a drain.
+    pub(super) fn implies_traffic(&self, key: &RecordId, workload: Workload<'_>) -> bool {
+        self.client_policies(key).next().is_some()
+            || workload.stored_exports().any(|one| one.export.outside.is_some() || one.export.weight.is_some())
+    }
+
+    /// Returns the policies for the clients of single clusters.
+    pub(crate) fn client_policies(
+        &self,
+        key: &RecordId,
+    ) -> impl Iterator<Item = (&'a ClusterName, &'a Arc<ClientPolicy>)> + use<'a> {
+        self.model.client_policies.get(key).into_iter().flatten()
+    }
+
+    /// Adds a pool for each export outside the clusters. The weights of exports apply unless the policy has its own.
+    pub(super) fn add_exports(&self, evaluation: &mut Evaluation, workload: Workload<'_>) {
+        let export =
+            |pool: &ClusterName| if let Lookup::Found(export) = workload.export_in(pool) { Some(export) } else { None };
+        for export in workload.clusters().into_iter().filter_map(export) {
+            let is_taken = evaluation.policy.external_targets.iter().any(|target| target.name == export.cluster);
+            evaluation.pools.extend(self.outside_pool(&export, &evaluation.policy).filter(|_| !is_taken));
+        }
+        let is_weighted = |pool: &Pool| export(&pool.name).is_some_and(|export| export.weight.is_some());
+        if evaluation.policy.weights.is_some() || !evaluation.pools.iter().any(is_weighted) {
+            return;
+        }
+        for pool in &mut evaluation.pools {
+            let (weight, endpoints) = export(&pool.name).map_or((None, None), |one| (one.weight, one.endpoints));
+            let ready = endpoints.map_or(1, |count| u32::try_from(count.ready).unwrap_or(u32::MAX));
+            pool.weight = weight.unwrap_or(ready.saturating_mul(ENDPOINT_WEIGHT));
+        }
+        let weights = evaluation.pools.iter().map(|pool| (pool.name.clone(), pool.weight)).collect();
+        Arc::make_mut(&mut evaluation.policy).weights = Some(Weights::Static(weights));
+    }
+
+    fn outside_pool(&self, export: &Export<&[LoadBalancerItem]>, policy: &TrafficPolicy) -> Option<Pool> {
+        let outside = export.outside.as_ref().filter(|_| export.is_placed)?;
+        let endpoints = export.endpoints.unwrap_or_default();
+        let weight = export.weight.unwrap_or(ENDPOINT_WEIGHT).div_ceil(ENDPOINT_WEIGHT / Weights::PER_ENDPOINT);
+        let target = ExternalTarget {
+            name: export.cluster.clone(),
+            addresses: addresses(export.addresses).collect(),
+            region: outside.region.clone(),
+            availability_zone: outside.availability_zone.clone(),
+            weight: (policy.weights == Some(Weights::ReadyEndpoints)).then_some(weight),
+        };
+        let mut pool = self.external_pool(&target, policy);
+        if endpoints.ready == 0 {
+            pool.eligibility.choice = Choice::NoReadyEndpoint { endpoints: endpoints.total };
+        }
+        Some(pool)
+    }
+
+    /// Reports the addresses outside the clusters that no client can reach.
+    pub(crate) fn unusable_outside_pools(&self, workload: Workload<'_>) -> Vec<Diagnostic> {
+        let exports = workload.stored_exports();
+        let addresses =
+            exports.filter(|one| one.export.outside.is_some()).flat_map(|one| addresses(&one.export.addresses));
+        let finding = |address| {
+            let message = format!("{address} is a loopback, unspecified or multicast address");
+            Diagnostic::new(Reason::UnusableTarget, message).help("register an address that clients can reach")
+        };
+        addresses.filter(|address| self.loopback().usable(*address).is_none()).map(finding).collect()
+    }
+
+    /// Evaluates a record for the clients of each cluster that has a policy. `drains` has those of each stage.
+    pub(super) fn evaluate_clients(
+        &self,
+        key: &RecordId,
+        general: &Evaluation,
+        drains: &[Vec<&Drain>],
+    ) -> BTreeMap<ClusterName, Evaluation> {
+        let policies = self.client_policies(key);
+        policies.map(|(cluster, policy)| (cluster.clone(), general.for_clients(policy, drains))).collect()
+    }
+}
+
+impl Evaluation {
+    /// Applies a policy to the same pools.
+    fn for_clients(&self, implied: &Arc<ClientPolicy>, drains: &[Vec<&Drain>]) -> Self {
+        let (policy, mut pools) = (Arc::clone(&implied.policy), self.pools.clone());
+        for pool in &mut pools {
+            pool.tier = policy.failover.tier_of(&pool.name, pool.location.region.as_deref(), None);
+            pool.weight = policy.weights.as_ref().map_or(1, |weights| weights.of_cluster(&pool.name, None, 0));
+            if !implied.allows(&pool.name) {
+                pool.eligibility.choice = Choice::NotPlaced;
+            }
+        }
+        let stage = |((percent, general), drains): (&(u8, Decision), &Vec<&Drain>)| {
+            let own = Decision::new(&pools, &policy, &self.view, drains);
+            // A drain must move these clients too, even if their policy allows no other pool.
+            let mut effects = own.drains.iter().zip(&general.drains);
+            let is_blocked = effects.any(|effects| {
+                matches!(effects, (DrainEffect::LastPool | DrainEffect::DestinationUnhealthy, DrainEffect::Moved))
+            });
+            (*percent, if is_blocked { general.clone() } else { own })
+        };
+        let stages = self.stages.iter().zip(drains).map(stage).collect();
+        let (effects, client_policy) = (self.effects.clone(), Some(Arc::clone(implied)));
+        Self { policy, pools, stages, effects, client_policy, terms: self.terms, ..Self::default() }
+    }
+}
+
+fn addresses(items: &[LoadBalancerItem]) -> impl Iterator<Item = IpAddr> {
+    items.iter().filter_map(|item| item.ip.as_ref()?.parse().ok())
+}

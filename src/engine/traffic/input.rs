@@ -1,0 +1,98 @@
+//! Finds the records that must be evaluated again after an object has changed or time has passed.
+
+use std::collections::BTreeSet;
+
+use mcdns_model::{EndpointFamily, ObjectKey, RecordId, RecordKind, ResourceKind, Timestamp};
+
+use super::{Traffic, track::Tracked};
+use crate::{facts::Facts, store::Touched};
+
+impl Traffic {
+    /// Notes a resource that has changed in the model.
+    pub(crate) fn note_changed(&mut self, key: &ObjectKey) {
+        self.changed.push(key.clone());
+    }
+
+    /// Notes that a record has appeared or gone.
+    pub(crate) fn note_record(&mut self, key: &RecordId, exists: bool) {
+        let entry = (key.name.name.clone(), key.clone());
+        if exists {
+            self.records_by_name.insert(entry);
+        } else {
+            self.records_by_name.remove(&entry);
+        }
+        self.drains.review_covering(key);
+        self.changes.policies.extend(self.policies.of(key).cloned());
+    }
+
+    /// Adds the records that the changed resources, the touched Services and the time concern.
+    pub(crate) fn touch(&mut self, facts: &Facts, touched: &mut BTreeSet<Touched>, is_set_back: bool) {
+        let (mut records, mut policies, mut may_start_drains) = (BTreeSet::new(), BTreeSet::new(), false);
+        for key in std::mem::take(&mut self.changed) {
+            let name = key.namespaced_name();
+            match key.kind {
+                ResourceKind::TrafficPolicy | ResourceKind::PolicyStatus => {
+                    // A drain may name one of its external targets.
+                    may_start_drains |= key.kind == ResourceKind::TrafficPolicy;
+                    policies.insert(name);
+                }
+                ResourceKind::Drain | ResourceKind::DrainStatus => self.drains.reload(name.name),
+                ResourceKind::ServicePools => {
+                    records.insert(RecordId::object(RecordKind::Service, name));
+                }
+                ResourceKind::IngressPools | ResourceKind::IngressBackends => {
+                    records.insert(RecordId::object(RecordKind::Ingress, name));
+                }
+                ResourceKind::NodeNetworks => self.changes.networks = true,
+                _ => {}
+            }
+        }
+        records.extend(self.index_policies(facts, policies));
+        for one in touched.iter() {
+            match one {
+                Touched::Record(key) => {
+                    self.changes.policies.extend(self.policies.of(key).next().cloned());
+                }
+                Touched::Cluster(_) => {
+                    self.changes.networks = true;
+                    may_start_drains = true;
+                }
+                Touched::Foreign(endpoint) => may_start_drains |= endpoint.family == EndpointFamily::StandIn,
+                _ => {}
+            }
+        }
+        if may_start_drains {
+            self.drains.review_unstarted();
+        }
+        let is_due = |at: &Timestamp| is_set_back || facts.now().is_none_or(|now| *at <= now);
+        for layer in self.layers() {
+            records.extend(layer.deadlines.iter().take_while(|(at, _)| is_due(at)).map(|(_, key)| key.clone()));
+            let services =
+                touched.iter().filter_map(|one| if let Touched::Record(key) = one { Some(key) } else { None });
+            records.extend(services.filter_map(|key| layer.backend_users.get(&key.name)).flatten().cloned());
+        }
+        self.drains.review_due(is_due);
+        touched.extend(records.into_iter().map(Touched::Record));
+    }
+
+    /// Returns when a record or a drain changes without any input.
+    pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
+        let of_records = self.layers().filter_map(|layer| layer.deadlines.first()).map(|(at, _)| *at);
+        of_records.chain(self.drains.next_deadline()).min()
+    }
+
+    /// Moves the schedules of drains and the ends of failback delays along with a step of the clock. Returns the
+    /// records to evaluate again.
+    pub(crate) fn shift(&mut self, millis: i64) -> Vec<Touched> {
+        self.drains.shift(millis);
+        let layers = self.views.iter_mut().map(|(_, layer)| layer).chain([&mut self.union]);
+        for Tracked { view, kept_failing, .. } in layers.flat_map(|layer| layer.tracked.values_mut()) {
+            let tiers = view.ipv6.as_deref_mut().into_iter().chain([&mut view.tiers]);
+            for end in tiers.flat_map(|tiers| tiers.recovering.values_mut()).chain(kept_failing.values_mut()) {
+                end.0 = end.0.saturating_add(millis);
+            }
+        }
+        self.changes.memory = true;
+        self.layers().flat_map(|layer| &layer.deadlines).map(|(_, key)| Touched::Record(key.clone())).collect()
+    }
+}

@@ -1,0 +1,239 @@
+//! Policies, health checks and drains. [`Evaluator`] decides which pools answer for one record, by the rules in
+//! [`mcdns_model::traffic`].
+//!
+//! | File | Job |
+//! |---|---|
+//! | `policies.rs` | which policy governs a record |
+//! | `probes.rs` | which probes must run, and their results |
+//! | `drains/` | which drains apply, and their progress |
+//! | `targets.rs` | the targets of a record in each cluster |
+//! | `evaluate.rs`, `implied.rs` | the pools of a record, and the decision among them |
+//! | `names.rs`, `shares.rs` | the answers and traffic shares that a decision gives at each name |
+//! | `track.rs` | what is kept from one evaluation of a record to the next |
+//! | `input.rs` | which records a changed object or the time affects |
+
+mod drains;
+mod evaluate;
+mod implied;
+mod input;
+mod names;
+mod policies;
+mod probes;
+mod shares;
+mod targets;
+mod track;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    NamespacedName, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
+    traffic::{HealthView, Probe, ProbeLimits},
+    view::View,
+};
+use serde::{Deserialize, Serialize};
+
+pub use self::{
+    drains::{AppliedDrain, DrainCheckpoint, SharedDrain},
+    track::{TrafficEvent, TrafficEventKind},
+};
+pub(crate) use self::{
+    drains::{DrainInputs, DrainScope, DrainState, RecordEffect},
+    evaluate::Evaluation,
+    names::{Coverage, unite},
+    shares::{is_down, is_present, size},
+    track::{RecordHealthState, RecordTraffic, Tracked},
+};
+use self::{
+    drains::{DrainMemory, Drains},
+    policies::Policies,
+    probes::Probes,
+};
+use crate::{facts::Facts, store::ViewedModel};
+
+/// The settings of traffic management.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TrafficOptions {
+    /// Where probes may go, and whether loopback addresses are published.
+    pub limits: ProbeLimits,
+    /// Whether drains wait for [`Engine::confirm_checkpoint`].
+    pub awaits_publishers: bool,
+}
+
+/// What has changed since [`Engine::take_traffic_update`] was last called.
+#[derive(Debug, Default)]
+pub struct TrafficChanges {
+    /// Probes to start (true) and to stop (false).
+    pub probes: BTreeMap<Probe, bool>,
+    /// Policies whose [`Engine::report_policy`] may differ.
+    pub policies: BTreeSet<NamespacedName>,
+    /// Drains whose [`Engine::report_drain`] may differ.
+    pub drains: BTreeSet<Arc<str>>,
+    /// The latest change of active tiers of each record, in this server's view.
+    pub events: BTreeMap<RecordId, TrafficEvent>,
+    /// Whether the networks or the location of a member may differ.
+    pub networks: bool,
+    /// Whether [`Engine::traffic_memory`] may differ.
+    pub memory: bool,
+}
+
+/// What must survive a restart beside the objects.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TrafficMemory {
+    /// The views that differ in effect from knowing nothing.
+    views: Vec<(RecordId, HealthView)>,
+    drains: DrainMemory,
+    /// Like `views`, for each of `serve.views`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    layers: BTreeMap<Arc<str>, Vec<(RecordId, HealthView)>>,
+}
+
+/// The state of policies, health checks and drains.
+#[derive(Debug, Default)]
+pub struct Traffic {
+    options: TrafficOptions,
+    /// Set in a simulation. No leader writes statuses there, so zones follow this server's verdicts.
+    is_simulated: bool,
+    policies: Policies,
+    probes: Probes,
+    drains: Drains,
+    /// All records by their name alone, which is how a drain may list them.
+    records_by_name: BTreeSet<(Arc<str>, RecordId)>,
+    union: TrafficLayer,
+    /// The name and the state of each of `serve.views`.
+    views: Vec<(Arc<str>, TrafficLayer)>,
+    /// Resources that the current batch has changed.
+    changed: Vec<ObjectKey>,
+    changes: TrafficChanges,
+}
+
+/// Identifies a layer.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum LayerId {
+    /// The layer with all addresses.
+    #[default]
+    Union,
+    /// The layer of the view at this index of `serve.views`.
+    View(usize),
+}
+
+/// A record, and the layer in which it was computed.
+type LayeredRecord = (RecordId, LayerId);
+
+/// The part of [`Traffic`] that differs by layer.
+#[derive(Debug, Default)]
+struct TrafficLayer {
+    /// By record with a policy. Unlike the records' states, these survive a full recomputation.
+    tracked: BTreeMap<RecordId, Tracked>,
+    /// The ingress records whose weights follow the endpoints of a Service.
+    backend_users: BTreeMap<NamespacedName, BTreeSet<RecordId>>,
+    /// When records must be computed again.
+    deadlines: BTreeSet<(Timestamp, RecordId)>,
+    /// Names whose steered answers may differ from those in the snapshot.
+    stale_names: BTreeSet<OwnerName>,
+}
+
+/// The inputs of the decision about a record in one layer.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Evaluator<'a> {
+    facts: &'a Facts,
+    model: ViewedModel<'a>,
+    traffic: &'a Traffic,
+    layer: &'a TrafficLayer,
+}
+
+impl TrafficLayer {
+    fn recover(&mut self, saved: &[(RecordId, HealthView)]) {
+        self.tracked = saved.iter().cloned().map(|(key, view)| (key, Tracked::of(view))).collect();
+    }
+
+    fn notable(&self) -> Vec<(RecordId, HealthView)> {
+        let notable = self.tracked.iter().filter(|(_, tracked)| tracked.is_notable);
+        notable.map(|(key, tracked)| (key.clone(), tracked.view.clone())).collect()
+    }
+}
+
+impl Traffic {
+    pub(crate) fn set_options(&mut self, options: TrafficOptions) {
+        self.options = options;
+    }
+
+    pub(crate) fn set_views(&mut self, views: &[View]) {
+        self.views = views.iter().map(|view| (view.name.clone(), TrafficLayer::default())).collect();
+    }
+
+    /// Copies the options, drains and verdicts for a simulation on `facts`.
+    pub(crate) fn copy_for_simulation(&self, facts: &Facts) -> Self {
+        let views = self.views.iter().map(|(name, _)| (name.clone(), TrafficLayer::default())).collect();
+        let mut copy = Self { options: self.options.clone(), is_simulated: true, views, ..Self::default() };
+        copy.drains.shared.clone_from(&self.drains.shared);
+        copy.recover(self.memory());
+        for kind in [ResourceKind::TrafficPolicy, ResourceKind::Drain] {
+            let objects = facts.model().objects_of_kind(kind, &Scope::Host);
+            copy.changed.extend(objects.map(|(name, _)| kind.key(Scope::Host, name)));
+        }
+        copy
+    }
+
+    /// Returns the settings in force.
+    pub fn options(&self) -> &TrafficOptions {
+        &self.options
+    }
+
+    pub(crate) fn probes(&self) -> &Probes {
+        &self.probes
+    }
+
+    pub(crate) fn drains(&self) -> &Drains {
+        &self.drains
+    }
+
+    /// Returns the last evaluation of each record that has a policy.
+    pub(crate) fn tracked(&self, layer: LayerId) -> &BTreeMap<RecordId, Tracked> {
+        &self.layer(layer).tracked
+    }
+
+    pub(crate) fn evaluator<'a>(&'a self, facts: &'a Facts, model: ViewedModel<'a>, layer: LayerId) -> Evaluator<'a> {
+        Evaluator { facts, model, traffic: self, layer: self.layer(layer) }
+    }
+
+    pub(crate) fn take_changes(&mut self) -> TrafficChanges {
+        std::mem::take(&mut self.changes)
+    }
+
+    /// Returns what to pass to [`Engine::remember_traffic`] after a restart.
+    pub fn memory(&self) -> TrafficMemory {
+        let layers = self.views.iter().map(|(name, layer)| (name.clone(), layer.notable())).collect();
+        TrafficMemory { views: self.union.notable(), drains: self.drains.memory.clone(), layers }
+    }
+
+    pub(crate) fn recover(&mut self, memory: TrafficMemory) {
+        self.union.recover(&memory.views);
+        for (name, layer) in &mut self.views {
+            layer.recover(memory.layers.get(name).unwrap_or(&memory.views));
+        }
+        self.drains.recover(memory.drains);
+    }
+
+    fn layers(&self) -> impl Iterator<Item = &TrafficLayer> {
+        self.views.iter().map(|(_, layer)| layer).chain([&self.union])
+    }
+
+    fn layer(&self, id: LayerId) -> &TrafficLayer {
+        match id {
+            LayerId::Union => &self.union,
+            LayerId::View(index) => &self.views[index].1,
+        }
+    }
+
+    fn layer_mut(&mut self, id: LayerId) -> &mut TrafficLayer {
+        match id {
+            LayerId::Union => &mut self.union,
+            LayerId::View(index) => &mut self.views[index].1,
+        }
+    }
+}

@@ -1,0 +1,215 @@
+//! What the decisions about a record put at each of its names.
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+};
+
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_model::{
+    ClusterName,
+    steering::ClusterTarget,
+    traffic::{
+        AnswerPool, Decision, FamilyDecision, Pool, PoolDecision, ReadyEndpoints, Selection, Stage, SteeredName,
+    },
+};
+
+use super::evaluate::Evaluation;
+use crate::wire::{address_rrsets, alias_rrset};
+
+/// Which pools belong at a name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Coverage {
+    /// All, at a global name.
+    Global,
+    /// All, at this host of an ingress record.
+    Host(String),
+    /// Those in a region, or in one of its availability zones.
+    Level {
+        region: Box<str>,
+        availability_zone: Option<Box<str>>,
+        /// The name that it falls back to.
+        above: OwnerName,
+    },
+}
+
+/// The addresses of one family in one pool, at one name.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Placed<'a> {
+    /// The index of the pool.
+    pub(crate) index: usize,
+    /// At least 1.
+    pub(super) weight: u32,
+    pub(crate) decided: &'a PoolDecision,
+}
+
+impl Coverage {
+    /// The host, for weights that differ by host.
+    pub(crate) fn host(&self) -> Option<&str> {
+        if let Self::Host(host) = self { Some(host) } else { None }
+    }
+
+    /// Whether the pool is located at the name.
+    pub(crate) fn includes(&self, pool: &Pool) -> bool {
+        let Self::Level { region, availability_zone, .. } = self else { return true };
+        pool.location.region.as_ref() == Some(region)
+            && availability_zone.as_ref().is_none_or(|label| pool.location.availability_zones.contains(label))
+    }
+}
+
+impl Evaluation {
+    /// Returns the pools that answer at a name, once for each family.
+    pub(crate) fn pools_at<'a>(&self, decision: &'a Decision, coverage: &Coverage) -> Vec<Placed<'a>> {
+        decision.families.iter().flat_map(|family| self.family_at(decision, family, coverage)).collect()
+    }
+
+    /// Returns the pools that answer for one family of a decision at a name.
+    pub(crate) fn family_at<'a>(
+        &self,
+        decision: &Decision,
+        family: &'a FamilyDecision,
+        coverage: &Coverage,
+    ) -> Vec<Placed<'a>> {
+        self.left_at(family, &self.source_of(decision, family, coverage))
+    }
+
+    /// Returns the level whose pools answer for a family at a name. A CNAME cannot stand beside addresses, so a level
+    /// that has lost only one family takes the addresses of that from the nearest level above.
+    pub(crate) fn source_of<'a>(
+        &self,
+        decision: &Decision,
+        family: &FamilyDecision,
+        coverage: &'a Coverage,
+    ) -> Cow<'a, Coverage> {
+        let Coverage::Level { region, above, .. } = coverage else { return Cow::Borrowed(coverage) };
+        let is_left = |family: &FamilyDecision, at: &Coverage| {
+            family.pools().any(|(index, decided)| decided.is_in_levels() && at.includes(&self.pools[index]))
+        };
+        let is_lost = self.falls_back
+            && decision.families.iter().any(|other| other.family != family.family && is_left(other, coverage))
+            && !is_left(family, coverage)
+            && self.pools.iter().any(|pool| coverage.includes(pool) && family.family.is_in(pool));
+        if !is_lost {
+            return Cow::Borrowed(coverage);
+        }
+        let regional = Coverage::Level { region: region.clone(), availability_zone: None, above: above.clone() };
+        Cow::Owned(if is_left(family, &regional) { regional } else { Coverage::Global })
+    }
+
+    /// Returns the pools that are located at a name and left for a family. Weight 0 is used only if nothing else is
+    /// left, and then counts as 1.
+    pub(crate) fn left_at<'a>(&self, family: &'a FamilyDecision, coverage: &Coverage) -> Vec<Placed<'a>> {
+        let is_level = matches!(coverage, Coverage::Level { .. });
+        let left = family.pools().filter(|(index, decided)| {
+            coverage.includes(&self.pools[*index]) && if is_level { decided.is_in_levels() } else { decided.is_live() }
+        });
+        let weigh = |(index, decided)| Placed {
+            index,
+            weight: self.merged_weight(decided, index, coverage, &self.ready),
+            decided,
+        };
+        let mut left: Vec<_> = left.map(weigh).collect();
+        if left.iter().any(|one| one.weight > 0) {
+            left.retain(|one| one.weight > 0);
+        }
+        left.into_iter().map(|one| Placed { weight: one.weight.max(1), ..one }).collect()
+    }
+
+    /// Returns a pool and those that were drained to it, as far as they are located at a name.
+    pub(crate) fn merged<'a>(
+        &'a self,
+        decided: &'a PoolDecision,
+        index: usize,
+        coverage: &'a Coverage,
+    ) -> impl Iterator<Item = &'a Pool> {
+        let all = decided.replaces.iter().copied().chain([index]);
+        all.map(|index| &self.pools[index]).filter(|pool| coverage.includes(pool))
+    }
+
+    /// Returns the total weight of [`Evaluation::merged`].
+    pub(crate) fn merged_weight(
+        &self,
+        decided: &PoolDecision,
+        index: usize,
+        coverage: &Coverage,
+        ready: &BTreeMap<ClusterName, ReadyEndpoints>,
+    ) -> u32 {
+        let weights = self.merged(decided, index, coverage).map(|pool| self.weight(pool, coverage.host(), ready));
+        weights.fold(0, u32::saturating_add)
+    }
+
+    /// Returns the targets of a pool, with only these addresses.
+    pub(crate) fn kept_targets(&self, kept: &BTreeSet<IpAddr>, index: usize) -> impl Iterator<Item = ClusterTarget> {
+        self.pools[index].targets.iter().filter_map(move |target| {
+            let addresses = &target.addresses & kept;
+            (!addresses.is_empty()).then(|| ClusterTarget { addresses, ..target.clone() })
+        })
+    }
+
+    /// Returns the pools in any of this server's answers at a name.
+    pub(crate) fn answering(&self, coverage: &Coverage) -> BTreeSet<&ClusterName> {
+        let left = self.stages.iter().flat_map(|(_, decision)| self.pools_at(decision, coverage));
+        left.map(|one| &self.pools[one.index].name).collect()
+    }
+
+    /// Returns the targets in the zone's content at a name, sorted.
+    pub(crate) fn published_targets(&self, coverage: &Coverage) -> Vec<ClusterTarget> {
+        let left = unite(self.pools_at(&self.published, coverage).into_iter().map(|one| (one.index, one.decided)));
+        let targets: BTreeSet<_> = left.iter().flat_map(|(index, kept)| self.kept_targets(kept, *index)).collect();
+        targets.into_iter().collect()
+    }
+
+    /// Returns this server's answers at a name; `None` if the zone's content answers.
+    pub(crate) fn steered(&self, coverage: &Coverage, ttl: Ttl, is_published: bool) -> Option<SteeredName> {
+        let stage = |(percent, decision): &(u8, Decision)| {
+            let left = self.pools_at(decision, coverage).into_iter();
+            let left =
+                unite(left.map(|Placed { index, weight, decided }| ((index, weight, &decided.replaces), decided)));
+            let pools = left.into_iter().map(|((index, weight, replaces), addresses)| AnswerPool {
+                name: self.pools[index].name.clone(),
+                locations: [index].iter().chain(replaces).map(|index| self.pools[*index].location.clone()).collect(),
+                weight,
+                rrsets: address_rrsets(&addresses, ttl),
+            });
+            let mut pools: Vec<_> = pools.collect();
+            pools.shrink_to_fit();
+            Stage { percent: *percent, pools }
+        };
+        let mut stages: Vec<Stage> = self.stages.iter().map(stage).collect();
+        if !is_published && stages.iter().all(|stage| stage.pools.is_empty()) {
+            return None;
+        }
+        let mut selection = Selection::of(&self.policy);
+        if let Coverage::Level { above, .. } = coverage {
+            selection.proximity = false;
+            let rrsets = vec![alias_rrset(above, ttl)];
+            let fallback = AnswerPool { name: "".into(), locations: Vec::new(), weight: 1, rrsets };
+            stages
+                .iter_mut()
+                .filter(|stage| stage.pools.is_empty())
+                .for_each(|stage| stage.pools = vec![fallback.clone()]);
+        }
+        stages.dedup_by(|later, earlier| {
+            let is_same = later.pools == earlier.pools;
+            earlier.percent += if is_same { later.percent } else { 0 };
+            is_same
+        });
+        let clients = self.clients.iter().filter(|_| *coverage == Coverage::Global);
+        let own = |evaluation: &Self| Arc::new(evaluation.steered(coverage, ttl, false).unwrap_or_default());
+        let by_cluster = clients.map(|(cluster, evaluation)| (cluster.clone(), own(evaluation))).collect();
+        stages.iter().all(|stage| !stage.pools.is_empty()).then_some(SteeredName { selection, stages, by_cluster })
+    }
+}
+
+/// Unites the addresses of the entries with the same key, so that a pool whose families fare alike is listed once.
+pub(crate) fn unite<'a, Key: Ord>(
+    entries: impl IntoIterator<Item = (Key, &'a PoolDecision)>,
+) -> BTreeMap<Key, BTreeSet<IpAddr>> {
+    let mut united = BTreeMap::<Key, BTreeSet<IpAddr>>::new();
+    for (key, decided) in entries {
+        united.entry(key).or_default().extend(&decided.addresses);
+    }
+    united
+}

@@ -1,0 +1,132 @@
+//! Decides which TrafficPolicy governs a record.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_model::{
+    NamespacedName, RecordId, Resource, ResourceKind, Scope, Timestamp,
+    traffic::{HealthView, Policy, PolicyStatus},
+};
+
+use super::{Evaluator, Traffic};
+use crate::{facts::Facts, small::SmallSet};
+
+/// Sorts the oldest policy first, and one without a creation time last.
+type Rank = (bool, Option<Timestamp>, NamespacedName);
+
+/// The policies by [`Policy::records`], whether or not those exist.
+#[derive(Debug, Default)]
+pub(super) struct Policies {
+    by_record: BTreeMap<RecordId, SmallSet<Rank>>,
+    indexed: BTreeMap<NamespacedName, (Rank, Arc<Policy>)>,
+    /// See [`Engine::set_reported_status`].
+    reported: BTreeMap<NamespacedName, PolicyStatus>,
+}
+
+/// The policy that governs a record.
+pub(super) struct Governing<'a> {
+    pub(super) name: &'a NamespacedName,
+    pub(super) policy: &'a Policy,
+    /// False for a file, and for an object at another site until the site's report has its status.
+    pub(super) has_status: bool,
+    /// The leader's view of the record.
+    pub(super) published: Option<&'a HealthView>,
+}
+
+impl Policies {
+    /// Returns the policies that refer to a record, the governing one first.
+    pub(super) fn of(&self, record: &RecordId) -> impl Iterator<Item = &NamespacedName> + use<'_> {
+        let workload =
+            record.workload().filter(|_| !self.by_record.is_empty()).map(|one| RecordId::of_workload(&one, None));
+        self.by_record.get(workload.as_ref().unwrap_or(record)).into_iter().flatten().map(|(.., name)| name)
+    }
+
+    /// Whether any policy has an external target of this name.
+    pub(super) fn has_external_target(&self, name: &str) -> bool {
+        self.indexed.values().flat_map(|(_, policy)| &policy.spec.external_targets).any(|target| *target.name == *name)
+    }
+}
+
+impl Traffic {
+    /// Returns the names of all policies.
+    pub fn policy_names(&self) -> impl Iterator<Item = &NamespacedName> {
+        self.policies.indexed.keys()
+    }
+
+    /// Returns the policy that governs a record.
+    pub fn governing_policy(&self, record: &RecordId) -> Option<&NamespacedName> {
+        self.policies.of(record).next()
+    }
+
+    /// Sets the status of a policy that has none in the host, from the site's report. It applies with the next update.
+    pub(crate) fn set_reported_status(&mut self, name: NamespacedName, status: Option<PolicyStatus>) {
+        self.note_changed(&ResourceKind::PolicyStatus.key(Scope::Host, &name));
+        self.policies.reported.remove(&name);
+        self.policies.reported.extend(status.map(|status| (name, status)));
+    }
+
+    /// Brings the index up to date with these policies in the model, and returns the records that they concern.
+    pub(super) fn index_policies(&mut self, facts: &Facts, names: BTreeSet<NamespacedName>) -> Vec<RecordId> {
+        let old = names.iter().filter_map(|name| Some(&self.policies.indexed.get(name)?.1));
+        let concerned = old.chain(names.iter().filter_map(|name| facts.policy(name))).flat_map(|one| one.records());
+        let winners: BTreeMap<_, _> =
+            concerned.map(|key| (key.clone(), self.governing_policy(&key).cloned())).collect();
+        for name in names {
+            self.index_policy(facts, &name);
+            self.changes.policies.insert(name);
+        }
+        for (record, winner) in &winners {
+            // The other policies of a record only name the one that governs it.
+            if self.governing_policy(record) != winner.as_ref() {
+                self.changes.policies.extend(self.policies.of(record).cloned());
+            }
+        }
+        winners.keys().flat_map(|record| facts.model().records_of(record)).collect()
+    }
+
+    fn index_policy(&mut self, facts: &Facts, name: &NamespacedName) {
+        let now = facts.policy_with_object(name);
+        let now =
+            now.map(|(object, policy)| ((object.created.is_none(), object.created, name.clone()), policy.clone()));
+        let Policies { by_record, indexed, .. } = &mut self.policies;
+        if let Some((rank, policy)) = indexed.remove(name) {
+            for record in policy.records() {
+                if by_record.get_mut(&record).is_some_and(|ranks| ranks.remove(&rank) && ranks.is_empty()) {
+                    by_record.remove(&record);
+                }
+            }
+        }
+        if let Some((rank, policy)) = now {
+            for record in policy.records() {
+                by_record.entry(record).or_default().insert(rank.clone());
+            }
+            indexed.insert(name.clone(), (rank, policy));
+        }
+    }
+}
+
+impl<'a> Evaluator<'a> {
+    pub(super) fn governing(&self, record: &RecordId) -> Option<Governing<'a>> {
+        let name = self.traffic.policies.of(record).next()?;
+        let (object, policy) = self.facts.policy_with_object(name)?;
+        let status = match self.model.resource(ResourceKind::PolicyStatus, &Scope::Host, name) {
+            Some((_, Resource::PolicyStatus(status))) if !object.is_remote() => Some(status),
+            _ => self.traffic.policies.reported.get(name),
+        };
+        let has_status = object.origin.is_none() && (status.is_some() || !object.is_remote());
+        let published = status.filter(|_| has_status).and_then(|status| {
+            let in_view = self.model.view.as_ref().and_then(|view| status.views.get(&view.name));
+            let records = in_view.unwrap_or(&status.records);
+            // The leader writes the records in order, but nothing enforces that.
+            let sorted = records.binary_search_by(|one| one.record.cmp(record)).ok();
+            let index = sorted.or_else(|| records.iter().position(|one| one.record == *record));
+            index.map(|index| &records[index].view)
+        });
+        // An older CRD drops the views. The union's tiers are then only the starting point of this server's own.
+        let lacks_view =
+            status.zip(self.model.view.as_ref()).is_some_and(|(all, view)| !all.views.contains_key(&view.name));
+        Some(Governing { name, policy, has_status: has_status && !lacks_view, published })
+    }
+}

@@ -1,0 +1,109 @@
+//! Which probes are wanted, and their results.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_model::traffic::{AddressVerdict, Probe, ProbeResult};
+
+use super::{LayeredRecord, Traffic};
+use crate::store::Touched;
+
+/// The probes of all records.
+#[derive(Debug, Default)]
+pub(crate) struct Probes {
+    probes: BTreeMap<Probe, ProbeState>,
+    /// Probes that may have gained their first user or lost their last.
+    unsettled: BTreeSet<Probe>,
+}
+
+#[derive(Debug, Default)]
+struct ProbeState {
+    users: BTreeSet<LayeredRecord>,
+    result: Option<ProbeResult>,
+    is_held_down: bool,
+    is_announced: bool,
+}
+
+impl Probes {
+    pub(crate) fn result(&self, key: &Probe) -> Option<&ProbeResult> {
+        self.probes.get(key)?.result.as_ref()
+    }
+
+    pub(crate) fn is_held_down(&self, key: &Probe) -> bool {
+        self.probes.get(key).is_some_and(|probe| probe.is_held_down)
+    }
+
+    pub(super) fn add(&mut self, key: &Probe, user: &LayeredRecord) {
+        self.probes.entry(key.clone()).or_default().users.insert(user.clone());
+        self.unsettled.insert(key.clone());
+    }
+
+    /// The probe keeps its result until [`Probes::settle`], because the user may return.
+    pub(super) fn remove(&mut self, key: &Probe, user: &LayeredRecord) {
+        if let Some(probe) = self.probes.get_mut(key) {
+            probe.users.remove(user);
+            self.unsettled.insert(key.clone());
+        }
+    }
+
+    /// Forgets the probes without users, and notes which probes start and stop.
+    fn settle(&mut self, changes: &mut BTreeMap<Probe, bool>) {
+        for key in std::mem::take(&mut self.unsettled) {
+            let Some(probe) = self.probes.get_mut(&key) else { continue };
+            let is_wanted = !probe.users.is_empty();
+            if std::mem::replace(&mut probe.is_announced, is_wanted) != is_wanted {
+                changes.insert(key.clone(), is_wanted);
+            }
+            if !is_wanted {
+                self.probes.remove(&key);
+            }
+        }
+    }
+}
+
+impl Traffic {
+    /// Returns all wanted probes with their latest results.
+    pub fn probe_results(&self) -> impl Iterator<Item = (&Probe, Option<&ProbeResult>)> {
+        self.probes.probes.iter().map(|(key, probe)| (key, probe.result.as_ref()))
+    }
+
+    /// Applies the results of probes. Those of probes that are not wanted are ignored. `held_down` has those among
+    /// them that fail only because they have flapped. Returns the records to evaluate again, and the reason.
+    pub(crate) fn apply_probes(
+        &mut self,
+        results: Vec<(Probe, ProbeResult)>,
+        held_down: &BTreeSet<Probe>,
+    ) -> (BTreeSet<Touched>, String) {
+        let (mut records, mut reasons) = (BTreeSet::new(), Vec::new());
+        for (key, result) in results {
+            let Some(probe) = self.probes.probes.get_mut(&key) else { continue };
+            let was_held_down = std::mem::replace(&mut probe.is_held_down, held_down.contains(&key));
+            if was_held_down != probe.is_held_down
+                || probe
+                    .result
+                    .as_ref()
+                    .is_none_or(|old| (old.verdict, &old.reason) != (result.verdict, &result.reason))
+            {
+                records.extend(probe.users.iter().map(|(record, _)| Touched::Record(record.clone())));
+                reasons.push((result.verdict != AddressVerdict::Failing, key.key.socket_address(), result.verdict));
+            }
+            probe.result = Some(result);
+        }
+        let reason = reasons.iter().min().map_or_else(String::new, |(_, target, verdict)| {
+            let what = match verdict {
+                AddressVerdict::Passing => "passes its health check",
+                AddressVerdict::Failing => "fails its health check",
+                AddressVerdict::Pending | AddressVerdict::Unknown => "cannot be probed",
+            };
+            match reasons.len() - 1 {
+                0 => format!("{target} {what}"),
+                more => format!("{target} {what}, and {more} more"),
+            }
+        });
+        (records, reason)
+    }
+
+    /// Drops the probes that no record uses any more. Call it after all records of a step are computed.
+    pub(crate) fn settle_probes(&mut self) {
+        self.probes.settle(&mut self.changes.probes);
+    }
+}

@@ -1,0 +1,120 @@
+//! How the traffic of a name is divided among its pools, for overviews.
+//!
+//! A share is computed, not measured. If an answer has one pool, it follows the weights. Otherwise it follows the number
+//! of addresses, because clients pick among those. With one pool per answer, both address families count equally.
+
+use std::collections::BTreeMap;
+
+use mcdns_answer::clients::{Position, Site};
+use mcdns_model::{
+    steering::Choice,
+    traffic::{Family, Pool},
+};
+
+use super::{
+    evaluate::Evaluation,
+    names::{Coverage, Placed},
+};
+
+/// A pool that may get traffic at a name.
+struct Candidate<'a> {
+    index: usize,
+    /// The pools that were drained to it.
+    replaces: &'a [usize],
+    weight: u32,
+    addresses: usize,
+}
+
+impl Evaluation {
+    /// Returns the percentage of each pool in this server's answers.
+    pub(crate) fn actual_shares(&self, coverage: &Coverage, client: Option<&Position<'_>>) -> Vec<f64> {
+        let mut shares = vec![0.0; self.pools.len()];
+        for (percent, decision) in &self.stages {
+            let families = decision.families.iter().map(|family| {
+                let left = self.family_at(decision, family, coverage).into_iter();
+                let candidates = left.map(|Placed { index, weight, decided }| Candidate {
+                    index,
+                    replaces: &decided.replaces,
+                    weight,
+                    addresses: decided.addresses.len(),
+                });
+                candidates.collect()
+            });
+            self.divide(f64::from(*percent), families, coverage, client, &mut shares);
+        }
+        shares
+    }
+
+    /// Returns the percentage of each pool if all were healthy, and none cordoned or drained.
+    pub(crate) fn wanted_shares(&self, coverage: &Coverage, client: Option<&Position<'_>>) -> Vec<f64> {
+        let mut shares = vec![0.0; self.pools.len()];
+        let families = self.own().families.iter().map(|one| self.preferred(one.family, coverage));
+        self.divide(100.0, families, coverage, client, &mut shares);
+        shares
+    }
+
+    /// Returns the pools that would answer for a family if all were healthy, and none cordoned or drained.
+    fn preferred(&self, family: Family, coverage: &Coverage) -> Vec<Candidate<'_>> {
+        let is_allowed = |pool: &Pool| self.client_policy.as_ref().is_none_or(|policy| policy.allows(&pool.name));
+        let located = self.pools.iter().enumerate().filter(|(_, pool)| family.may_be_in(pool));
+        let located = located.filter(|(_, pool)| coverage.includes(pool) && is_present(pool) && is_allowed(pool));
+        let mut tiers = BTreeMap::<usize, Vec<Candidate<'_>>>::new();
+        for (index, pool) in located {
+            let tier = if matches!(coverage, Coverage::Level { .. }) { 0 } else { pool.tier };
+            let weight = self.weight(pool, coverage.host(), &self.ready);
+            let addresses = pool.addresses().into_iter().filter(|address| family.contains(*address)).count();
+            tiers.entry(tier).or_default().push(Candidate { index, replaces: &[], weight, addresses });
+        }
+        let mut first = tiers.into_values().next().unwrap_or_default();
+        if first.iter().any(|candidate| candidate.weight > 0) {
+            first.retain(|candidate| candidate.weight > 0);
+        }
+        first
+    }
+
+    /// Divides `percent` among the candidates that proximity keeps in each family, and adds the parts to `shares`.
+    fn divide<'a>(
+        &self,
+        percent: f64,
+        families: impl Iterator<Item = Vec<Candidate<'a>>>,
+        coverage: &Coverage,
+        client: Option<&Position<'_>>,
+        shares: &mut [f64],
+    ) {
+        let client = client.filter(|_| self.policy.proximity && !matches!(coverage, Coverage::Level { .. }));
+        let mut families: Vec<_> = families.filter(|candidates| !candidates.is_empty()).collect();
+        if let Some(client) = client {
+            let proximity = |candidate: &Candidate<'_>| {
+                let pools = candidate.replaces.iter().chain([&candidate.index]);
+                client.proximity(&pools.map(|index| Site::of(&self.pools[*index].location)).collect::<Vec<_>>())
+            };
+            for candidates in &mut families {
+                let nearest = candidates.iter().map(proximity).min();
+                candidates.retain(|candidate| Some(proximity(candidate)) == nearest);
+            }
+        }
+        let one_pool = self.policy.picks_one_pool();
+        let groups = if one_pool { families } else { vec![families.into_iter().flatten().collect()] };
+        let part = |one: &Candidate<'_>| if one_pool { f64::from(one.weight) } else { size(one.addresses) }.max(1.0);
+        for candidates in &groups {
+            let total = candidates.iter().map(part).sum::<f64>() * size(groups.len());
+            for candidate in candidates {
+                shares[candidate.index] += percent * part(candidate) / total;
+            }
+        }
+    }
+}
+
+/// Whether a cluster would be used if it and its backends were up.
+pub(crate) fn is_down(choice: Choice) -> bool {
+    use Choice::{KeptAllDown, KeptInGrace, NoAddress, NoReadyEndpoint, Withdrawn};
+    matches!(choice, KeptInGrace | KeptAllDown | Withdrawn | NoReadyEndpoint { .. } | NoAddress)
+}
+
+pub(crate) fn is_present(pool: &Pool) -> bool {
+    !pool.targets.is_empty() || is_down(pool.eligibility.choice)
+}
+
+pub(crate) fn size(addresses: usize) -> f64 {
+    f64::from(u32::try_from(addresses).unwrap_or(u32::MAX))
+}

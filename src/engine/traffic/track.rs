@@ -1,0 +1,306 @@
+//! What is kept from one computation of a record to the next.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ClusterName, NamespacedName, RecordId, Timestamp,
+    check::{Diagnostic, Reason, Severity},
+    steering::Choice,
+    traffic::{AddressVerdict, Family, HealthCheck, HealthView, Probe, Protocol, ReadyEndpoints, SteeredName},
+};
+
+use super::{Evaluator, LayerId, Traffic, drains::RecordEffect, evaluate::Evaluation};
+use crate::small::SmallMap;
+
+/// Publishers and statuses keep their weights until a pool's share has changed by this percentage of itself.
+const DAMPING_PERCENT: u128 = 10;
+
+/// The part of a record's state that traffic management adds.
+#[derive(Debug)]
+pub(crate) struct RecordTraffic {
+    pub(crate) steered: SmallMap<OwnerName, Arc<SteeredName>>,
+    /// Sockets that must not be probed, with the reason.
+    pub(crate) refused: Vec<(SocketAddr, &'static str)>,
+    /// The regions that proximity may choose among.
+    pub(crate) proximity_regions: BTreeSet<Box<str>>,
+    policy: Option<NamespacedName>,
+    /// Set with a policy, until [`Traffic::enter`] takes it.
+    tracked: Option<Box<Tracked>>,
+    probes: Vec<Probe>,
+    effects: Vec<(Arc<str>, RecordEffect)>,
+    pub(crate) backends: BTreeSet<NamespacedName>,
+    deadline: Option<Timestamp>,
+}
+
+/// What the next computation of a record with a policy continues from.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Tracked {
+    pub(crate) view: HealthView,
+    /// As in the [`Evaluation`] that gave the view.
+    pub(super) retry_interval: Option<Duration>,
+    pub(super) kept_failing: BTreeMap<IpAddr, Timestamp>,
+    pub(super) failed_open: bool,
+    /// Set if only one family has failed open.
+    pub(crate) failed_family: Option<Family>,
+    failed_over: bool,
+    /// Whether a server that knew nothing would answer differently.
+    pub(super) is_notable: bool,
+    /// The ready endpoints that publishers and the status have.
+    pub(crate) damped: BTreeMap<ClusterName, ReadyEndpoints>,
+}
+
+/// A change of the active tiers of a record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TrafficEvent {
+    /// The policy that governs the record.
+    pub policy: NamespacedName,
+    /// What happened.
+    pub kind: TrafficEventKind,
+    /// The pools that are active now.
+    pub active_pools: BTreeSet<ClusterName>,
+}
+
+/// How the active tiers have changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TrafficEventKind {
+    /// A less preferred tier receives traffic.
+    Failover,
+    /// Traffic has returned to a preferred tier.
+    Failback,
+    /// No address passes, so checks and tiers are ignored.
+    FailOpen,
+    /// An address passes again.
+    Recovered,
+}
+
+/// The health of a record, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum RecordHealthState {
+    FailedOpen,
+    FailedOver,
+    TargetsFailing,
+    Healthy,
+}
+
+impl Tracked {
+    pub(super) fn of(view: HealthView) -> Self {
+        Self { view, is_notable: true, ..Self::default() }
+    }
+
+    /// Returns the worst state that applies.
+    pub(crate) fn health(&self) -> RecordHealthState {
+        if self.failed_open {
+            RecordHealthState::FailedOpen
+        } else if self.failed_over {
+            RecordHealthState::FailedOver
+        } else if self.failing_addresses() > 0 {
+            RecordHealthState::TargetsFailing
+        } else {
+            RecordHealthState::Healthy
+        }
+    }
+
+    pub(crate) fn failing_addresses(&self) -> usize {
+        self.view.addresses.values().filter(|verdict| **verdict == AddressVerdict::Failing).count()
+    }
+
+    fn event_since(&self, before: &Self) -> Option<TrafficEventKind> {
+        if self.failed_open != before.failed_open {
+            return Some(if self.failed_open { TrafficEventKind::FailOpen } else { TrafficEventKind::Recovered });
+        }
+        let tiers = |family| self.view.tiers_of(family).active.zip(before.view.tiers_of(family).active);
+        let (now, before) = Family::ALL.into_iter().filter_map(tiers).find(|(now, before)| now != before)?;
+        Some(if now > before { TrafficEventKind::Failover } else { TrafficEventKind::Failback })
+    }
+}
+
+impl Evaluation {
+    /// Whether the shares with these ready endpoints are close to the current ones.
+    fn is_close_to(&self, other: &BTreeMap<ClusterName, ReadyEndpoints>) -> bool {
+        let hosts = self.ready.values().flat_map(|ready| ready.by_host.keys()).map(|host| Some(&**host));
+        let is_close = |host: Option<&str>| {
+            let pools = self.pools.iter().filter(|pool| !pool.targets.is_empty());
+            let weights: Vec<[u128; 2]> =
+                pools.map(|pool| [&self.ready, other].map(|ready| self.weight(pool, host, ready).into())).collect();
+            let [total, old_total] = [0, 1].map(|index| weights.iter().map(|pair| pair[index]).sum::<u128>());
+            let is_close = |[now, old]: &[u128; 2]| {
+                now == old && *now == 0 || (now * old_total).abs_diff(old * total) * 100 < old * total * DAMPING_PERCENT
+            };
+            weights.iter().all(is_close)
+        };
+        self.ready.keys().eq(other.keys()) && hosts.chain([None]).collect::<BTreeSet<_>>().into_iter().all(is_close)
+    }
+
+    fn is_notable(&self) -> bool {
+        let is_stale = |choice| matches!(choice, Choice::Withdrawn | Choice::KeptAllDown);
+        self.view.addresses.values().any(|one| matches!(one, AddressVerdict::Failing | AddressVerdict::Pending))
+            || self.view.all_tiers().any(|tiers| !tiers.failed.is_empty() || !tiers.recovering.is_empty())
+            || self.check.is_some() && self.pools.iter().any(|pool| is_stale(pool.eligibility.choice))
+    }
+}
+
+impl Traffic {
+    /// Removes what a record had registered.
+    pub(crate) fn withdraw(&mut self, id: LayerId, key: &RecordId, state: &RecordTraffic) {
+        let user = (key.clone(), id);
+        state.probes.iter().for_each(|probe| self.probes.remove(probe, &user));
+        state.effects.iter().for_each(|(drain, _)| self.drains.set_effect(drain, &user, None));
+        for service in &state.backends {
+            if self
+                .layer_mut(id)
+                .backend_users
+                .get_mut(service)
+                .is_some_and(|users| users.remove(key) && users.is_empty())
+            {
+                self.layer_mut(id).backend_users.remove(service);
+            }
+        }
+        if let Some(at) = state.deadline {
+            self.layer_mut(id).deadlines.remove(&(at, key.clone()));
+        }
+        self.layer_mut(id).stale_names.extend(state.steered.keys().cloned());
+        self.changes.policies.extend(state.policy.clone());
+    }
+
+    /// Registers the new state of a record, or that it has none.
+    pub(crate) fn enter(&mut self, id: LayerId, key: &RecordId, state: Option<&mut RecordTraffic>) {
+        let Some(state) = state else { return self.track(id, key, None) };
+        self.track(id, key, state.policy.as_ref().zip(state.tracked.take().as_deref()));
+        let user = (key.clone(), id);
+        state.probes.iter().for_each(|probe| self.probes.add(probe, &user));
+        state.effects.iter().for_each(|(drain, effect)| self.drains.set_effect(drain, &user, Some(effect.clone())));
+        for service in &state.backends {
+            self.layer_mut(id).backend_users.entry(service.clone()).or_default().insert(key.clone());
+        }
+        self.layer_mut(id).deadlines.extend(state.deadline.map(|at| (at, key.clone())));
+        self.layer_mut(id).stale_names.extend(state.steered.keys().cloned());
+    }
+
+    fn track(&mut self, id: LayerId, key: &RecordId, now: Option<(&NamespacedName, &Tracked)>) {
+        let before = match now {
+            Some((_, tracked)) => self.layer_mut(id).tracked.insert(key.clone(), tracked.clone()),
+            None => self.layer_mut(id).tracked.remove(key),
+        };
+        let notable = |tracked: &Tracked| tracked.is_notable.then(|| tracked.view.clone());
+        self.changes.memory |= before.as_ref().and_then(notable) != now.and_then(|(_, tracked)| notable(tracked));
+        let Some((policy, tracked)) = now else { return };
+        self.changes.policies.insert(policy.clone());
+        if let Some(kind) = before.and_then(|before| tracked.event_since(&before)) {
+            let event = TrafficEvent { policy: policy.clone(), kind, active_pools: tracked.view.active_pools.clone() };
+            self.changes.events.insert(key.clone(), event);
+        }
+    }
+
+    /// Forgets the views of records that are gone.
+    pub(crate) fn retain(&mut self, id: LayerId, exists: impl Fn(&RecordId) -> bool) {
+        let before = self.tracked(id).len();
+        self.layer_mut(id).tracked.retain(|key, _| exists(key));
+        self.changes.memory |= self.tracked(id).len() < before;
+    }
+
+    /// Takes the names whose steered answers may differ from those in a layer's snapshot.
+    pub(crate) fn take_stale_names(&mut self, id: LayerId) -> BTreeSet<OwnerName> {
+        std::mem::take(&mut self.layer_mut(id).stale_names)
+    }
+}
+
+impl Evaluator<'_> {
+    /// Returns what to keep of an evaluation, together with the answers and the effects of drains that follow from it.
+    pub(crate) fn record_traffic(
+        &self,
+        key: &RecordId,
+        evaluation: &Evaluation,
+        steered: SmallMap<OwnerName, Arc<SteeredName>>,
+        effects: Vec<(Arc<str>, RecordEffect)>,
+    ) -> RecordTraffic {
+        let (mut probes, mut refused) = (Vec::new(), Vec::new());
+        for probe in evaluation.probes() {
+            match self.traffic.options.limits.refusal(probe.key.socket_address()) {
+                Some(reason) => refused.push((probe.key.socket_address(), reason)),
+                None => probes.push(probe),
+            }
+        }
+        let damped =
+            self.layer.tracked.get(key).map(|tracked| &tracked.damped).filter(|damped| evaluation.is_close_to(damped));
+        let tracked = Tracked {
+            view: evaluation.view.clone(),
+            retry_interval: evaluation.retry_interval,
+            kept_failing: evaluation.kept_failing.clone(),
+            failed_open: evaluation.own().failed_open(),
+            failed_family: evaluation.own().only_failed_family(),
+            failed_over: evaluation.is_failed_over(),
+            is_notable: evaluation.is_notable(),
+            damped: damped.unwrap_or(&evaluation.ready).clone(),
+        };
+        RecordTraffic {
+            steered,
+            proximity_regions: evaluation.proximity_regions(),
+            refused,
+            policy: evaluation.source.clone(),
+            tracked: evaluation.source.is_some().then(|| Box::new(tracked)),
+            probes,
+            effects,
+            backends: evaluation.backends.clone(),
+            deadline: evaluation.deadline,
+        }
+    }
+
+    /// Returns the findings about a record's probes, in this server's view.
+    pub(crate) fn probe_findings(&self, evaluation: &Evaluation) -> Vec<Diagnostic> {
+        let Some(check) = &evaluation.check else { return Vec::new() };
+        let mut findings = Vec::new();
+        for pool in &evaluation.pools {
+            for probe in pool.addresses().into_iter().filter_map(|address| evaluation.probe(address)) {
+                let result = self.traffic.probes.result(&probe).filter(|one| one.verdict != AddressVerdict::Passing);
+                let reason = result.map(|result| format!(": {}", result.reason));
+                let (cause, what, help) = match (evaluation.view.verdict(probe.key.address), &reason) {
+                    (AddressVerdict::Failing, _) => {
+                        (Reason::CheckFailing, "fails its health check", "it returns once it passes again")
+                    }
+                    (AddressVerdict::Unknown, Some(_)) => (
+                        Reason::CheckImpossible,
+                        "cannot be probed from this server",
+                        "it stays in the answers; check this server's network",
+                    ),
+                    _ => continue,
+                };
+                let (target, reason) = (probe.key.socket_address(), reason.unwrap_or_default());
+                let finding = Diagnostic::new(cause, format!("{target} in {} {what}{reason}", pool.name));
+                findings.push(finding.with_severity(Severity::Warning).help(help));
+            }
+        }
+        if evaluation.own().failed_open() {
+            let address = Family::address_noun(evaluation.own().only_failed_family());
+            let message = format!("no {address} passes its health check, so checks and tiers are ignored");
+            let help = failing_check_help(check);
+            findings.push(Diagnostic::new(Reason::AllChecksFailing, message).help(help));
+        }
+        findings
+    }
+}
+
+/// Names the fields that may be wrong if no address passes a check.
+fn failing_check_help(check: &HealthCheck) -> String {
+    if check.protocol == Protocol::Tcp {
+        return "check the backends, and spec.healthCheck.port in the TrafficPolicy".to_owned();
+    }
+    format!(
+        "check the backends, and the port and path of spec.healthCheck in the TrafficPolicy; probes send {} as the \
+         host, which spec.healthCheck.host sets",
+        check.host.as_deref().unwrap_or("the address")
+    )
+}
+
+impl Evaluation {
+    /// The regions of the pools that have addresses, including standbys; none without proximity.
+    fn proximity_regions(&self) -> BTreeSet<Box<str>> {
+        let pools = self.pools.iter().filter(|pool| self.policy.proximity && !pool.targets.is_empty());
+        pools.filter_map(|pool| pool.location.region.clone()).collect()
+    }
+}

@@ -1,0 +1,95 @@
+//! Why names changed. People see this in logs, and publishers count lost names by cause, so that they notice a source
+//! that breaks slowly.
+
+use std::{collections::BTreeMap, fmt, sync::Arc};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{ClusterName, Object, ObjectKey, Observation, Resource, ResourceKind, Scope};
+
+/// Causes of the changes of an update.
+#[derive(Debug, Clone, Default)]
+pub struct Causes {
+    /// Names that changed with their record.
+    pub(crate) names: BTreeMap<OwnerName, Arc<Event>>,
+    /// The cause of all other changes; empty if there is none.
+    others: Arc<str>,
+}
+
+/// What happened to an object; as text, `Service shop/web in us-east-1 changed`.
+#[derive(Debug)]
+pub(crate) struct Event {
+    pub(crate) key: ObjectKey,
+    /// The object that lists the cluster, if `key` is of one without a KubeFedCluster.
+    entry: Option<ObjectKey>,
+    pub(crate) is_gone: bool,
+    cause: Arc<str>,
+}
+
+impl Causes {
+    /// The changes that these clusters caused.
+    pub(crate) fn of_clusters(clusters: &[ClusterName]) -> Self {
+        let others = clusters.first().map(of_cluster).unwrap_or_default();
+        Self { others, ..Self::default() }
+    }
+
+    /// Changes that all have this cause.
+    pub(crate) fn all(cause: &str) -> Self {
+        Self { others: cause.into(), ..Self::default() }
+    }
+
+    /// The cause that a loss of this name counts for; see [`ChangedNames::names`](super::ChangedNames::names). Empty levels
+    /// have that of the name above.
+    pub(crate) fn of(&self, name: &OwnerName) -> Arc<str> {
+        match self.names.get(name) {
+            Some(event) => event.cause.clone(),
+            None if self.others.is_empty() => "time passed, or settings changed".into(),
+            None => self.others.clone(),
+        }
+    }
+
+    /// What happened to the record that has this name, or to an object that it depends on, as text for people; none if
+    /// nothing did.
+    pub fn event(&self, name: &OwnerName) -> Option<String> {
+        self.names.get(name).map(ToString::to_string)
+    }
+
+    /// The object of [`Causes::event`].
+    pub(super) fn object(&self, name: &OwnerName) -> Option<&ObjectKey> {
+        self.names.get(name).map(|event| &event.key)
+    }
+}
+
+impl Event {
+    pub(crate) fn new(key: ObjectKey, object: Option<&Object>, is_gone: bool) -> Self {
+        Self { entry: entry(&key, object), is_gone, cause: cause(&key), key }
+    }
+
+    pub(crate) fn of(observation: &Observation) -> Self {
+        Self::new(observation.key.clone(), observation.object.as_deref(), observation.object.is_none())
+    }
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.entry.as_ref().unwrap_or(&self.key), if self.is_gone { "is gone" } else { "changed" })
+    }
+}
+
+fn entry(key: &ObjectKey, object: Option<&Object>) -> Option<ObjectKey> {
+    if let Resource::Cluster(fact) = &object?.resource { fact.entry_key(&key.name) } else { None }
+}
+
+pub(crate) fn cause(key: &ObjectKey) -> Arc<str> {
+    match &key.scope {
+        Scope::Member(cluster) => of_cluster(cluster),
+        // A cluster that becomes unready is a cause of its own; what people change in the host is another.
+        Scope::Host if key.kind == ResourceKind::Cluster => of_cluster(&key.name),
+        Scope::Host => "objects of the host".into(),
+        Scope::World => "addresses of host names".into(),
+    }
+}
+
+/// A cluster is one cause, whether it is unready or its objects are gone.
+fn of_cluster(cluster: &ClusterName) -> Arc<str> {
+    format!("cluster {cluster}").into()
+}

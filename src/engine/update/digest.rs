@@ -1,0 +1,146 @@
+//! A digest of what a zone holds, which tells after a restart whether anything changed.
+//!
+//! Each entry is hashed by itself and the hashes are added up, so that a change costs one subtraction and one
+//! addition, whatever the size of the zone. The hash is FNV-1a with 128 bits: it must be the same in every
+//! build, and nobody gains anything by making two zones collide.
+
+use std::collections::BTreeMap;
+
+use mcdns_answer::{AuthoritativeZone, Entry, Levels, Snapshot};
+use mcdns_dns::{OwnerName, Serial, Soa};
+
+use super::{NameChange, Update};
+
+/// Digests of all zones served, kept up to date by each [`Update`].
+#[derive(Debug, Clone, Default)]
+pub struct ZoneDigests {
+    entries: BTreeMap<OwnerName, u128>,
+}
+
+impl ZoneDigests {
+    /// Applies what an update changed.
+    pub fn record(&mut self, update: &Update) {
+        for part in update.views.iter().chain([update]) {
+            // An entry that moves to another view must change the sum.
+            let factor = part.view.as_ref().map_or(1, |name| {
+                let mut hash = Fnv::default();
+                hash.add(name.as_bytes());
+                hash.0 | 1
+            });
+            for NameChange { apex, owner, before, after } in &part.changes {
+                let difference = entry_hash(owner, after.as_ref()).wrapping_sub(entry_hash(owner, before.as_ref()));
+                let sum = self.entries.entry(apex.clone()).or_default();
+                *sum = sum.wrapping_add(difference.wrapping_mul(factor));
+            }
+        }
+        // The names of a removed zone are among the changes, so that its sum must go last.
+        for apex in &update.patch.removed_zones {
+            self.entries.remove(apex);
+        }
+    }
+
+    /// Digest of everything in the zone but the serial; none if it is not in the snapshot.
+    pub fn of(&self, apex: &OwnerName, snapshot: &Snapshot) -> Option<u128> {
+        let zone = snapshot.zone(apex)?;
+        let entries = self.entries.get(apex).copied().unwrap_or_default();
+        Some(entries.wrapping_add(head_hash(zone.soa(), zone.levels())))
+    }
+}
+
+/// Digest of everything in one zone but the serial. The cost grows with the number of names.
+pub fn zone_digest(zone: &AuthoritativeZone) -> u128 {
+    let entries = zone.entries().map(|(owner, entry)| entry_hash(&owner, Some(&entry)));
+    entries.fold(head_hash(zone.soa(), zone.levels()), u128::wrapping_add)
+}
+
+fn head_hash(soa: &Soa, levels: &Levels) -> u128 {
+    let mut hash = Fnv::default();
+    let soa = Soa { serial: Serial(0), ..soa.clone() };
+    for text in [format!("{soa:?}"), format!("{levels:?}")] {
+        hash.add(text.as_bytes());
+    }
+    hash.0
+}
+
+fn entry_hash(owner: &OwnerName, entry: Option<&Entry>) -> u128 {
+    let Some(entry) = entry else { return 0 };
+    let mut hash = Fnv::default();
+    hash.add(owner.as_wire());
+    hash.add(&entry.climb.map_or([0; 5], |ttl| {
+        let [a, b, c, d] = ttl.to_be_bytes();
+        [1, a, b, c, d]
+    }));
+    for rrset in &entry.rrsets {
+        hash.add(&rrset.record_type.0.to_be_bytes());
+        hash.add(&rrset.ttl.to_be_bytes());
+        for data in rrset.data() {
+            hash.add(&data.len().to_be_bytes());
+            hash.add(data);
+        }
+    }
+    hash.0
+}
+
+/// FNV-1a, 128 bits (draft-eastlake-fnv).
+struct Fnv(u128);
+
+impl Default for Fnv {
+    fn default() -> Self {
+        Self(0x6c62_272e_07bb_0142_62b8_2175_6295_c58d)
+    }
+}
+
+impl Fnv {
+    fn add(&mut self, octets: &[u8]) {
+        for &octet in octets {
+            self.0 = (self.0 ^ u128::from(octet)).wrapping_mul(0x0100_0000_0000_0000_0000_013b);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mcdns_dns::{RecordType, Rrset};
+
+    use super::*;
+
+    fn change(owner: &str, before: Option<u8>, after: Option<u8>) -> NameChange {
+        let entry = |octet| Entry::fixed(vec![Rrset::new(RecordType::A, 60, vec![Box::new([10, 0, 0, octet])])]);
+        NameChange {
+            apex: OwnerName::parse("test").expect("a name"),
+            owner: OwnerName::parse(owner).expect("a name"),
+            before: before.map(entry),
+            after: after.map(entry),
+        }
+    }
+
+    fn digest(changes: &[NameChange]) -> u128 {
+        let mut digests = ZoneDigests::default();
+        for one in changes {
+            digests.record(&Update { changes: vec![one.clone()], ..Update::default() });
+        }
+        digests.entries.values().fold(0, |sum, digest| sum.wrapping_add(*digest))
+    }
+
+    #[test]
+    fn the_way_there_does_not_matter() {
+        let straight = digest(&[change("a.test", None, Some(1)), change("b.test", None, Some(2))]);
+        let detour = digest(&[
+            change("b.test", None, Some(9)),
+            change("a.test", None, Some(1)),
+            change("b.test", Some(9), Some(2)),
+        ]);
+        assert_eq!(straight, detour);
+        assert_ne!(straight, digest(&[change("a.test", None, Some(2)), change("b.test", None, Some(1))]));
+    }
+
+    #[test]
+    fn nothing_is_left_of_a_zone_that_went_with_its_names() {
+        let mut digests = ZoneDigests::default();
+        digests.record(&Update { changes: vec![change("a.test", None, Some(1))], ..Update::default() });
+        let mut update = Update { changes: vec![change("a.test", Some(1), None)], ..Update::default() };
+        update.patch.removed_zones.insert(OwnerName::parse("test").expect("a name"));
+        digests.record(&update);
+        assert!(digests.entries.is_empty());
+    }
+}

@@ -1,0 +1,86 @@
+//! The result of one step of the engine.
+
+mod causes;
+mod digest;
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_answer::{Entry, Patch, PatchError};
+use mcdns_dns::OwnerName;
+use mcdns_model::{ObjectKey, Observation, RecordId, ResourceKind};
+
+pub(crate) use self::causes::{Event, cause};
+pub use self::{
+    causes::Causes,
+    digest::{ZoneDigests, zone_digest},
+};
+
+/// The result of applying observations.
+#[derive(Debug, Default)]
+pub struct Update {
+    /// What changes in the answers; already applied to [`Engine::snapshot`](super::Engine::snapshot).
+    pub patch: Patch,
+    /// The observations that were applied: those given, without deletions that are held, with those that were released.
+    pub accepted: Vec<Observation>,
+    /// Each name that changed, with what it held before; in canonical order.
+    pub changes: Vec<NameChange>,
+    /// Parts of the patch that the snapshot refused, which would be a bug in this module; the names concerned stay as
+    /// they were.
+    pub refused: Vec<PatchError>,
+    /// True if the names of [`Engine::host_names`](super::Engine::host_names) have changed.
+    pub host_names_changed: bool,
+    /// Request to this replica that caused the update, if it was not an observation.
+    pub asked: Option<String>,
+    /// Records that were recomputed or compete with one that was: their status and RRsets may differ now.
+    pub records: BTreeSet<RecordId>,
+    /// Names that may have changed for publishers in more than their RRsets: they were not settled before, or have
+    /// routing properties.
+    pub resettled: BTreeSet<OwnerName>,
+    /// Objects whose entries in the report may have changed.
+    pub exporters: BTreeSet<ObjectKey>,
+    /// True if the status of every other record may differ too, because a cluster, a level or a Domain changed.
+    pub all_records: bool,
+    /// What made the names change.
+    pub causes: Causes,
+    /// The `patch`, `changes` and `resettled` of each view. The other fields of this update cover all views.
+    pub views: Vec<Self>,
+    /// Set in the elements of `views`.
+    pub view: Option<Arc<str>>,
+}
+
+/// The change of one name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NameChange {
+    /// Zone.
+    pub apex: OwnerName,
+    /// Name.
+    pub owner: OwnerName,
+    /// Before; none if there was no entry.
+    pub before: Option<Entry>,
+    /// After; none if there is no entry.
+    pub after: Option<Entry>,
+}
+
+impl Update {
+    /// Returns the changes of the union, and then those of each view.
+    pub fn all_changes(&self) -> impl Iterator<Item = &NameChange> {
+        self.changes.iter().chain(self.views.iter().flat_map(|part| &part.changes))
+    }
+
+    /// The cause of the update, as text for people: `Service shop/web in us-east-1 changed, and 3 more`.
+    pub fn reason(&self) -> String {
+        let objects: Option<BTreeSet<&ObjectKey>> =
+            self.all_changes().map(|change| self.causes.object(&change.owner)).collect();
+        let objects = objects.filter(|objects| !objects.is_empty());
+        // Objects that changed no name are left out, unless some names have no object of their own to speak of.
+        let counts = |key: &ObjectKey| {
+            key.kind != ResourceKind::Member && objects.as_ref().is_none_or(|objects| objects.contains(key))
+        };
+        let spoken: Vec<&Observation> = self.accepted.iter().filter(|observation| counts(&observation.key)).collect();
+        match &spoken[..] {
+            [] => self.asked.clone().unwrap_or_else(|| "time passed".to_owned()),
+            [one] => Event::of(one).to_string(),
+            [first, others @ ..] => format!("{}, and {} more", Event::of(first), others.len()),
+        }
+    }
+}
