@@ -2,6 +2,9 @@
 
 use mcdns_model::check::Diagnostic;
 
+/// The maximum number of findings in a condition's message, whose size the API server limits.
+const MAX_SUMMARIZED: usize = 20;
+
 /// A condition in the usual Kubernetes form, without times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordCondition {
@@ -15,6 +18,13 @@ pub struct RecordCondition {
     pub message: String,
 }
 
+impl std::fmt::Display for RecordCondition {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let status = if self.status { "True" } else { "False" };
+        write!(f, "{}={status} {}: {}", self.condition_type, self.reason, self.message)
+    }
+}
+
 pub(crate) fn condition(
     condition_type: &'static str,
     status: bool,
@@ -23,16 +33,6 @@ pub(crate) fn condition(
 ) -> RecordCondition {
     RecordCondition { condition_type, status, reason, message }
 }
-
-impl std::fmt::Display for RecordCondition {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let status = if self.status { "True" } else { "False" };
-        write!(f, "{}={status} {}: {}", self.condition_type, self.reason, self.message)
-    }
-}
-
-/// Most findings in the message of a condition, which an API server limits in size.
-const MAX_SUMMARIZED: usize = 20;
 
 /// Joins findings into the message of a condition.
 pub(crate) fn summarize<'a>(mut findings: impl Iterator<Item = &'a Diagnostic>) -> String {

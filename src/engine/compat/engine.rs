@@ -314,7 +314,7 @@ impl Engine {
     }
 
     fn released(&self) -> &Views {
-        let views = self.released_views.get_or_init(|| Box::new(Views::default()));
+        let views = self.compat_cache.get_or_init(|| Box::new(Views::default()));
         views.downcast_ref().expect("only this function fills the field")
     }
 }

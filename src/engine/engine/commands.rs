@@ -15,7 +15,7 @@ use mcdns_model::{
 use super::Engine;
 use crate::{
     guard::SharedHolds,
-    layer::{Affected, DynamicRecords},
+    layer::{AffectedNames, DynamicRecords},
     options::Options,
     traffic::{DrainCheckpoint, TrafficChanges},
     update::{Causes, Update},
@@ -27,14 +27,14 @@ impl Engine {
         self.set_clock(now);
         self.facts.replace_options(options);
         self.rebuild();
-        Update { all_records: true, ..self.patch(Affected::All) }
+        Update { all_records: true, ..self.patch(AffectedNames::All) }
     }
 
     /// Replaces the dynamic records of a zone.
     pub fn replace_dynamic_records(&mut self, apex: &OwnerName, records: &Arc<DynamicRecords>) -> Update {
         let names = self.layers.replace_dynamic_records(&self.facts, &self.traffic, apex, records);
         let cause = format!("a dynamic update of {apex}");
-        Update { causes: Causes::all(&cause), asked: Some(cause), ..self.patch(Affected::Names(names)) }
+        Update { causes: Causes::all(&cause), asked: Some(cause), ..self.patch(AffectedNames::Names(names)) }
     }
 
     /// Sets the SOA of a zone, both in the snapshots and in `patch`, which led to them.
@@ -70,7 +70,8 @@ impl Engine {
         Update { asked: Some(format!("{what} of {cluster} at the admin port")), ..self.update_clusters(now) }
     }
 
-    /// Restores what [`Facts::asked_cordons`] returned before a restart. Call it after the saved objects are observed.
+    /// Restores what [`crate::Facts::asked_cordons`] returned before a restart. Call it after the saved objects are
+    /// observed.
     pub fn restore_cordons(&mut self, asked: BTreeMap<ClusterName, bool>, now: Option<Timestamp>) -> Update {
         self.facts.preset_cordons(asked);
         self.update_clusters(now)
@@ -97,7 +98,7 @@ impl Engine {
         self.update_drains(reason)
     }
 
-    /// Notes that the publishers hold the content of a checkpoint. One that is out of date is ignored.
+    /// Records that the publishers have written the content of a checkpoint. An outdated checkpoint is ignored.
     pub fn confirm_checkpoint(
         &mut self,
         checkpoint: &DrainCheckpoint,
@@ -109,7 +110,7 @@ impl Engine {
         self.update_drains(format!("drain {} has advanced", checkpoint.name))
     }
 
-    /// Takes what the updates since the last call have changed beside names and records.
+    /// Takes the changes to probes, policies and drains since the last call.
     pub fn take_traffic_update(&mut self) -> TrafficChanges {
         self.traffic.take_changes()
     }

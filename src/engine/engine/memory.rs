@@ -1,4 +1,4 @@
-//! What must survive a restart beside the observed objects.
+//! Saves and restores the state that must survive a restart, apart from the observed objects.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 use super::Engine;
 use crate::{guard::Holds, traffic::TrafficMemory};
 
-/// To be taken from one engine and given to the next.
+/// The state of clusters and held deletions that is saved across a restart.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Memory {
     /// When clusters were first seen unready.
     first_unready: BTreeMap<ClusterName, Timestamp>,
-    /// What is held.
+    /// The held deletions.
     holds: Holds,
-    /// Where clusters were that do not say it now.
+    /// The last known localities of clusters that no longer report one.
     #[serde(default)]
     localities: BTreeMap<ClusterName, Locality>,
 }
@@ -30,7 +30,7 @@ impl Engine {
         }
     }
 
-    /// Takes back what [`Engine::memory`] gave before a restart; before the first observation.
+    /// Restores what [`Engine::memory`] returned before a restart. Call it before the first observation.
     pub fn remember(&mut self, memory: Memory) {
         self.facts.recover_clusters(memory.first_unready, memory.localities);
         self.guard.recover(memory.holds);
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_program_before_localities_wrote_is_understood() {
+    fn memory_saved_without_localities_can_be_read() {
         let memory: Memory = serde_json::from_str(r#"[{"c1": 5}, {"held": [], "used": ["a"]}]"#).expect("two parts");
         assert_eq!((memory.first_unready["c1"], memory.localities.len()), (Timestamp(5), 0));
     }

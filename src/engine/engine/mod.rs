@@ -1,4 +1,4 @@
-//! Owns the parts, and calls them in order.
+//! [`Engine`] owns the deletion guard, the facts, the traffic state and the layers, and calls them in that order.
 
 mod commands;
 mod memory;
@@ -35,25 +35,25 @@ pub struct Engine {
     layers: Layers,
     /// False until the first observations.
     started: bool,
-    /// A cache of what the released methods return by reference. Every update clears it.
-    pub(crate) released_views: OnceLock<Box<dyn Any + Send + Sync>>,
+    /// Caches the values that the methods in `compat` return by reference. Every update clears it.
+    pub(crate) compat_cache: OnceLock<Box<dyn Any + Send + Sync>>,
 }
 
 impl Engine {
     /// Creates an engine without observations. Call the `with_` methods before it observes or remembers anything.
     pub fn new(options: Options) -> Self {
-        Self::of_parts(Facts::new(options), Traffic::default())
+        Self::from_parts(Facts::new(options), Traffic::default())
     }
 
-    fn of_parts(facts: Facts, traffic: Traffic) -> Self {
-        let (guard, layers, released_views) = Default::default();
-        Self { guard, facts, traffic, layers, started: false, released_views }
+    fn from_parts(facts: Facts, traffic: Traffic) -> Self {
+        let (guard, layers, compat_cache) = Default::default();
+        Self { guard, facts, traffic, layers, started: false, compat_cache }
     }
 
     /// Copies the inputs that `records` need, or all. Nothing is computed until the copy takes a step.
     pub(crate) fn copy_for_simulation(&self, records: Option<&BTreeSet<RecordId>>) -> Self {
         let traffic = self.traffic.copy_for_simulation(&self.facts);
-        let mut copy = Self::of_parts(self.facts.copy_for_simulation(records), traffic);
+        let mut copy = Self::from_parts(self.facts.copy_for_simulation(records), traffic);
         copy.layers.set_views(self.views().to_vec());
         copy
     }
@@ -129,7 +129,7 @@ impl Engine {
         self.inspect().served().map(ServedView)
     }
 
-    /// Returns the one of [`Engine::served`] that has this name.
+    /// Returns the served view with this name.
     pub fn in_view(&self, name: Option<&str>) -> Option<ServedView<'_>> {
         self.served().find(|served| served.view().map(|view| &*view.name) == name)
     }

@@ -29,7 +29,7 @@ impl Engine {
         self.guard.adopt_holds_with_next_batch(shared);
     }
 
-    /// Replaces the deletions that wait for the verdict of another site. Those that already settle here go on.
+    /// Sets the deletions that wait for another site's decision. Deletions that are already settling here continue.
     pub fn postpone_deletions(&mut self, keys: BTreeSet<ObjectKey>) {
         self.guard.postpone_deletions(keys);
     }
@@ -49,7 +49,7 @@ impl Engine {
         self.facts.substitute(substitution);
     }
 
-    /// Takes every list from a report, except the inventories that clusters have been observed from. For commands.
+    /// Takes every list from a report, except the inventories that were read directly. CLI commands use this.
     pub fn substitute_all(&mut self, report: Arc<SiteReport>) {
         self.facts.substitute_all(report);
     }

@@ -17,7 +17,7 @@ use mcdns_model::{ClusterName, InventoryReport, Observation, Timestamp};
 
 use super::Engine;
 use crate::{
-    layer::{Affected, Events, Recomputed},
+    layer::{AffectedNames, BatchEvents, Recomputed},
     store::Touched,
     update::Update,
 };
@@ -62,7 +62,7 @@ impl Engine {
             if is_first {
                 self.layers.repack();
             }
-            let update = self.patch(Affected::All);
+            let update = self.patch(AffectedNames::All);
             // `all_records` does not cover deleted records.
             let records =
                 touched.into_iter().filter_map(|one| if let Touched::Record(key) = one { Some(key) } else { None });
@@ -76,7 +76,7 @@ impl Engine {
     }
 
     /// Returns when to call [`Engine::load`] again even if nothing is observed. If the clock
-    /// [is set back](Facts::is_set_back), call it at once.
+    /// [is set back](crate::Facts::is_set_back), call it at once.
     pub fn next_deadline(&self) -> Option<Timestamp> {
         let Self { guard, facts, traffic, layers, .. } = self;
         let deadlines = [guard.next_deadline(), facts.next_deadline(), traffic.next_deadline(), layers.next_deadline()];
@@ -85,7 +85,7 @@ impl Engine {
 
     /// Notes that the clock has stepped by `millis`, so that drains and failback delays take as long as without it.
     pub fn step_clock(&mut self, millis: i64, now: Timestamp) -> Update {
-        // `set_clock` accounts for the part of a step that leads to before the last observation.
+        // `set_clock` detects how far the time is behind the last observation, and shifts by that part itself.
         let visible = self.facts.now().map_or(0, |before| now.0.saturating_sub(before.0).min(0));
         self.facts.stage(self.traffic.shift(millis.saturating_sub(visible)));
         self.load(&[], Some(now))
@@ -101,7 +101,7 @@ impl Engine {
     }
 
     /// Updates the facts. Returns what that touches, and why.
-    fn store(&mut self, accepted: &mut [Observation]) -> (BTreeSet<Touched>, Events) {
+    fn store(&mut self, accepted: &mut [Observation]) -> (BTreeSet<Touched>, BatchEvents) {
         let mut events = self.layers.collect_events();
         let mut touched = self.facts.store(accepted, |observation, touched| match touched {
             Touched::Resource => self.traffic.note_changed(&observation.key),
@@ -129,7 +129,7 @@ impl Engine {
     /// Recomputes what depends on `touched` and `clusters`, and patches the snapshots.
     pub(super) fn update(&mut self, touched: &BTreeSet<Touched>, clusters: &[ClusterName]) -> Update {
         let Recomputed { names, records } = self.recompute(touched, clusters);
-        Update { records, ..self.patch(Affected::Names(names)) }
+        Update { records, ..self.patch(AffectedNames::Names(names)) }
     }
 
     fn recompute(&mut self, touched: &BTreeSet<Touched>, clusters: &[ClusterName]) -> Recomputed {
@@ -143,10 +143,10 @@ impl Engine {
     }
 
     /// Composes the affected names, and applies the differences to the snapshots.
-    pub(super) fn patch(&mut self, affected: Affected) -> Update {
-        self.released_views.take();
+    pub(super) fn patch(&mut self, affected: AffectedNames) -> Update {
+        self.compat_cache.take();
         self.traffic.settle_probes();
-        let imports = self.facts.take_changed_imports(matches!(affected, Affected::All), self.layers.views());
+        let imports = self.facts.take_changed_imports(matches!(affected, AffectedNames::All), self.layers.views());
         let update = self.layers.patch(&self.facts, &mut self.traffic, affected, imports);
         Update { exporters: self.facts.take_changed_exporters(), asked: self.facts.take_remote_change(), ..update }
     }

@@ -1,4 +1,4 @@
-//! The clusters of the federation as records see them, and the level names that follow from them.
+//! The health and locality of each cluster, and the regions and availability zones that the clusters are in.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -26,11 +26,11 @@ pub struct ClusterState {
     pub standing: Standing,
     /// Taken out of all answers, by the annotation or by a request to this replica.
     pub cordoned: bool,
-    /// Where it is.
+    /// Its region and availability zones.
     pub locality: Locality,
     /// True if the member cluster itself is observed.
     pub observed: bool,
-    /// The other site whose reading counts, if any.
+    /// The linked site whose data is used for this cluster, if any.
     pub site: Option<SiteName>,
 }
 
@@ -40,24 +40,24 @@ pub(crate) struct Clusters {
     pub(crate) states: BTreeMap<ClusterName, ClusterState>,
     /// Every region with its availability zones.
     pub(crate) levels: Levels,
-    /// When a cluster was first seen unready; for those whose conditions carry no time.
+    /// When each cluster was first seen unready. Used if its conditions have no timestamp.
     pub(crate) first_unready: BTreeMap<ClusterName, Timestamp>,
-    /// Last known places of clusters that are not Ready and report none now.
+    /// The last known localities of unready clusters that no longer report one.
     pub(crate) last_localities: BTreeMap<ClusterName, Locality>,
     /// Requests to this replica: true for a cordon, false for none. They override the annotation until the
     /// KubeFedCluster is read again.
     pub(crate) asked_cordons: BTreeMap<ClusterName, bool>,
-    /// Orders of linked sites, which override the annotation too.
+    /// Cordons (true) and uncordons from linked sites. They also override the annotation.
     pub(crate) ordered_cordons: BTreeMap<ClusterName, bool>,
 }
 
 impl ClusterState {
-    /// The contents of its entry.
+    /// Returns the contents of its inventory entry.
     pub fn fact(&self) -> &ClusterFact {
-        static NOTHING: std::sync::LazyLock<ClusterFact> = std::sync::LazyLock::new(ClusterFact::default);
+        static EMPTY: std::sync::LazyLock<ClusterFact> = std::sync::LazyLock::new(ClusterFact::default);
         match &self.object.resource {
             Resource::Cluster(fact) => fact,
-            _ => &NOTHING,
+            _ => &EMPTY,
         }
     }
 
@@ -75,14 +75,14 @@ impl ClusterState {
     }
 
     /// True if records that use this cluster are the same with either state.
-    fn alike(&self, other: &Self) -> bool {
-        let steps = |state: &Self| match state.standing {
+    fn is_equivalent_for_records(&self, other: &Self) -> bool {
+        let standing = |state: &Self| match state.standing {
             Standing::Counted => 0,
             Standing::InGrace { .. } => 1,
             Standing::Withdrawn => 2,
             Standing::Cordoned => 3,
         };
-        steps(self) == steps(other)
+        standing(self) == standing(other)
             && self.locality == other.locality
             && self.observed == other.observed
             && self.fact().labels == other.fact().labels
@@ -107,7 +107,7 @@ impl Clusters {
             if health == Health::Ready {
                 self.first_unready.remove(name);
             } else if let Some(now) = now {
-                // The clock may have been set back meanwhile, and the grace must not begin anew with every look.
+                // Keep the earliest time: a refresh must not restart the grace period, and the clock may be set back.
                 let first = self.first_unready.entry(name.clone()).or_insert(now);
                 *first = now.min(*first);
             }
@@ -115,7 +115,7 @@ impl Clusters {
             let nodes = model.members.get(name).filter(|_| !model.reported.elsewhere.contains(name));
             let mut locality = Locality::of_cluster(cluster, nodes);
             if health != Health::Ready && locality.written_region.is_none() {
-                // KubeFed leaves region and zones out while it cannot reach a cluster, which is still where it was.
+                // KubeFed omits the locality of a cluster that it cannot reach, so keep the last known one.
                 let before = self.states.get(name).map(|state| &state.locality);
                 let known = before.or_else(|| self.last_localities.get(name));
                 if let Some(last) = known.filter(|last| last.written_region.is_some()) {
@@ -165,7 +165,9 @@ fn changed(
     after: &BTreeMap<ClusterName, ClusterState>,
 ) -> Vec<ClusterName> {
     let gone = before.keys().filter(|name| !after.contains_key(*name));
-    let other = after.iter().filter(|(name, state)| before.get(*name).is_none_or(|before| !before.alike(state)));
+    let other = after
+        .iter()
+        .filter(|(name, state)| before.get(*name).is_none_or(|before| !before.is_equivalent_for_records(state)));
     gone.chain(other.map(|(name, _)| name)).cloned().collect()
 }
 

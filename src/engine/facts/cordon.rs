@@ -1,4 +1,4 @@
-//! Cordons: clusters that a person has taken out of all answers.
+//! Cordons: clusters that an operator has taken out of all answers.
 //!
 //! ```text
 //!   annotation mcdns.io/cordon on the KubeFedCluster ────────────────────► cordoned or not
@@ -10,8 +10,8 @@
 //! the annotation counts, whatever it says, because the host is where all replicas agree. What a replica learns about a
 //! cluster from its own probes is not a report of the host.
 //!
-//! Nothing softens a cordon: no grace, no last known targets, no guard against bulk loss. (It removes no objects, so
-//! there is nothing that the guard could hold.)
+//! A cordon applies at once, without a grace period or last known targets. The deletion guard does not apply either,
+//! because a cordon deletes no objects.
 
 use std::collections::BTreeMap;
 
@@ -25,8 +25,8 @@ use crate::store::Touched;
 pub const CORDON_ANNOTATION: &str = "mcdns.io/cordon";
 
 impl Facts {
-    /// Requests to this replica for cordons (true: cordoned) that the host has not overruled yet; to be kept over a
-    /// restart.
+    /// Returns the cordons (true) and uncordons requested at this replica that the host has not overridden yet. The
+    /// caller saves them across a restart.
     pub fn asked_cordons(&self) -> &BTreeMap<ClusterName, bool> {
         &self.clusters.asked_cordons
     }
@@ -38,7 +38,7 @@ impl Facts {
         let old = std::mem::replace(&mut clusters.ordered_cordons, ordered);
         let new = &clusters.ordered_cordons;
         for name in old.keys().chain(new.keys()).filter(|name| old.get(*name) != new.get(*name)) {
-            // This host never reports another site's cluster, so an order must end a request to this replica.
+            // This host never reports another site's cluster, so only a linked site can override a local request.
             if clusters.states.get(name).is_some_and(|state| state.site.is_some()) {
                 clusters.asked_cordons.remove(name);
             }

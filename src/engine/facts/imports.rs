@@ -15,8 +15,8 @@ pub(crate) type ChangedImports = BTreeMap<ClusterName, BTreeSet<OwnerName>>;
 
 impl Facts {
     /// Whether the ServiceImports of the default cluster have been read.
-    pub(crate) fn has_default_view(&self) -> bool {
-        self.has_default_view
+    pub(crate) fn has_default_imports(&self) -> bool {
+        self.has_default_imports
     }
 
     pub(crate) fn cluster_set(&self) -> Option<&ClusterSetOptions> {
@@ -35,7 +35,7 @@ impl Facts {
         for cluster in clusters {
             self.discovery.imports.changed.entry(cluster.clone()).or_default();
         }
-        std::mem::replace(&mut self.has_default_view, is_read) != is_read
+        std::mem::replace(&mut self.has_default_imports, is_read) != is_read
     }
 
     /// Takes the changes of imports since the last update.
@@ -55,8 +55,8 @@ impl Facts {
         changed
     }
 
-    /// Returns all names of the default view.
-    pub(crate) fn default_view_names(&self) -> impl Iterator<Item = &OwnerName> {
+    /// Returns all names that the ServiceImports of the default cluster define.
+    pub(crate) fn default_import_names(&self) -> impl Iterator<Item = &OwnerName> {
         let default = self.cluster_set().map(|options| &options.cluster);
         let imports = self.discovery.imports.iter().filter(move |(cluster, ..)| Some(*cluster) == default);
         imports.flat_map(|(.., names)| names.keys())

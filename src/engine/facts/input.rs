@@ -37,7 +37,7 @@ impl Facts {
         accepted: &mut [Observation],
         mut on_change: impl FnMut(&Observation, &Touched),
     ) -> BTreeSet<Touched> {
-        keep_zones(accepted, &self.model);
+        keep_last_valid_domains(accepted, &self.model);
         Discovery::carry_over(accepted, &self.model, self.now);
         let mut all = std::mem::take(&mut self.staged);
         for observation in &*accepted {
@@ -80,12 +80,12 @@ impl Facts {
         changed
     }
 
-    /// Has the next step recompute these.
+    /// Marks items for recomputation in the next step.
     pub(crate) fn stage(&mut self, touched: impl IntoIterator<Item = Touched>) {
         self.staged.extend(touched);
     }
 
-    /// Frees the spare room in the large indices.
+    /// Frees the unused capacity of the large indexes.
     pub(crate) fn repack(&mut self) {
         self.model.repack();
         self.discovery.repack();
@@ -136,20 +136,20 @@ impl Facts {
         self.clusters.next_deadline().into_iter().chain(self.discovery.next_deadline()).min()
     }
 
-    /// True if `now` is before the last observation. [`Engine::load`] is due then.
+    /// Whether `now` is before the last observation. If so, call [`crate::Engine::load`] at once.
     pub fn is_set_back(&self, now: Timestamp) -> bool {
         self.now.is_some_and(|before| now < before)
     }
 
-    /// True if a grace period has ended, as all have without a clock.
+    /// Whether a grace period has ended. Without a clock, every grace period counts as ended.
     pub(crate) fn is_grace_over(&self) -> bool {
         self.clusters.next_deadline().is_some_and(|deadline| self.now.is_none_or(|now| deadline <= now))
     }
 }
 
-/// Lets each Domain keep its zone when its `domain` becomes invalid: a typo must not cost every name of the zone. The
-/// same goes for its rules.
-fn keep_zones(observations: &mut [Observation], model: &Model) {
+/// Keeps the previous `domain` or rules of a Domain if the new ones are invalid, so that a typo does not remove every
+/// name of the zone.
+fn keep_last_valid_domains(observations: &mut [Observation], model: &Model) {
     let is_valid = |domain: &str| OwnerName::parse_host(domain, false).is_ok();
     for observation in observations {
         let Some(object) = &observation.object else { continue };

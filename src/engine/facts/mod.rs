@@ -1,4 +1,4 @@
-//! What is known: the stored objects, the exports that adapters derive from them, the clusters, and the reports of sites.
+//! The engine's inputs: stored objects, the exports that adapters derive from them, clusters, and site reports.
 
 mod clusters;
 mod cordon;
@@ -38,7 +38,7 @@ pub struct Facts {
     discovery: Discovery,
     clusters: Clusters,
     /// Whether the ServiceImports of the default cluster of `sources.clusterSet` have been read.
-    has_default_view: bool,
+    has_default_imports: bool,
     /// The time of the last input; `None` without a clock.
     now: Option<Timestamp>,
     /// What inputs other than observations have touched since the last step.
@@ -48,7 +48,7 @@ pub struct Facts {
 impl Facts {
     pub(crate) fn new(options: Options) -> Self {
         let (model, discovery, clusters, staged) = Default::default();
-        Self { options, model, discovery, clusters, has_default_view: false, now: None, staged }
+        Self { options, model, discovery, clusters, has_default_imports: false, now: None, staged }
     }
 
     /// Copies the objects and cordons for a simulation: those that `records` need, or all.
@@ -100,7 +100,7 @@ impl Facts {
         Some(self.policy_with_object(name)?.1)
     }
 
-    /// Returns [`PolicyReport::object`] without computing the status.
+    /// Returns [`crate::PolicyReport::object`] without computing the status.
     pub fn policy_object(&self, name: &NamespacedName) -> Option<&Arc<Object>> {
         Some(self.policy_with_object(name)?.0)
     }

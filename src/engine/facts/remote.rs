@@ -1,4 +1,4 @@
-//! The clusters of other sites in the engine. The caller decides whose reading of a cluster counts.
+//! Adds the clusters of linked sites to the facts. The caller decides which site's data is used for each cluster.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,7 +17,7 @@ use crate::{
     store::{Remote, RemoteEntry, Touched},
 };
 
-/// How well this site knows one of its clusters.
+/// The data that this site has about one of its own clusters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OwnReading {
     /// Its inventory entry, as the report has it.
@@ -29,7 +29,8 @@ pub struct OwnReading {
 }
 
 impl Facts {
-    /// Sets what other sites contribute, and the entries that have changed. That takes effect with the next observations.
+    /// Sets what other sites contribute, and the entries that have changed. That takes effect with the next
+    /// observations.
     pub(crate) fn set_remote(
         &mut self,
         remote: Remote,
@@ -54,18 +55,18 @@ impl Facts {
             self.staged.insert(Touched::Cluster(name.clone()));
         }
         if moved.iter().any(|name| self.is_own_cluster(name) || self.model.members.contains_key(name)) {
-            self.review_own_entries(|key| matches!(&key.scope, Scope::Member(name) if moved.contains(name)));
+            self.invalidate_own_entries(|key| matches!(&key.scope, Scope::Member(name) if moved.contains(name)));
         }
         if before.displaced_registries != remote.displaced_registries {
-            self.review_own_entries(|key| key.kind == ResourceKind::NacosService);
+            self.invalidate_own_entries(|key| key.kind == ResourceKind::NacosService);
         }
         if before.servers != remote.servers {
-            // Zones are built again whichever Domain is touched.
+            // Touching any Domain rebuilds all zones, so a placeholder name is enough.
             self.staged.insert(Touched::Domain(NamespacedName::new("", "")));
         }
 
         (self.model.reported.remote, self.model.reported.elsewhere) = (remote, elsewhere);
-        self.review_unknown(&unknown);
+        self.stage_if_unknown_changed(&unknown);
     }
 
     /// Whether an inventory of this site lists a cluster.

@@ -1,4 +1,4 @@
-//! The site's report in the engine: what the leader writes to it, and what stands in for lists that are not read.
+//! Builds the entries of the site report, and uses the report in place of lists that this server has not read.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -28,32 +28,32 @@ impl Facts {
         }
         let unknown = unknown.into_iter().map(UnknownList::One).collect();
         (self.model.reported.unknown, self.model.reported.states) = (unknown, states);
-        self.review_unknown(&was_unknown);
+        self.stage_if_unknown_changed(&was_unknown);
         let switched = &was_own ^ &self.own_record_lists();
         if link != self.model.reported.link {
             self.model.reported.link = link;
-            self.review_own_entries(|_| true);
+            self.invalidate_own_entries(|_| true);
             self.staged.extend(after.into_keys().map(Touched::Cluster));
         } else if !switched.is_empty() {
-            self.review_own_entries(|key| switched.contains(&ListId::of(key)));
+            self.invalidate_own_entries(|key| switched.contains(&ListId::of(key)));
         }
     }
 
-    /// Returns the lists for record objects that the site reports from this server's own reading.
+    /// Returns the reported lists that record objects need and that this server reads directly.
     fn own_record_lists(&self) -> BTreeSet<ListId> {
         let lists = self.model.reported.states.keys().filter(|list| list.kind.is_for_records());
         lists.filter(|list| !self.model.reported.lists.contains(list)).cloned().collect()
     }
 
-    /// Has the next update look at some of this site's objects again, and report them.
-    pub(super) fn review_own_entries(&mut self, is_wanted: impl Fn(&ObjectKey) -> bool) {
+    /// Marks the matching objects of this site as stale, so that the next update recomputes and reports them.
+    pub(super) fn invalidate_own_entries(&mut self, is_wanted: impl Fn(&ObjectKey) -> bool) {
         let keys = self.discovery.exporters().cloned().chain(self.model.own_entry_keys());
         for key in keys.filter(is_wanted).collect::<Vec<_>>() {
             self.discovery.mark_stale(key);
         }
     }
 
-    /// Takes every list from a report, except the inventories that clusters have been observed from. For commands.
+    /// Takes every list from a report, except the inventories that were read directly. CLI commands use this.
     pub(crate) fn substitute_all(&mut self, report: Arc<SiteReport>) {
         let read: BTreeSet<ListId> = self.model.clusters.values().map(|entry| ListId::of_cluster(entry)).collect();
         let lists = report.lists().map(|(list, _)| list).filter(|list| !read.contains(list));
@@ -96,7 +96,7 @@ impl Facts {
         })
     }
 
-    /// Returns the inventory entry of an own cluster as the report has it.
+    /// Converts the inventory entry of one of this site's clusters to its form in the report.
     pub(super) fn as_reported(&self, name: &ClusterName, object: &Arc<Object>) -> Arc<Object> {
         let Resource::Cluster(fact) = &object.resource else { return Arc::clone(object) };
         let state = self.clusters.states.get(name).filter(|state| state.site.is_none());

@@ -40,8 +40,8 @@ impl Facts {
         self.unknown_lists().all(|list| list.member().is_some_and(is_withdrawn))
     }
 
-    /// Has the next update compute the records again, if other lists were unknown `before`.
-    pub(super) fn review_unknown(&mut self, before: &[UnknownList]) {
+    /// Marks the affected records for recomputation if the unknown lists differ from `before`.
+    pub(super) fn stage_if_unknown_changed(&mut self, before: &[UnknownList]) {
         if !self.model.reported.all_unknown().eq(before) {
             let has_objects = before.iter().chain(self.model.reported.all_unknown()).any(UnknownList::is_for_records);
             let all = ViewedModel::unfiltered(&self.model).workloads().filter_map(Workload::record_id);

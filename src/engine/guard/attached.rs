@@ -1,8 +1,8 @@
 //! Deletions of policies, drains and other attached resources.
 //!
-//! They are never held for their own sake. Each is *attached* to other objects, and stays in effect while one of those
-//! is settling or held. Otherwise a host that came back empty would keep its records, but send traffic to standby and
-//! drained clusters.
+//! These deletions never cause a hold. Each resource is *attached* to other objects, and stays in effect while one of
+//! those is settling or held. Otherwise a host that came back empty would keep its records, but send traffic to standby
+//! and drained clusters.
 
 use std::sync::Arc;
 
@@ -11,52 +11,52 @@ use mcdns_model::{ObjectKey, Observation, RecordId, Resource, ResourceKind, Time
 
 use super::{
     Holds, cluster_key, group_of,
-    rule::{Draft, apex_of},
+    rule::{DraftModel, apex_of},
 };
 use crate::store::Model;
 
 impl Holds {
     /// Defers the deletion of an attached resource until [`Holds::remove_unattached`].
-    pub(super) fn defer(&mut self, key: &ObjectKey, draft: &Draft<'_>, now: Option<Timestamp>) {
+    pub(super) fn defer(&mut self, key: &ObjectKey, draft: &DraftModel<'_>, now: Option<Timestamp>) {
         // Policies and drains have watches of their own, which may report a deletion before that of the records.
         let has_own_watch = !key.kind.is_companion();
-        let guard = &self.local.guard;
+        let guard = &self.transient.thresholds;
         let could_follow = || {
             let owners = owners(key, draft.model, draft.system_namespace);
             owners.iter().any(|owner| draft.could_hold(guard, &group_of(owner), 0))
         };
         let wait = now.filter(|_| has_own_watch && could_follow()).map(|now| after(now, guard.settle));
-        self.local.deferred.entry(key.clone()).or_insert(wait);
+        self.transient.deferred.entry(key.clone()).or_insert(wait);
     }
 
-    /// Removes the deleted resources that nothing keeps.
-    pub(super) fn remove_unattached(&mut self, draft: &mut Draft<'_>, now: Option<Timestamp>) {
-        self.local.deferred.retain(|key, _| draft.exists(key));
-        for wait in self.local.deferred.values_mut() {
+    /// Removes the deleted resources that have finished waiting and have no settling or held owner.
+    pub(super) fn remove_unattached(&mut self, draft: &mut DraftModel<'_>, now: Option<Timestamp>) {
+        self.transient.deferred.retain(|key, _| draft.exists(key));
+        for wait in self.transient.deferred.values_mut() {
             wait.take_if(|end| now.is_none_or(|now| *end <= now));
         }
         let is_kept = |key: &ObjectKey| {
             let is_attached = || owners(key, draft.model, draft.system_namespace).iter().any(|one| self.contains(one));
             let awaits_restore = self.restores.covers(key) && !key.kind.is_companion();
-            // One that was just restored is not in the model yet, and its owners are held.
-            self.local
+            // A resource just adopted from another replica is not in the model yet, but its owners are held.
+            self.transient
                 .deferred
                 .get(key)
                 .is_some_and(|wait| wait.is_some() || awaits_restore || !draft.model.contains(key) || is_attached())
         };
-        let unattached = self.local.deferred.keys().filter(|key| !is_kept(&spec_of(key)));
+        let unattached = self.transient.deferred.keys().filter(|key| !is_kept(&spec_of(key)));
         let unattached: Vec<ObjectKey> = unattached.cloned().collect();
         for key in &unattached {
-            self.local.deferred.remove(key);
+            self.transient.deferred.remove(key);
         }
         draft.remove(unattached);
     }
 
     /// Takes over the resources that another replica keeps for a hold.
-    pub(super) fn restore_attached(&mut self, attached: Vec<Observation>, draft: &mut Draft<'_>) {
+    pub(super) fn adopt_attached(&mut self, attached: Vec<Observation>, draft: &mut DraftModel<'_>) {
         for observation in attached.into_iter().filter(|one| one.object.is_some()) {
             if !draft.exists(&observation.key) {
-                self.local.deferred.insert(observation.key.clone(), None);
+                self.transient.deferred.insert(observation.key.clone(), None);
                 draft.accept(observation);
             }
         }
@@ -101,7 +101,7 @@ fn record_owners(target: &RecordId, model: &Model, system_namespace: &Arc<str>) 
     owners
 }
 
-/// The status of a policy or a drain goes when its spec does, and at once if the spec stays.
+/// Maps the status of a policy or drain to its spec. A deleted status stays in effect only while the deleted spec does.
 fn spec_of(key: &ObjectKey) -> ObjectKey {
     let kind = match key.kind {
         ResourceKind::PolicyStatus => ResourceKind::TrafficPolicy,

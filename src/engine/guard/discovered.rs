@@ -1,29 +1,29 @@
 //! The rule for objects that are read for discovery.
 //!
-//! Most Services and slices of a cluster give no name, and one Gateway can give all. So the rule counts *users*: the
-//! objects that give names and either are deleted themselves, or have read a deleted object.
+//! Most Services and EndpointSlices of a cluster produce no DNS name, while all names may depend on one Gateway. So the
+//! rule counts *users*: objects that produce names, and that are deleted or depend on a deleted object.
 
 use std::collections::BTreeSet;
 
 use mcdns_model::{ClusterName, ObjectKey, Observation, RecordId, ResourceKind};
 
 use super::{
-    Group, Reason, group_of,
-    rule::{Deletion, DeletionGuard, Draft},
+    HoldReason, ObjectGroup, group_of,
+    rule::{Deletion, DeletionGuard, DraftModel},
 };
 use crate::{
     adapters::Discovery,
     store::{Discovered, Model},
 };
 
-impl<'a> Draft<'a> {
+impl<'a> DraftModel<'a> {
     /// Whether any name relies on a discovered object.
     pub(super) fn is_used(&self, key: &ObjectKey) -> bool {
         is_used(key, self.discovery, self.model)
     }
 
     /// Returns why the deletion of discovered objects is held, if it is.
-    pub(super) fn judge_discovered(&self, guard: &DeletionGuard, deletion: &Deletion<'_>) -> Option<Reason> {
+    pub(super) fn discovered_hold_reason(&self, guard: &DeletionGuard, deletion: &Deletion<'_>) -> Option<HoldReason> {
         let deleted: BTreeSet<&ObjectKey> = deletion.keys.iter().chain(deletion.held).collect();
         let affected = self.affected(deletion.group, &deleted) + deletion.removed;
         if !guard.is_many(affected) {
@@ -32,12 +32,12 @@ impl<'a> Draft<'a> {
         let all: Vec<ObjectKey> = Discovery::keys_of(deletion.group.1, &deletion.group.0, self.model).collect();
         let total = self.users(deletion.group, &all.iter().collect(), |_| true, true) + deletion.removed;
         let own = deleted.iter().filter(|key| self.discovery.gives_names(key)).count() + deletion.removed;
-        guard.is_most(affected, total).then_some(if guard.is_many(own) { Reason::Many } else { Reason::Needed })
+        guard.is_most(affected, total).then_some(if guard.is_many(own) { HoldReason::Many } else { HoldReason::Needed })
     }
 
-    /// Counts the users that would lose something with the deleted objects. One slice is enough for a Service, and one
-    /// Node for the users of all Nodes.
-    pub(super) fn affected(&self, group: &Group, deleted: &BTreeSet<&ObjectKey>) -> usize {
+    /// Counts the users that the deletion affects. A Service is affected only if it loses all its EndpointSlices, and a
+    /// user of the Node list only if all Nodes are deleted.
+    pub(super) fn affected(&self, group: &ObjectGroup, deleted: &BTreeSet<&ObjectKey>) -> usize {
         let created = self.created().filter(|(key, _)| group_of(key) == *group);
         let renewed: BTreeSet<_> =
             created.filter_map(|(key, object)| Some((&key.namespace, Discovery::parent_of_new(object)?))).collect();
@@ -54,7 +54,7 @@ impl<'a> Draft<'a> {
     /// Counts the users of some objects of a group, optionally with those that read them by parent or as a whole kind.
     fn users(
         &self,
-        (scope, kind): &Group,
+        (scope, kind): &ObjectGroup,
         keys: &BTreeSet<&ObjectKey>,
         by_parent: impl Fn(&ObjectKey) -> bool,
         by_kind: bool,

@@ -8,18 +8,18 @@ use std::{
 use mcdns_model::{ClusterName, InventoryReport, ObjectKey, Observation, Resource, ResourceKind, Scope, Timestamp};
 
 use super::{
-    Group, Guard, Hold, Holds, Reason, UnusedObjects, cluster_key, group_of,
-    rule::{Deletion, Draft},
-    series::Series,
+    Guard, Hold, HoldReason, Holds, ObjectGroup, UnusedObjects, cluster_key, group_of,
+    rule::{Deletion, DraftModel},
+    series::DeletionSeries,
     status_kind,
 };
 use crate::facts::Facts;
 
-pub(super) type Deletions = BTreeMap<Group, BTreeSet<ObjectKey>>;
+pub(super) type Deletions = BTreeMap<ObjectGroup, BTreeSet<ObjectKey>>;
 
 impl Guard {
-    /// Returns the batch without the deletions that settle or are held, and with those that have become final. Without a
-    /// clock, nothing waits.
+    /// Returns the batch without the deletions that settle or are held, and with those that have become final. Without
+    /// a clock, nothing waits.
     pub(crate) fn filter(
         &mut self,
         batch: &[Observation],
@@ -28,14 +28,14 @@ impl Guard {
         unused: &dyn UnusedObjects,
     ) -> Vec<Observation> {
         let (holds, now) = (&mut self.holds, facts.now());
-        let mut draft = Draft::new(facts, unused, &mut self.counts);
+        let mut draft = DraftModel::new(facts, unused, &mut self.counts);
         let is_due = holds.next_deadline().is_some_and(|due| now.is_none_or(|now| due <= now));
         holds.unwatched.extend(report.unwatched.iter().cloned());
         for restored in batch.iter().filter_map(Observation::restored) {
             holds.note_restored(restored, &draft, now);
-            holds.local.restored.note(restored.clone());
+            holds.transient.restored.note(restored.clone());
         }
-        let mut deletions = holds.sort(batch, &mut draft, now);
+        let mut deletions = holds.split_off_deletions(batch, &mut draft, now);
         holds.adopt(&mut draft, now);
         let has_restored = holds.end_restores(now);
         holds.postpone(&mut deletions);
@@ -46,20 +46,20 @@ impl Guard {
         // The host comes first, because the objects of a member follow its KubeFedCluster.
         let (of_host, of_members) = deletions.into_iter().partition(|((scope, _), _)| *scope == Scope::Host);
         holds.settle(of_host, &mut draft, now);
-        holds.judge_members(of_members, &mut draft);
+        holds.hold_or_remove_in_members(of_members, &mut draft);
 
         let finished = holds.finished_groups(&draft, now);
         holds.end(&finished, &mut draft);
         holds.follow_clusters(&mut draft);
-        // The steady changes of objects in members end no hold.
+        // Routine updates of objects in members cannot end a hold, so they skip the scan of attached resources.
         let has_ended = !finished.is_empty() || has_restored;
         if batch.is_empty() || is_due || has_ended || !draft.shrunk.is_empty() || batch.iter().any(may_detach) {
             holds.remove_unattached(&mut draft, now);
         }
-        // The first observation is named as the cause of an update: a cluster before the host before a member.
+        // The first observation is reported as the cause of the update. Prefer clusters, then the host, then members.
         let mut accepted = draft.accepted;
-        holds.local.restored.apply(&mut accepted, facts.model());
-        accepted.sort_by(|a, b| rank(&a.key).cmp(&rank(&b.key)));
+        holds.transient.restored.apply(&mut accepted, facts.model());
+        accepted.sort_by(|a, b| cause_order(&a.key).cmp(&cause_order(&b.key)));
         accepted
     }
 }
@@ -68,14 +68,19 @@ fn may_detach(observation: &Observation) -> bool {
     observation.object.is_none() || observation.key.scope == Scope::Host
 }
 
-fn rank(key: &ObjectKey) -> (bool, &Scope, ResourceKind) {
+fn cause_order(key: &ObjectKey) -> (bool, &Scope, ResourceKind) {
     (key.kind != ResourceKind::Cluster, &key.scope, key.kind)
 }
 
 impl Holds {
     /// Accepts everything except guarded deletions, and returns those.
-    fn sort(&mut self, batch: &[Observation], draft: &mut Draft<'_>, now: Option<Timestamp>) -> Deletions {
-        let is_recovering = std::mem::take(&mut self.local.is_recovering);
+    fn split_off_deletions(
+        &mut self,
+        batch: &[Observation],
+        draft: &mut DraftModel<'_>,
+        now: Option<Timestamp>,
+    ) -> Deletions {
+        let is_recovering = std::mem::take(&mut self.transient.is_recovering);
         let mut deletions = Deletions::new();
         for observation in batch {
             let key = &observation.key;
@@ -83,8 +88,8 @@ impl Holds {
                 continue;
             }
             if observation.object.is_some() {
-                self.local.deferred.remove(key);
-                self.local.postponed.remove(key);
+                self.transient.deferred.remove(key);
+                self.transient.postponed.remove(key);
                 if let Some(keys) = deletions.get_mut(&group_of(key)) {
                     keys.remove(key);
                 }
@@ -112,7 +117,7 @@ impl Holds {
     }
 
     /// Takes a returning object out of its hold. The rest of that hold then waits for more to return.
-    fn note_arrival(&mut self, observation: &Observation, draft: &Draft<'_>, now: Option<Timestamp>) {
+    fn note_arrival(&mut self, observation: &Observation, draft: &DraftModel<'_>, now: Option<Timestamp>) {
         let key = &observation.key;
         let until = Some(now.map_or(Timestamp(i64::MIN), mcdns_model::hold::return_deadline));
         if key.kind == ResourceKind::Cluster && draft.is_guarded(key) {
@@ -120,12 +125,12 @@ impl Holds {
             let scope = Scope::Member(key.name.clone());
             let of_member = self.held.range_mut((scope.clone(), ResourceKind::Domain)..);
             for (_, hold) in of_member.take_while(|(group, _)| group.0 == scope) {
-                if hold.reason == Reason::Carried {
+                if hold.reason == HoldReason::Carried {
                     hold.until = hold.until.or(until);
                 }
             }
         }
-        if let Some(series) = self.local.series.get_mut(&group_of(key))
+        if let Some(series) = self.transient.series.get_mut(&group_of(key))
             && draft.is_guarded(key)
             && (series.keys.contains(key) || !draft.exists(key))
         {
@@ -137,17 +142,17 @@ impl Holds {
         } else if !hold.is_replaced_by(observation, draft) {
             return;
         }
-        self.local.revision += 1;
-        // Objects in a lost cluster wait for the cluster.
-        let waits = hold.reason != Reason::Leaving
-            && !matches!(&key.scope, Scope::Member(cluster) if self.is_lost(cluster, draft.system_namespace));
+        self.transient.revision += 1;
+        // If the KubeFedCluster is deleted too, its objects get no deadline until it returns.
+        let waits = hold.reason != HoldReason::Leaving
+            && !matches!(&key.scope, Scope::Member(cluster) if self.is_cluster_held(cluster, draft.system_namespace));
         if let Some(hold) = self.held.get_mut(&group_of(key)).filter(|_| waits) {
             hold.until = until;
         }
     }
 
     /// Releases the hold that an annotation names. A member's hold needs the annotation on its own KubeFedCluster.
-    pub(super) fn note_annotation(&mut self, observation: &Observation, draft: &Draft<'_>) {
+    pub(super) fn note_annotation(&mut self, observation: &Observation, draft: &DraftModel<'_>) {
         let key = &observation.key;
         let release = match observation.object.as_deref().map(|object| &object.resource) {
             Some(Resource::Cluster(fact)) => &fact.release,
@@ -168,23 +173,23 @@ impl Holds {
     /// Sets aside the deletions that wait for a restore or for another site, and returns those whose wait is over.
     fn postpone(&mut self, deletions: &mut Deletions) {
         let is_postponed = |key: &ObjectKey| {
-            self.restores.host.is_none() && self.restores.covers(key) || self.local.settling_elsewhere.contains(key)
+            self.restores.host.is_none() && self.restores.covers(key) || self.transient.settling_elsewhere.contains(key)
         };
         for keys in deletions.values_mut() {
-            self.local.postponed.extend(keys.extract_if(.., is_postponed));
+            self.transient.postponed.extend(keys.extract_if(.., is_postponed));
         }
-        for key in self.local.postponed.extract_if(.., |key| !is_postponed(key)) {
+        for key in self.transient.postponed.extract_if(.., |key| !is_postponed(key)) {
             deletions.entry(group_of(&key)).or_default().insert(key);
         }
         deletions.retain(|_, keys| !keys.is_empty());
     }
 
-    /// Lets deletions in the host settle, and judges those that have.
-    fn settle(&mut self, deletions: Deletions, draft: &mut Draft<'_>, now: Option<Timestamp>) {
-        let (guard, is_restoring) = (self.local.guard, self.restores.host.is_some());
-        self.local.series.retain(|_, series| !series.is_over(now));
+    /// Adds deletions in the host to their series, then holds or removes the objects of each series that is due.
+    fn settle(&mut self, deletions: Deletions, draft: &mut DraftModel<'_>, now: Option<Timestamp>) {
+        let (guard, is_restoring) = (self.transient.thresholds, self.restores.host.is_some());
+        self.transient.series.retain(|_, series| !series.is_over(now));
         for (group, mut keys) in deletions {
-            let series = self.local.series.get(&group);
+            let series = self.transient.series.get(&group);
             let (settling, removed) = series.map_or((0, 0), |series| (series.keys.len(), series.removed));
             if !is_restoring && !draft.could_hold(&guard, &group, removed) {
                 draft.remove(keys);
@@ -202,91 +207,102 @@ impl Holds {
             if !keys.is_empty() {
                 let now = now.unwrap_or(Timestamp(0));
                 let kind = group.1;
-                self.local.series.entry(group).or_insert_with(|| Series::new(now)).add(kind, keys, &guard, now);
+                self.transient
+                    .series
+                    .entry(group)
+                    .or_insert_with(|| DeletionSeries::new(now))
+                    .add(kind, keys, &guard, now);
             }
         }
         if is_restoring {
             return;
         }
-        for (group, mut series) in std::mem::take(&mut self.local.series) {
+        for (group, mut series) in std::mem::take(&mut self.transient.series) {
             let is_due = |due| now.is_none_or(|now| due <= now) || self.is_exhausted(&group, series.keys.len(), draft);
             if series.deadline().is_some_and(is_due) {
                 let keys = std::mem::take(&mut series.keys);
-                if let Some(reason) = self.judge(&group, &keys, series.removed, draft) {
+                if let Some(reason) = self.hold_reason(&group, &keys, series.removed, draft) {
                     self.hold(&group, keys, reason).until = None;
                     continue;
                 }
                 series.removed += keys.len();
                 draft.remove(keys);
             }
-            self.local.series.insert(group, series);
+            self.transient.series.insert(group, series);
         }
     }
 
     /// True if no object of the group is left, so that no further deletion can follow.
-    fn is_exhausted(&self, group: &Group, deleted: usize, draft: &Draft<'_>) -> bool {
+    fn is_exhausted(&self, group: &ObjectGroup, deleted: usize, draft: &DraftModel<'_>) -> bool {
         deleted + self.held.get(group).map_or(0, |hold| hold.keys.len()) >= draft.count_of(group)
     }
 
-    /// Deletions in members do not settle: a deleted Service takes its load balancer along.
-    fn judge_members(&mut self, deletions: Deletions, draft: &mut Draft<'_>) {
+    /// Holds or removes deleted objects of members at once. They do not settle, because the load balancer of a deleted
+    /// Service is already gone.
+    fn hold_or_remove_in_members(&mut self, deletions: Deletions, draft: &mut DraftModel<'_>) {
         for (group, keys) in deletions {
             let Scope::Member(cluster) = &group.0 else { continue };
             let cluster = cluster_key(cluster, draft.system_namespace);
             // Nobody could release a hold in a cluster that does not exist.
-            let reason = self.judge(&group, &keys, 0, draft).filter(|_| draft.exists(&cluster));
-            match reason.or(self.contains(&cluster).then_some(Reason::Carried)) {
+            let reason = self.hold_reason(&group, &keys, 0, draft).filter(|_| draft.exists(&cluster));
+            match reason.or(self.contains(&cluster).then_some(HoldReason::Carried)) {
                 Some(reason) => self.hold(&group, keys, reason).until = None,
                 None => draft.remove(keys),
             }
         }
     }
 
-    pub(super) fn judge(
+    pub(super) fn hold_reason(
         &self,
-        group: &Group,
+        group: &ObjectGroup,
         keys: &BTreeSet<ObjectKey>,
         removed: usize,
-        draft: &Draft<'_>,
-    ) -> Option<Reason> {
+        draft: &DraftModel<'_>,
+    ) -> Option<HoldReason> {
         let none = BTreeSet::new();
         let held = self.held.get(group).map_or(&none, |hold| &hold.keys);
-        draft.judge(&self.local.guard, &Deletion { group, keys, held, removed })
+        draft.hold_reason(&self.transient.thresholds, &Deletion { group, keys, held, removed })
     }
 
-    fn released_groups(&self) -> Vec<Group> {
+    fn released_groups(&self) -> Vec<ObjectGroup> {
         let released = self.held.iter().filter(|(_, hold)| self.released.contains(&hold.checksum));
         released.map(|(group, _)| group.clone()).collect()
     }
 
-    /// Holds that end by themselves: all objects are back, the rest has waited enough, or their dependants are gone.
-    fn finished_groups(&self, draft: &Draft<'_>, now: Option<Timestamp>) -> Vec<Group> {
+    /// Returns the holds that end without a release: all objects have returned, the wait for the rest has expired, or
+    /// their dependants are gone.
+    fn finished_groups(&self, draft: &DraftModel<'_>, now: Option<Timestamp>) -> Vec<ObjectGroup> {
         let is_live_domain = |one: &Observation| one.key.kind == ResourceKind::Domain && !self.contains(&one.key);
         let finished = self.held.iter().filter(|(group, hold)| {
-            let may_be_unneeded = hold.reason == Reason::Needed
+            let may_be_unneeded = hold.reason == HoldReason::Needed
                 && (!draft.shrunk.is_empty()
                     || group.1 == ResourceKind::Domain && draft.accepted.iter().any(is_live_domain))
                 && !draft.starts_discovery();
             hold.keys.is_empty()
                 || hold.until.is_some_and(|until| now.is_none_or(|now| until <= now))
                     && !self.restores.covers_any(hold.keys.iter())
-                || may_be_unneeded && !draft.is_needed(&self.local.guard, group, &hold.keys)
+                || may_be_unneeded && !draft.is_needed(&self.transient.thresholds, group, &hold.keys)
         });
         finished.map(|(group, _)| group.clone()).collect()
     }
 
     /// Ends holds, and removes their objects.
-    fn end(&mut self, groups: &[Group], draft: &mut Draft<'_>) {
+    fn end(&mut self, groups: &[ObjectGroup], draft: &mut DraftModel<'_>) {
         for group in groups {
             let Some(Hold { keys, checksum, .. }) = self.held.remove(group) else { continue };
-            self.local.revision += 1;
-            self.local.ended.insert(checksum);
+            self.transient.revision += 1;
+            self.transient.ended.insert(checksum);
             self.remove_with_statuses(group, Arc::unwrap_or_clone(keys), draft);
         }
     }
 
     /// Removes objects that have left their hold, and the statuses that were held with them.
-    pub(super) fn remove_with_statuses(&mut self, group: &Group, keys: BTreeSet<ObjectKey>, draft: &mut Draft<'_>) {
+    pub(super) fn remove_with_statuses(
+        &mut self,
+        group: &ObjectGroup,
+        keys: BTreeSet<ObjectKey>,
+        draft: &mut DraftModel<'_>,
+    ) {
         if let Some(kind) = status_kind(group.1)
             && let Some(statuses) = self.held.get_mut(&(Scope::Host, kind))
         {
@@ -297,17 +313,18 @@ impl Holds {
 
     /// Removes the objects of clusters whose KubeFedClusters are removed: the held ones, and all others too if the
     /// cluster is no longer watched.
-    fn follow_clusters(&mut self, draft: &mut Draft<'_>) {
+    fn follow_clusters(&mut self, draft: &mut DraftModel<'_>) {
         let namespace = draft.system_namespace;
-        let (lost, unwatched): (_, BTreeSet<ClusterName>) =
-            std::mem::take(&mut self.unwatched).into_iter().partition(|cluster| self.is_lost(cluster, namespace));
+        let (lost, unwatched): (_, BTreeSet<ClusterName>) = std::mem::take(&mut self.unwatched)
+            .into_iter()
+            .partition(|cluster| self.is_cluster_held(cluster, namespace));
         self.unwatched = lost;
         if unwatched.is_empty() && !draft.shrunk.contains(&Scope::Host) {
             return;
         }
         let orphaned = self.held.keys().filter(|(scope, _)| {
-            matches!(scope, Scope::Member(cluster)
-                if unwatched.contains(cluster) || !draft.exists(&cluster_key(cluster, namespace)))
+            let Scope::Member(cluster) = scope else { return false };
+            unwatched.contains(cluster) || !draft.exists(&cluster_key(cluster, namespace))
         });
         self.end(&orphaned.cloned().collect::<Vec<_>>(), draft);
         let objects = unwatched.iter().flat_map(|cluster| draft.model.objects_of(cluster));
@@ -321,9 +338,9 @@ impl Hold {
         Arc::make_mut(&mut self.keys)
     }
 
-    /// True for a new object that takes the place of a held one under another name: any Node, or an EndpointSlice of the
-    /// same Service.
-    fn is_replaced_by(&self, new: &Observation, draft: &Draft<'_>) -> bool {
+    /// True for a new object that takes the place of a held one under another name: any Node, or an EndpointSlice of
+    /// the same Service.
+    fn is_replaced_by(&self, new: &Observation, draft: &DraftModel<'_>) -> bool {
         !draft.exists(&new.key)
             && match new.object.as_deref().map(|object| &object.resource) {
                 Some(Resource::Node(_)) => true,

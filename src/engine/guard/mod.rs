@@ -1,4 +1,5 @@
-//! The deletion guard: if 10 or more objects that are 80 % of a kind in one cluster are deleted together, they are held.
+//! The deletion guard: if 10 or more objects that are 80 % of a kind in one cluster are deleted together, they are
+//! held.
 //!
 //! ```text
 //!   deleted ─► settling (host only) ─┬─ below the thresholds ───────────────────────► removed
@@ -14,13 +15,14 @@
 //! | `rule.rs` | which objects count, and whether a deletion is held |
 //! | `discovered.rs` | the same for objects that are read for discovery |
 //! | `series.rs` | which deletions in the host count as one |
-//! | `filter.rs` | applies both to a batch |
+//! | `filter.rs` | applies those rules to a batch of observations |
 //! | `attached.rs` | policies and drains, which stay with what they refer to |
 //! | `restore.rs` | waits while the host or a namespace is being restored |
 //! | `originals.rs` | gives restored objects their age and locality back |
 //! | `report.rs` | findings, conditions and lists |
 //! | `replicas.rs` | agreement between replicas |
 //! | `sites.rs` | what linked sites need to share their objects and releases |
+//! | `stored.rs` | the format of holds in the state directory |
 
 mod attached;
 mod discovered;
@@ -46,22 +48,35 @@ use mcdns_model::{
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::replicas::HeldRecords;
-use self::{originals::RestoredObjects, replicas::SharedHold, restore::Restores, series::Series, stored::Stored};
+use self::{
+    originals::RestoredObjects, replicas::SharedHold, restore::Restores, series::DeletionSeries, stored::StoredHolds,
+};
 pub use self::{replicas::SharedHolds, report::HoldSummary, rule::DeletionGuard};
 use crate::facts::Facts;
+
+/// Annotation that releases a hold.
+pub const RELEASE_ANNOTATION: &str = "mcdns.io/release";
+
+/// One kind in one cluster. The DNSEndpoints of all families count as one kind, [`ENDPOINTS`].
+type ObjectGroup = (Scope, ResourceKind);
+
+const ENDPOINTS: ResourceKind = ResourceKind::DnsEndpoint(EndpointFamily::KubeFed);
+
+/// The number of guarded objects in each group, including settling and held ones.
+type GroupCounts = BTreeMap<ObjectGroup, usize>;
 
 /// The state of the deletion guard.
 #[derive(Debug, Default)]
 pub(crate) struct Guard {
     holds: Holds,
-    counts: Counts,
+    counts: GroupCounts,
 }
 
 /// Read access to the deletion guard.
 #[derive(Debug, Clone, Copy)]
 pub struct GuardReader<'a> {
     holds: &'a Holds,
-    counts: &'a Counts,
+    counts: &'a GroupCounts,
     facts: &'a Facts,
 }
 
@@ -80,17 +95,20 @@ impl Guard {
 
     /// Notes that a hold in the report of another site has begun, changed or ended.
     pub(crate) fn note_remote_change(&mut self) {
-        self.holds.local.revision += 1;
+        self.holds.transient.revision += 1;
     }
 
     /// Returns the part of the holds that survives a restart.
     pub(crate) fn memory(&self) -> Holds {
-        self.holds.to_keep()
+        self.holds.persistent_part()
     }
 
     /// Restores stored holds. The next batch must contain their objects.
     pub(crate) fn recover(&mut self, stored: Holds) {
-        self.holds = Holds { local: Local { is_recovering: true, ..std::mem::take(&mut self.holds.local) }, ..stored };
+        self.holds = Holds {
+            transient: TransientState { is_recovering: true, ..std::mem::take(&mut self.holds.transient) },
+            ..stored
+        };
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
@@ -104,24 +122,24 @@ impl Guard {
 
     /// Takes the records that the last batch put on hold. They now rank last among the claimants of a name.
     pub(crate) fn take_newly_held(&mut self) -> Vec<RecordId> {
-        std::mem::take(&mut self.holds.local.newly_held)
+        std::mem::take(&mut self.holds.transient.newly_held)
     }
 
     /// Sets the thresholds for later deletions. Existing holds stay.
     pub(crate) fn set_deletion_guard(&mut self, guard: DeletionGuard) {
-        self.holds.local.guard = guard;
+        self.holds.transient.thresholds = guard;
     }
 }
 
 impl GuardReader<'_> {
     /// Whether a KubeFedCluster is deleted and still in effect.
     pub(crate) fn is_cluster_held(&self, cluster: &ClusterName) -> bool {
-        self.holds.is_lost(cluster, &self.facts.options().system_namespace)
+        self.holds.is_cluster_held(cluster, &self.facts.options().system_namespace)
     }
 
     /// The thresholds in force.
     pub fn deletion_guard(&self) -> DeletionGuard {
-        self.holds.local.guard
+        self.holds.transient.thresholds
     }
 
     /// Whether a hold with this checksum was released at this site.
@@ -136,7 +154,7 @@ impl GuardReader<'_> {
 
     /// A number that changes whenever a hold begins, changes or ends.
     pub fn holds_revision(&self) -> u64 {
-        self.holds.local.revision
+        self.holds.transient.revision
     }
 
     /// True if the record is deleted, and it is not decided yet whether that is held.
@@ -144,47 +162,36 @@ impl GuardReader<'_> {
         key.object_key().is_some_and(|key| self.holds.is_settling(&key))
     }
 
-    /// True if the record is gone from the host and only stays in force because its loss is held.
+    /// Whether the record is deleted in the host, and stays in effect only because its deletion is settling or held.
     pub fn is_record_held(&self, key: &RecordId) -> bool {
         key.object_key().is_some_and(|key| self.holds.contains(&key))
     }
 
-    /// Every record for which [`Engine::is_record_held`] is true, except those that are still settling.
+    /// Every record for which [`GuardReader::is_record_held`] is true, except those that are still settling.
     pub fn held_record_ids(&self) -> BTreeSet<RecordId> {
         self.holds.of_host().filter_map(RecordId::of).collect()
     }
 }
 
-/// Annotation that releases a hold.
-pub const RELEASE_ANNOTATION: &str = "mcdns.io/release";
-
-/// One kind in one cluster. The DNSEndpoints of all families count as one kind, [`ENDPOINTS`].
-type Group = (Scope, ResourceKind);
-
-const ENDPOINTS: ResourceKind = ResourceKind::DnsEndpoint(EndpointFamily::KubeFed);
-
-/// The number of guarded objects in each group, including settling and held ones.
-type Counts = BTreeMap<Group, usize>;
-
 /// All held deletions, and the checksums that were released.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Stored", into = "Stored")]
+#[serde(from = "StoredHolds", into = "StoredHolds")]
 pub struct Holds {
-    held: BTreeMap<Group, Hold>,
+    held: BTreeMap<ObjectGroup, Hold>,
     released: BTreeSet<String>,
     /// Clusters that are no longer watched and whose KubeFedCluster is settling or held.
     unwatched: BTreeSet<ClusterName>,
     restores: Restores,
-    local: Local,
+    transient: TransientState,
 }
 
-/// State that a restart does not need. Sources report settling deletions again.
+/// State that is not saved. After a restart, sources report the settling deletions again.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Local {
-    guard: DeletionGuard,
-    series: BTreeMap<Group, Series>,
+struct TransientState {
+    thresholds: DeletionGuard,
+    series: BTreeMap<ObjectGroup, DeletionSeries>,
     restored: RestoredObjects,
-    /// Deletions that begin to settle when the restore of their namespace ends, or another site has judged them.
+    /// Deletions that begin to settle once their namespace is restored, or another site has decided on them.
     postponed: BTreeSet<ObjectKey>,
     /// The objects whose deletion settles at their own site.
     settling_elsewhere: BTreeSet<ObjectKey>,
@@ -210,19 +217,19 @@ struct Hold {
     /// Shared with the last saved copy, so that an unchanged hold is neither copied nor compared key by key.
     keys: Arc<BTreeSet<ObjectKey>>,
     checksum: String,
-    /// Set once objects return: when the rest is removed, unless more follow.
+    /// When the remaining objects are removed. It is set, or extended, each time a held object returns.
     until: Option<Timestamp>,
-    reason: Reason,
+    reason: HoldReason,
 }
 
 /// Why deleted objects stay in effect.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-enum Reason {
-    /// Their number reaches the thresholds.
+enum HoldReason {
+    /// The number of deleted objects reaches the thresholds.
     #[default]
     Many,
-    /// The number of their dependants does.
+    /// The number of objects that depend on them reaches the thresholds.
     Needed,
     /// They belong to another held object: to a KubeFedCluster, or as its status to a record.
     #[serde(rename = "withCluster")]
@@ -237,9 +244,9 @@ impl Holds {
         self.hold_of(key).is_some() || self.is_settling(key)
     }
 
-    /// The part that is stored.
-    fn to_keep(&self) -> Self {
-        let Self { held, released, unwatched, restores, local: _ } = self;
+    /// Copies the part that is saved across a restart.
+    fn persistent_part(&self) -> Self {
+        let Self { held, released, unwatched, restores, transient: _ } = self;
         let clusters = held.get(&(Scope::Host, ResourceKind::Cluster)).into_iter().flat_map(|hold| &*hold.keys);
         let unwatched = clusters.filter_map(|key| unwatched.get(&key.name)).cloned().collect();
         Self {
@@ -247,7 +254,7 @@ impl Holds {
             released: released.clone(),
             unwatched,
             restores: restores.clone(),
-            local: Local::default(),
+            transient: TransientState::default(),
         }
     }
 
@@ -258,16 +265,16 @@ impl Holds {
         }
         let holds = self.held.values().filter(|hold| !self.restores.covers_any(hold.keys.iter()));
         let holds = holds.filter_map(|hold| hold.until).chain(self.restores.next_deadline());
-        let holds = holds.chain(self.local.deferred.values().flatten().copied());
-        holds.chain(self.local.series.values().filter_map(Series::deadline)).min()
+        let holds = holds.chain(self.transient.deferred.values().flatten().copied());
+        holds.chain(self.transient.series.values().filter_map(DeletionSeries::deadline)).min()
     }
 
-    /// All times, for a clock that was set back.
+    /// Returns all stored times, so that they can be shifted when the clock is set back.
     fn deadlines_mut(&mut self) -> impl Iterator<Item = &mut Timestamp> {
         let holds = self.held.values_mut().filter_map(|hold| hold.until.as_mut());
-        let holds = holds.chain(self.local.deferred.values_mut().flatten());
+        let holds = holds.chain(self.transient.deferred.values_mut().flatten());
         let holds = holds.chain(self.restores.times_mut());
-        holds.chain(self.local.series.values_mut().flat_map(Series::times_mut))
+        holds.chain(self.transient.series.values_mut().flat_map(DeletionSeries::times_mut))
     }
 
     /// Held objects of the host.
@@ -276,7 +283,7 @@ impl Holds {
     }
 
     /// True if the cluster's KubeFedCluster is deleted and still in effect.
-    fn is_lost(&self, cluster: &ClusterName, system_namespace: &Arc<str>) -> bool {
+    fn is_cluster_held(&self, cluster: &ClusterName, system_namespace: &Arc<str>) -> bool {
         self.contains(&cluster_key(cluster, system_namespace))
     }
 
@@ -285,24 +292,24 @@ impl Holds {
     }
 
     fn is_settling(&self, key: &ObjectKey) -> bool {
-        self.local.postponed.contains(key)
-            || self.local.series.get(&group_of(key)).is_some_and(|series| series.keys.contains(key))
+        self.transient.postponed.contains(key)
+            || self.transient.series.get(&group_of(key)).is_some_and(|series| series.keys.contains(key))
     }
 
     /// The holds that an operator sees and can release; the others end with one of these, or by themselves.
-    fn visible(&self, system_namespace: &Arc<str>) -> impl Iterator<Item = (&Group, &Hold)> {
+    fn releasable(&self, system_namespace: &Arc<str>) -> impl Iterator<Item = (&ObjectGroup, &Hold)> {
         self.held.iter().filter(move |((scope, _), hold)| {
-            let is_lost = matches!(scope, Scope::Member(cluster) if self.is_lost(cluster, system_namespace));
-            matches!(hold.reason, Reason::Many | Reason::Needed) && !is_lost
+            let is_lost = matches!(scope, Scope::Member(cluster) if self.is_cluster_held(cluster, system_namespace));
+            matches!(hold.reason, HoldReason::Many | HoldReason::Needed) && !is_lost
         })
     }
 
     /// Adds objects to the hold of a group, which gets a new checksum.
-    fn hold(&mut self, group: &Group, keys: BTreeSet<ObjectKey>, reason: Reason) -> &mut Hold {
-        self.local.revision += 1;
-        self.local.newly_held.extend(keys.iter().filter_map(RecordId::of));
+    fn hold(&mut self, group: &ObjectGroup, keys: BTreeSet<ObjectKey>, reason: HoldReason) -> &mut Hold {
+        self.transient.revision += 1;
+        self.transient.newly_held.extend(keys.iter().filter_map(RecordId::of));
         let hold = self.held.entry(group.clone()).or_insert_with(|| Hold { reason, ..Hold::default() });
-        if reason != Reason::Carried {
+        if reason != HoldReason::Carried {
             hold.reason = reason;
         }
         hold.keys_mut().extend(keys);
@@ -312,7 +319,7 @@ impl Holds {
     }
 }
 
-fn group_of(key: &ObjectKey) -> Group {
+fn group_of(key: &ObjectKey) -> ObjectGroup {
     (key.scope.clone(), if matches!(key.kind, ResourceKind::DnsEndpoint(_)) { ENDPOINTS } else { key.kind })
 }
 

@@ -1,9 +1,9 @@
-//! What a restore resets: the age of objects, which decides contested names, and the locality that a person has written
-//! to the status of a KubeFedCluster.
+//! Preserves two values that a restore from a backup resets: the age of an object, which decides name conflicts, and
+//! the locality that an operator has written to the status of a KubeFedCluster.
 //!
 //! The leader writes both next to the shared holds, where tenants cannot write and a backup includes them. A restored
-//! object gets its values from there or, failing that, from the version that this replica still has. Forging the label of
-//! a restore therefore gains no more than the age that the same object once had.
+//! object gets its values from there or, failing that, from the version that this replica still has. Forging the label
+//! of a restore therefore gains no more than the age that the same object once had.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,32 +19,32 @@ use super::GuardReader;
 use crate::store::Model;
 
 /// Beyond this number of ages, those of deleted objects are forgotten.
-const MOST_AGES: usize = 5000;
+const MAX_AGES: usize = 5000;
 
 /// A region with its availability zones.
-type Place = (Arc<str>, Vec<Arc<str>>);
+type WrittenLocality = (Arc<str>, Vec<Arc<str>>);
 
 /// The values to give back to restored objects.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Originals {
-    /// Of the objects that are or were ranked against another.
+pub(super) struct OriginalValues {
+    /// The creation times of objects that are or were in a conflict that age decides.
     #[serde(serialize_with = "write_ages", deserialize_with = "read_ages")]
     ages: BTreeMap<ObjectKey, Timestamp>,
-    /// Of the clusters whose Nodes give no region.
-    places: BTreeMap<ClusterName, Place>,
+    /// The localities of clusters whose Nodes have no region label.
+    places: BTreeMap<ClusterName, WrittenLocality>,
 }
 
-/// Applies [`Originals`] to restored objects.
+/// Applies [`OriginalValues`] to restored objects.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct RestoredObjects {
-    originals: Originals,
+    originals: OriginalValues,
     /// True until the known objects have been compared with new `originals`.
     has_changed: bool,
     /// The UID of each restored object.
     restored: BTreeMap<ObjectKey, Option<Arc<str>>>,
 }
 
-impl Originals {
+impl OriginalValues {
     pub(super) fn is_empty(&self) -> bool {
         self.ages.is_empty() && self.places.is_empty()
     }
@@ -59,8 +59,8 @@ impl RestoredObjects {
         self.restored.get(key) == Some(&object.uid)
     }
 
-    /// Takes over what the leader has written. Losing the shared copy forgets nothing.
-    pub(super) fn adopt(&mut self, originals: Originals) {
+    /// Adopts the values that the leader has written. An empty set is ignored, because the shared copy may be lost.
+    pub(super) fn adopt(&mut self, originals: OriginalValues) {
         if !originals.is_empty() && originals != self.originals {
             (self.originals, self.has_changed) = (originals, true);
         }
@@ -92,7 +92,7 @@ impl RestoredObjects {
     /// Returns a restored object with its original values; `None` if that changes nothing.
     fn corrected(&self, key: &ObjectKey, object: &Object, model: &Model) -> Option<Arc<Object>> {
         self.restored.get(key).filter(|uid| **uid == object.uid && object.origin.is_none())?;
-        let (Originals { ages, places }, previous) = (&self.originals, model.host_object(key));
+        let (OriginalValues { ages, places }, previous) = (&self.originals, model.host_object(key));
         let written = ages.get(key).copied();
         let created = written.or(previous.and_then(|previous| previous.created)).or(object.created);
         // A copy at another site may be older.
@@ -100,7 +100,7 @@ impl RestoredObjects {
         let mut corrected = Object { created, ..object.clone() };
         if let Resource::Cluster(fact) = &mut corrected.resource
             && fact.region.is_none()
-            && let Some((region, zones)) = places.get(&key.name).cloned().or_else(|| place_of(previous?))
+            && let Some((region, zones)) = places.get(&key.name).cloned().or_else(|| written_locality(previous?))
         {
             (fact.region, fact.availability_zones) = (Some(region), zones);
         }
@@ -109,30 +109,34 @@ impl RestoredObjects {
 }
 
 impl GuardReader<'_> {
-    /// The values that a later restore would need. Those of deleted objects stay, because a restore may bring them back.
-    pub(super) fn originals(&self, ranked: Vec<ObjectKey>) -> Originals {
-        let Originals { mut ages, mut places } = self.holds.local.restored.originals.clone();
+    /// The values that a later restore would need. Those of deleted objects stay, because a restore may bring them
+    /// back.
+    pub(super) fn originals(&self, ranked: Vec<ObjectKey>) -> OriginalValues {
+        let OriginalValues { mut ages, mut places } = self.holds.transient.restored.originals.clone();
         let object = |key: &ObjectKey| self.facts.model().host_object(key).filter(|object| object.origin.is_none());
 
         let keys: Vec<ObjectKey> = ages.keys().cloned().chain(ranked).collect();
         ages.extend(keys.into_iter().filter_map(|key| object(&key)?.created.map(|created| (key, created))));
-        if ages.len() > MOST_AGES {
+        if ages.len() > MAX_AGES {
             ages.retain(|key, _| object(key).is_some());
         }
         for name in self.facts.clusters().states.keys() {
             let has_nodes = self.facts.model().members.get(name).and_then(Locality::region_of_nodes).is_some();
             let cluster = object(&ObjectKey::host(ResourceKind::Cluster, &self.facts.options().system_namespace, name));
-            let is_own = |cluster: &&Arc<Object>| matches!(&cluster.resource, Resource::Cluster(fact) if fact.inventory.is_none());
-            match cluster.filter(|_| !has_nodes).filter(is_own).and_then(|cluster| place_of(cluster)) {
-                Some(place) => places.insert(name.clone(), place),
+            let is_own = |cluster: &&Arc<Object>| match &cluster.resource {
+                Resource::Cluster(fact) => fact.inventory.is_none(),
+                _ => false,
+            };
+            match cluster.filter(|_| !has_nodes).filter(is_own).and_then(|cluster| written_locality(cluster)) {
+                Some(locality) => places.insert(name.clone(), locality),
                 None => places.remove(name),
             };
         }
-        Originals { ages, places }
+        OriginalValues { ages, places }
     }
 }
 
-/// Ages are stored as a list. Earlier releases search it by bisection, so it has their order.
+/// Writes the ages as a list, in the order that the binary search of earlier releases expects.
 fn write_ages<S: Serializer>(ages: &BTreeMap<ObjectKey, Timestamp>, serializer: S) -> Result<S::Ok, S::Error> {
     let mut ages: Vec<_> = ages.iter().collect();
     ages.sort_by_cached_key(|(key, _)| stored::order(key));
@@ -143,7 +147,7 @@ fn read_ages<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<Obje
     Vec::deserialize(deserializer).map(BTreeMap::from_iter)
 }
 
-fn place_of(cluster: &Object) -> Option<Place> {
+fn written_locality(cluster: &Object) -> Option<WrittenLocality> {
     let Resource::Cluster(fact) = &cluster.resource else { return None };
     Some((fact.region.clone()?, fact.availability_zones.clone()))
 }

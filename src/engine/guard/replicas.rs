@@ -16,8 +16,8 @@ use mcdns_model::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Group, Guard, GuardReader, Holds, Reason, attached::owners, cluster_key, discovered::is_used, group_of,
-    originals::Originals, rule::Draft, status_kind,
+    Guard, GuardReader, HoldReason, Holds, ObjectGroup, attached::owners, cluster_key, discovered::is_used, group_of,
+    originals::OriginalValues, rule::DraftModel, status_kind,
 };
 use crate::{adapters::Discovery, store::Model};
 
@@ -34,18 +34,18 @@ pub(crate) trait HeldRecords {
 pub struct SharedHolds {
     holds: Vec<SharedHold>,
     released: BTreeSet<String>,
-    #[serde(default, skip_serializing_if = "Originals::is_empty")]
-    originals: Originals,
+    #[serde(default, skip_serializing_if = "OriginalValues::is_empty")]
+    originals: OriginalValues,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SharedHold {
     group: (Scope, HoldKind),
     checksum: String,
-    reason: Reason,
+    reason: HoldReason,
     until: Option<Timestamp>,
     objects: Vec<Observation>,
-    /// What only the held objects lead to: the objects in a KubeFedCluster's member, or the status of a record.
+    /// The objects that are held along with `objects`: those in a KubeFedCluster's member, or the status of a record.
     carried: Vec<Observation>,
     /// The policies and drains that are attached to the held objects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -53,7 +53,7 @@ pub(super) struct SharedHold {
 }
 
 impl SharedHold {
-    fn full_group(&self) -> Group {
+    fn full_group(&self) -> ObjectGroup {
         (self.group.0.clone(), self.group.1.resolve(self.objects.first().map(|one| &one.key)))
     }
 }
@@ -67,15 +67,21 @@ impl SharedHolds {
     /// One line for each hold: checksum, number, kind and cluster.
     pub fn lines(&self) -> impl Iterator<Item = String> {
         self.holds.iter().map(|hold @ SharedHold { group: (scope, _), checksum, objects, .. }| {
-            format!("{checksum} {} {} {}", objects.len(), hold.full_group().1.as_str(), super::report::place(scope))
+            format!(
+                "{checksum} {} {} {}",
+                objects.len(),
+                hold.full_group().1.as_str(),
+                super::report::describe_scope(scope)
+            )
         })
     }
 
-    /// The part for a server that watches members, or for one that sees only the host.
+    /// Keeps only the objects that a server needs, depending on whether it watches members or only the host.
     #[must_use]
     pub fn for_server(mut self, host_only: bool) -> Self {
         self.holds.retain(|hold| {
-            !host_only || matches!(hold.full_group(), (Scope::Host, kind) if kind != ResourceKind::ServiceStatus && !kind.is_discovered())
+            let (scope, kind) = hold.full_group();
+            !host_only || scope == Scope::Host && kind != ResourceKind::ServiceStatus && !kind.is_discovered()
         });
         for hold in &mut self.holds {
             hold.carried.retain(|one| (one.key.scope == Scope::Host) == host_only);
@@ -83,8 +89,8 @@ impl SharedHolds {
         self
     }
 
-    /// Adds the releases of `other`, and those of its holds whose checksums are `wanted` and to which nothing has
-    /// returned.
+    /// Adds the releases of `other`, and its holds whose checksums are `wanted`. A hold is skipped if some of its
+    /// objects have returned.
     #[must_use]
     pub fn merged(mut self, other: Self, wanted: impl Fn(&str) -> bool) -> Self {
         self.released.extend(other.released);
@@ -92,6 +98,16 @@ impl SharedHolds {
         let holds = self.holds.into_iter().chain(added).filter(|hold| !self.released.contains(&hold.checksum));
         let by_group: BTreeMap<_, _> = holds.map(|hold| (hold.full_group(), hold)).collect();
         Self { holds: by_group.into_values().collect(), ..self }
+    }
+}
+
+impl Guard {
+    /// Like [`crate::Engine::adopt_shared_holds`], as part of the next update, so that no snapshot lacks the held
+    /// objects.
+    pub(crate) fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
+        self.holds.released.extend(shared.released);
+        self.holds.transient.incoming = shared.holds;
+        self.holds.transient.restored.adopt(shared.originals);
     }
 }
 
@@ -108,7 +124,7 @@ impl GuardReader<'_> {
         }
         let in_member = |scope: &Scope| in_members.get(scope).into_iter().flatten();
         let is_from_file = |key: &ObjectKey| model.host_object(key).is_some_and(|object| object.origin.is_some());
-        let holds = self.holds.visible(namespace).filter_map(|(group, hold)| {
+        let holds = self.holds.releasable(namespace).filter_map(|(group, hold)| {
             let (mut objects, mut carried) = (Vec::new(), Vec::new());
             if let Scope::Member(cluster) = &group.0 {
                 if is_from_file(&cluster_key(cluster, namespace)) {
@@ -152,7 +168,7 @@ impl GuardReader<'_> {
                 .iter()
                 .any(|owner| keys.contains(owner))
         };
-        let deferred = self.holds.local.deferred.keys().filter(is_attached);
+        let deferred = self.holds.transient.deferred.keys().filter(is_attached);
         let deferred = deferred.filter_map(|key| Some((key.clone(), self.facts.model().resource_at(key)?.0.clone())));
         let pools = keys.iter().filter_map(RecordId::of).filter_map(|record| {
             Some((record.pools_key()?, Arc::new(Object::new(Resource::Pools(records.pools(&record)?)))))
@@ -163,8 +179,8 @@ impl GuardReader<'_> {
 }
 
 impl Holds {
-    pub(super) fn adopt(&mut self, draft: &mut Draft<'_>, now: Option<Timestamp>) {
-        let incoming = std::mem::take(&mut self.local.incoming);
+    pub(super) fn adopt(&mut self, draft: &mut DraftModel<'_>, now: Option<Timestamp>) {
+        let incoming = std::mem::take(&mut self.transient.incoming);
         if incoming.is_empty() {
             return;
         }
@@ -172,7 +188,7 @@ impl Holds {
             let group = hold.full_group();
             let SharedHold { checksum, reason, until, objects, carried, attached, .. } = hold;
             let is_over = self.released.contains(&checksum)
-                || self.local.ended.contains(&checksum)
+                || self.transient.ended.contains(&checksum)
                 || until.zip(now).is_some_and(|(until, now)| until <= now)
                     && !self.restores.covers_any(objects.iter().map(|one| &one.key))
                 || matches!(&group.0, Scope::Member(name) if !draft.exists(&cluster_key(name, draft.system_namespace)));
@@ -181,7 +197,7 @@ impl Holds {
             }
             let listed: BTreeSet<ObjectKey> = objects.iter().map(|one| one.key.clone()).collect();
             let is_new = !self.held.contains_key(&group);
-            self.restore(objects.into_iter().filter(|one| group_of(&one.key) == group), reason, draft);
+            self.hold_missing(objects.into_iter().filter(|one| group_of(&one.key) == group), reason, draft);
             let Some(hold) = self.held.get_mut(&group) else { continue };
             if is_new {
                 hold.until = until;
@@ -195,8 +211,8 @@ impl Holds {
                 _ => hold.keys.contains(&ObjectKey { kind: group.1, ..one.key.clone() }),
             };
             let carried: Vec<_> = carried.into_iter().filter(is_carried).collect();
-            self.restore(carried.into_iter(), Reason::Carried, draft);
-            self.restore_attached(attached, draft);
+            self.hold_missing(carried.into_iter(), HoldReason::Carried, draft);
+            self.adopt_attached(attached, draft);
         }
         // An annotation may have been read before the hold that it releases.
         for observation in &draft.accepted {
@@ -212,17 +228,22 @@ impl Holds {
         }
     }
 
-    /// Holds those of the objects that are missing or settling here. One that exists has either returned, or its
-    /// deletion is yet to be reported.
-    fn restore(&mut self, objects: impl Iterator<Item = Observation>, reason: Reason, draft: &mut Draft<'_>) {
-        let mut groups: BTreeMap<Group, BTreeSet<ObjectKey>> = BTreeMap::new();
+    /// Holds the given objects that are missing or settling here. An object that exists is skipped: either it has
+    /// returned, or this replica has not seen its deletion yet.
+    fn hold_missing(
+        &mut self,
+        objects: impl Iterator<Item = Observation>,
+        reason: HoldReason,
+        draft: &mut DraftModel<'_>,
+    ) {
+        let mut groups: BTreeMap<ObjectGroup, BTreeSet<ObjectKey>> = BTreeMap::new();
         for observation in objects {
             let key = observation.key.clone();
             let is_valid = observation.object.as_ref().is_some_and(|object| object.resource.fits(key.kind));
             if is_valid && draft.is_guarded(&key) && !draft.exists(&key) {
                 draft.accept(observation);
-            } else if !self.local.postponed.remove(&key)
-                && !self.local.series.get_mut(&group_of(&key)).is_some_and(|series| series.keys.remove(&key))
+            } else if !self.transient.postponed.remove(&key)
+                && !self.transient.series.get_mut(&group_of(&key)).is_some_and(|series| series.keys.remove(&key))
             {
                 continue;
             }
@@ -265,15 +286,6 @@ fn member_objects(model: &Model) -> Vec<Observation> {
         }
     }
     objects
-}
-
-impl Guard {
-    /// Like [`Engine::adopt_shared_holds`], as part of the next update, so that no snapshot lacks the held objects.
-    pub(crate) fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
-        self.holds.released.extend(shared.released);
-        self.holds.local.incoming = shared.holds;
-        self.holds.local.restored.adopt(shared.originals);
-    }
 }
 
 /// Returns the status of a held record object, for servers that read only the host.

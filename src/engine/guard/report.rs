@@ -10,7 +10,7 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Group, GuardReader, Hold, Holds, RELEASE_ANNOTATION, Reason, cluster_key, group_of};
+use super::{GuardReader, Hold, HoldReason, Holds, ObjectGroup, RELEASE_ANNOTATION, cluster_key, group_of};
 use crate::{
     condition::RecordCondition,
     store::{Model, ViewedModel},
@@ -38,32 +38,38 @@ impl HoldSummary {
 impl<'a> GuardReader<'a> {
     /// The holds that can be released.
     pub fn holds(&self) -> Vec<HoldSummary> {
-        let holds = self.holds.visible(&self.facts.options().system_namespace);
+        let holds = self.holds.releasable(&self.facts.options().system_namespace);
         let holds = holds.map(|(group, hold)| HoldSummary::new("objects", &hold.checksum, message(group, hold)));
         let remote = self.facts.model().reported.remote.holds.iter();
         let remote = remote.map(|hold| HoldSummary::new("objects", &hold.checksum, hold.message.clone()));
         holds.chain(remote).chain(self.holds.restores.summaries()).collect()
     }
 
-    /// The objects of each of [`Engine::holds`], by checksum.
+    /// The objects of each of [`GuardReader::holds`], by checksum.
     pub fn objects_by_hold(&self) -> BTreeMap<&'a str, Vec<&'a ObjectKey>> {
-        let holds = self.holds.visible(&self.facts.options().system_namespace);
+        let holds = self.holds.releasable(&self.facts.options().system_namespace);
         let remote = self.facts.model().reported.remote.holds.iter().map(|hold| (&hold.checksum, &*hold.keys));
         let holds = holds.map(|(_, hold)| (&hold.checksum, &*hold.keys)).chain(remote);
         holds.map(|(checksum, keys)| (checksum.as_str(), keys.iter().collect())).collect()
     }
 
-    /// Condition `Held` of the KubeFedClusters that have one: for holds in their member, and for those in the host if no
-    /// Domain is left to show them.
+    /// Condition `Held` of the KubeFedClusters that have one: for holds in their member, and for those in the host if
+    /// no Domain is left to show them.
     pub fn held_members(&self) -> BTreeMap<ClusterName, RecordCondition> {
         let (model, namespace) = (self.facts.model(), &self.facts.options().system_namespace);
         let mut texts: BTreeMap<&ClusterName, Vec<String>> = BTreeMap::new();
         let has_domain = self.holds.first_live(ResourceKind::Domain, namespace, model).is_some();
-        for (group, hold) in self.holds.visible(namespace) {
+        for (group, hold) in self.holds.releasable(namespace) {
             let clusters = match &group.0 {
                 Scope::Member(cluster) => vec![cluster],
                 _ if has_domain => continue,
-                _ => self.facts.clusters().states.keys().filter(|name| !self.holds.is_lost(name, namespace)).collect(),
+                _ => self
+                    .facts
+                    .clusters()
+                    .states
+                    .keys()
+                    .filter(|name| !self.holds.is_cluster_held(name, namespace))
+                    .collect(),
             };
             for cluster in clusters {
                 let help = help(hold, Some(&cluster_key(cluster, namespace)), model);
@@ -106,7 +112,7 @@ impl<'a> GuardReader<'a> {
         let mut conditions = Vec::new();
         for key in keys {
             let found = match holds.hold_of(key) {
-                Some(hold) if hold.reason != Reason::Carried => {
+                Some(hold) if hold.reason != HoldReason::Carried => {
                     let help = help(hold, holds.annotated(&key.scope, namespace, model).as_ref(), model);
                     condition(format!("{}; {help}", message(&group_of(key), hold)))
                 }
@@ -123,10 +129,10 @@ impl<'a> GuardReader<'a> {
         conditions
     }
 
-    /// One finding for each hold; that of a member is about its KubeFedCluster.
+    /// Returns a finding for each hold and restore. The subject of a hold in a member is its KubeFedCluster.
     pub(crate) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
         let (model, system_namespace) = (self.facts.model(), &self.facts.options().system_namespace);
-        let holds = self.holds.visible(system_namespace).map(move |(group, hold)| {
+        let holds = self.holds.releasable(system_namespace).map(move |(group, hold)| {
             let annotated = self.holds.annotated(&group.0, system_namespace, model);
             let finding = Diagnostic::new(check::Reason::DeletionHeld, message(group, hold));
             let finding = finding.help(help(hold, annotated.as_ref(), model));
@@ -140,7 +146,7 @@ impl<'a> GuardReader<'a> {
 
     /// Condition `Held` of a Domain in the system namespace, if anything is held in the host.
     pub(crate) fn domain_condition(&self, domain: &ObjectKey) -> Option<RecordCondition> {
-        let in_host = self.holds.visible(&domain.namespace).take_while(|((scope, _), _)| *scope == Scope::Host);
+        let in_host = self.holds.releasable(&domain.namespace).take_while(|((scope, _), _)| *scope == Scope::Host);
         let texts: Vec<String> = in_host
             .map(|(group, hold)| format!("{}; {}", message(group, hold), help(hold, Some(domain), self.facts.model())))
             .collect();
@@ -167,24 +173,26 @@ impl Holds {
     }
 }
 
-pub(super) fn place(scope: &Scope) -> String {
+pub(super) fn describe_scope(scope: &Scope) -> String {
     match scope {
         Scope::Member(cluster) => format!("of {cluster}"),
         Scope::Host | Scope::World => "of the host".to_owned(),
     }
 }
 
-fn message(group: &Group, hold: &Hold) -> String {
+fn message(group: &ObjectGroup, hold: &Hold) -> String {
     let (what, they_remain) = match hold.keys.first().filter(|_| hold.keys.len() == 1) {
         Some(only) => (only.to_string(), "it remains"),
-        None => (format!("{} {} objects {}", hold.keys.len(), group.1.as_str(), place(&group.0)), "they remain"),
+        None => {
+            (format!("{} {} objects {}", hold.keys.len(), group.1.as_str(), describe_scope(&group.0)), "they remain")
+        }
     };
     match (hold.until, hold.reason) {
         (Some(_), _) => format!(
             "{what} vanished and did not return with the others; {they_remain} in effect until nothing has returned \
              for {RETURN_SECONDS} s"
         ),
-        (None, Reason::Needed) => format!("{what} vanished; {they_remain} in effect for many dependent objects"),
+        (None, HoldReason::Needed) => format!("{what} vanished; {they_remain} in effect for many dependent objects"),
         (None, _) => format!("{what} vanished at once; {they_remain} in effect"),
     }
 }
@@ -193,11 +201,11 @@ fn message(group: &Group, hold: &Hold) -> String {
 fn help(hold: &Hold, annotated: Option<&ObjectKey>, model: &Model) -> String {
     let checksum = &hold.checksum;
     // A cluster of another inventory has no KubeFedCluster to annotate.
-    let is_written = |key: &&ObjectKey| {
+    let can_annotate = |key: &&ObjectKey| {
         let fact = model.host_object(key).map(|object| &object.resource);
         !matches!(fact, Some(Resource::Cluster(fact)) if fact.inventory.is_some())
     };
-    let annotate = annotated.filter(is_written).map(|key| {
+    let annotate = annotated.filter(can_annotate).map(|key| {
         let (kind, name) = (key.kind.as_str(), &key.name);
         match model.host_object(key).and_then(|object| object.origin.as_ref()) {
             Some(origin) => format!(

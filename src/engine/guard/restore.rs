@@ -1,10 +1,10 @@
 //! A restore of the host from a backup.
 //!
-//! Velero creates objects one at a time, so for a while the host is neither empty nor complete. Nothing says when it has
-//! finished, except that no more objects arrive. Until then, no deletion is judged and no hold ends by itself.
+//! Velero creates objects one at a time, so for a while the host is neither empty nor complete. The only sign that it
+//! has finished is that no more objects arrive. Until then, deletions wait and holds do not expire.
 //!
-//! Anyone who may create a record can set Velero's label. So a restore concerns only the namespace of its objects, unless
-//! that is the system namespace, and it ends after [`LIMIT_SECONDS`] at the latest.
+//! Anyone who may create a record can set Velero's label. So a restore concerns only the namespace of its objects,
+//! unless that is the system namespace, and it ends after [`LIMIT_SECONDS`] at the latest.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,7 +18,7 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{ENDPOINTS, GuardReader, Holds, report::HoldSummary, rule::Draft};
+use super::{ENDPOINTS, GuardReader, Holds, report::HoldSummary, rule::DraftModel};
 
 /// A restore is over when it has created nothing for this long.
 const QUIET_SECONDS: i64 = 120;
@@ -32,7 +32,7 @@ pub(super) struct Restores {
     /// The restore of the whole host.
     #[serde(default, rename = "restore", skip_serializing_if = "Option::is_none")]
     pub(super) host: Option<Restore>,
-    /// Those of single namespaces, while there is none of the host.
+    /// Restores of single namespaces. Empty while the whole host is being restored.
     #[serde(default, rename = "namespaceRestores", skip_serializing_if = "BTreeMap::is_empty")]
     namespaces: BTreeMap<Arc<str>, Restore>,
 }
@@ -46,7 +46,7 @@ pub(super) struct Restore {
     /// When it is over in any case. Earlier releases did not store this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     limit: Option<Timestamp>,
-    /// This replica knew no names before it began.
+    /// Whether this replica knew no names before the restore, and so has only those restored so far.
     is_partial: bool,
 }
 
@@ -60,7 +60,8 @@ impl GuardReader<'_> {
         host.iter().chain(namespaces.values().filter(|_| lacks_federation)).any(|restore| restore.is_partial)
     }
 
-    /// Whether a record yields its names to all that exist. During a restore, a held one is only late.
+    /// Whether a record is deleted, and so loses name conflicts with existing records. During a restore it keeps its
+    /// rank, because it may still return.
     pub(crate) fn ranks_last(&self, key: &RecordId) -> bool {
         key.object_key().is_some_and(|key| self.holds.contains(&key) && !self.holds.restores.covers(&key))
     }
@@ -68,11 +69,11 @@ impl GuardReader<'_> {
 
 impl Holds {
     /// Starts or extends the restore that has created an object. Call it before the batch is accepted.
-    pub(super) fn note_restored(&mut self, restored: &Restored, draft: &Draft<'_>, now: Option<Timestamp>) {
+    pub(super) fn note_restored(&mut self, restored: &Restored, draft: &DraftModel<'_>, now: Option<Timestamp>) {
         let Some((created, now)) = restored.created.zip(now) else { return };
         let until = created.min(now).plus_seconds(QUIET_SECONDS);
         if until <= now
-            || self.local.guard.min_objects == 0
+            || self.transient.thresholds.min_objects == 0
             || self.released.contains(&restore_checksum(&restored.restore))
         {
             return;
@@ -99,7 +100,7 @@ impl Holds {
         } else {
             namespaces.insert(namespace.clone(), restore);
         }
-        self.rank_again();
+        self.rerank_deleted_records();
     }
 
     /// Ends the restores that are released, or have been quiet for long enough. Returns true if any has ended.
@@ -110,16 +111,16 @@ impl Holds {
         let of_namespaces = self.restores.namespaces.extract_if(.., |_, restore| is_over(restore)).count();
         let has_ended = self.restores.host.take_if(is_over).is_some() || of_namespaces > 0;
         if has_ended {
-            self.rank_again();
+            self.rerank_deleted_records();
         }
         has_ended
     }
 
-    fn rank_again(&mut self) {
-        self.local.revision += 1;
-        let settling = self.local.series.values().flat_map(|series| &series.keys).chain(&self.local.postponed);
+    fn rerank_deleted_records(&mut self) {
+        self.transient.revision += 1;
+        let settling = self.transient.series.values().flat_map(|series| &series.keys).chain(&self.transient.postponed);
         let records: Vec<RecordId> = self.of_host().chain(settling).filter_map(RecordId::of).collect();
-        self.local.newly_held.extend(records);
+        self.transient.newly_held.extend(records);
     }
 }
 
@@ -129,7 +130,7 @@ impl Restores {
         self.host.is_some() || key.scope == Scope::Host && self.namespaces.contains_key(&key.namespace)
     }
 
-    /// Whether that holds for any of these objects.
+    /// Whether a restore may still bring any of these objects back.
     pub(super) fn covers_any<'a>(&self, mut keys: impl Iterator<Item = &'a ObjectKey>) -> bool {
         self.host.is_some() || !self.namespaces.is_empty() && keys.any(|key| self.covers(key))
     }
@@ -139,7 +140,7 @@ impl Restores {
         self.all().any(|restore| restore_checksum(&restore.name) == wanted)
     }
 
-    /// When the first one ends.
+    /// Returns when the next restore ends.
     pub(super) fn next_deadline(&self) -> Option<Timestamp> {
         self.all().map(|restore| restore.until).min()
     }

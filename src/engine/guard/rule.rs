@@ -9,7 +9,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{Object, ObjectKey, Observation, RecordId, Resource, ResourceKind, Scope, hold::Threshold};
 
-use super::{Counts, ENDPOINTS, Group, Reason, UnusedObjects, group_of};
+use super::{ENDPOINTS, GroupCounts, HoldReason, ObjectGroup, UnusedObjects, group_of};
 use crate::{adapters::Discovery, facts::Facts, store::Model};
 
 /// The thresholds of the deletion guard.
@@ -51,7 +51,7 @@ impl DeletionGuard {
 }
 
 /// The model as it will be once the observations accepted so far are applied.
-pub(super) struct Draft<'a> {
+pub(super) struct DraftModel<'a> {
     pub(super) model: &'a Model,
     pub(super) discovery: &'a Discovery,
     pub(super) system_namespace: &'a Arc<str>,
@@ -59,14 +59,14 @@ pub(super) struct Draft<'a> {
     /// Clusters, including the host, that have lost an object.
     pub(super) shrunk: BTreeSet<Scope>,
     unused: &'a dyn UnusedObjects,
-    counts: &'a mut Counts,
+    counts: &'a mut GroupCounts,
     /// Accepted changes in the host, and creations and deletions in members.
     changed: BTreeMap<ObjectKey, Option<Arc<Object>>>,
 }
 
-/// A deletion to be judged.
+/// Deleted objects of one group, to be compared with the thresholds.
 pub(super) struct Deletion<'a> {
-    pub(super) group: &'a Group,
+    pub(super) group: &'a ObjectGroup,
     /// The objects that are deleted and not held yet.
     pub(super) keys: &'a BTreeSet<ObjectKey>,
     /// The objects of the group that are held already.
@@ -91,8 +91,8 @@ struct DomainLoss {
     is_last: bool,
 }
 
-impl<'a> Draft<'a> {
-    pub(super) fn new(facts: &'a Facts, unused: &'a dyn UnusedObjects, counts: &'a mut Counts) -> Self {
+impl<'a> DraftModel<'a> {
+    pub(super) fn new(facts: &'a Facts, unused: &'a dyn UnusedObjects, counts: &'a mut GroupCounts) -> Self {
         let (model, discovery, system_namespace) =
             (facts.model(), facts.discovery(), &facts.options().system_namespace);
         let (accepted, shrunk, changed) = Default::default();
@@ -145,12 +145,12 @@ impl<'a> Draft<'a> {
         self.count_of(&(scope.clone(), kind))
     }
 
-    pub(super) fn count_of(&self, group: &Group) -> usize {
+    pub(super) fn count_of(&self, group: &ObjectGroup) -> usize {
         self.counts.get(group).copied().unwrap_or_default()
     }
 
     /// True if deleting the rest of the group could lead to a hold. Otherwise a deletion need not settle.
-    pub(super) fn could_hold(&self, guard: &DeletionGuard, group: &Group, removed: usize) -> bool {
+    pub(super) fn could_hold(&self, guard: &DeletionGuard, group: &ObjectGroup, removed: usize) -> bool {
         if group.1.is_discovered() {
             return guard.is_many(self.discovery.most_users() + removed);
         }
@@ -158,12 +158,12 @@ impl<'a> Draft<'a> {
     }
 
     /// Returns why a deletion is held, if it is.
-    pub(super) fn judge(&self, guard: &DeletionGuard, deletion: &Deletion<'_>) -> Option<Reason> {
+    pub(super) fn hold_reason(&self, guard: &DeletionGuard, deletion: &Deletion<'_>) -> Option<HoldReason> {
         let (scope, kind) = deletion.group;
         if kind.is_discovered() {
-            return self.judge_discovered(guard, deletion);
+            return self.discovered_hold_reason(guard, deletion);
         }
-        // Kubernetes is phasing out Endpoints, and they are ignored beside EndpointSlices.
+        // Kubernetes is phasing out Endpoints, and mcdns ignores them in a cluster that has EndpointSlices.
         if *kind == ResourceKind::Endpoints && self.count(scope, ResourceKind::EndpointSlice) > 0 {
             return None;
         }
@@ -172,7 +172,7 @@ impl<'a> Draft<'a> {
         if guard.is_many(deleted) {
             let (used, total_used) = self.without_ignored(deletion).unwrap_or((deleted, total));
             if deleted >= total || guard.is_many(used) && guard.is_most(used, total_used) {
-                return Some(Reason::Many);
+                return Some(HoldReason::Many);
             }
         }
         let is_needed = self.has_many_dependants(guard, deletion.group)
@@ -185,11 +185,11 @@ impl<'a> Draft<'a> {
                 ResourceKind::Node => deleted >= total,
                 _ => guard.is_most(deleted, total),
             };
-        is_needed.then_some(Reason::Needed)
+        is_needed.then_some(HoldReason::Needed)
     }
 
-    /// True while enough objects depend on those that are held for their sake.
-    pub(super) fn is_needed(&self, guard: &DeletionGuard, group: &Group, held: &BTreeSet<ObjectKey>) -> bool {
+    /// Whether enough objects still depend on the held ones to justify the hold.
+    pub(super) fn is_needed(&self, guard: &DeletionGuard, group: &ObjectGroup, held: &BTreeSet<ObjectKey>) -> bool {
         if group.1.is_discovered() {
             return guard.is_many(self.affected(group, &held.iter().collect()));
         }
@@ -201,7 +201,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Whether many objects lose their names if the whole group is deleted.
-    fn has_many_dependants(&self, guard: &DeletionGuard, (scope, kind): &Group) -> bool {
+    fn has_many_dependants(&self, guard: &DeletionGuard, (scope, kind): &ObjectGroup) -> bool {
         let kinds: &[ResourceKind] = match kind {
             ResourceKind::Domain => &[ResourceKind::ServiceRecord, ResourceKind::IngressRecord, ENDPOINTS],
             ResourceKind::Cluster => &[ResourceKind::ServiceRecord, ResourceKind::IngressRecord],
@@ -218,7 +218,8 @@ impl<'a> Draft<'a> {
         guard.is_many(counts.sum::<usize>() + discovered)
     }
 
-    /// Counts the deleted and all objects without those that give no names; `None` for kinds that have no such objects.
+    /// Returns the numbers of deleted and of all objects, counting only those that produce names. Returns `None` for
+    /// kinds whose objects all count.
     fn without_ignored(&self, deletion: &Deletion<'_>) -> Option<(usize, usize)> {
         let kind = deletion.group.1;
         matches!(

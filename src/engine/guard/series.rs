@@ -1,7 +1,7 @@
 //! Groups deletions in the host.
 //!
-//! A watch reports each deletion by itself, even if one command deletes everything. So a deletion waits for more to
-//! follow, and all that have waited are judged together.
+//! A watch reports each deletion separately, even if one command deletes everything. So a deletion *settles*: it waits
+//! for more to follow, and the guard then compares all of them with its thresholds.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -10,11 +10,11 @@ use mcdns_model::{ObjectKey, ResourceKind, Timestamp, traffic::after};
 use super::rule::DeletionGuard;
 
 /// No deletion waits longer, however many follow.
-const LONGEST_WAIT: Duration = Duration::from_mins(5);
+const MAX_WAIT: Duration = Duration::from_mins(5);
 
 /// Deletions of one kind that are at most [`DeletionGuard::window`] apart.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Series {
+pub(super) struct DeletionSeries {
     /// The objects that are settling.
     pub(super) keys: BTreeSet<ObjectKey>,
     /// How many objects of the series were already removed.
@@ -23,13 +23,13 @@ pub(super) struct Series {
     created: usize,
     /// When the oldest of `keys` was deleted.
     first: Timestamp,
-    /// When `keys` are judged.
+    /// When the guard decides whether to hold `keys`.
     due: Timestamp,
     /// When the series is over.
     ends: Timestamp,
 }
 
-impl Series {
+impl DeletionSeries {
     pub(super) fn new(now: Timestamp) -> Self {
         Self { keys: BTreeSet::new(), removed: 0, created: 0, first: now, due: now, ends: now }
     }
@@ -40,12 +40,12 @@ impl Series {
         if is_first {
             self.first = now;
         }
-        // Steady turnover is no mass deletion, and must not delay its own deletions.
+        // Steady churn is not a mass deletion, so it must not extend the wait.
         if is_first || self.keys.len() > 2 * self.created {
-            // A series that has outlasted one wait is slow. A KubeFedCluster takes a whole member along.
+            // Wait longer if the series has already outlasted one wait, or if each deletion removes a whole cluster.
             let is_slow = self.removed > 0 || kind == ResourceKind::Cluster;
             let wait = if is_slow { guard.window.max(guard.settle) } else { guard.settle };
-            self.due = after(now, wait).min(after(self.first, LONGEST_WAIT));
+            self.due = after(now, wait).min(after(self.first, MAX_WAIT));
         }
         self.ends = after(now, guard.window);
     }

@@ -1,20 +1,20 @@
-//! The objects of the host and the state of their guard, for the exchange of configuration between sites.
+//! Exchanges host objects and decisions about deletions with linked sites.
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_model::{EndpointId, Object, ObjectKey, ResourceKind, Scope};
 
-use super::{Group, Guard, GuardReader, Holds, Reason, filter::Deletions, group_of, rule::Draft};
+use super::{Guard, GuardReader, HoldReason, Holds, ObjectGroup, filter::Deletions, group_of, rule::DraftModel};
 
 impl Guard {
-    /// Replaces the deletions that wait for the verdict of another site. Those that already settle here go on.
+    /// Sets the deletions that wait for another site's decision. Deletions that are already settling here continue.
     pub(crate) fn postpone_deletions(&mut self, keys: BTreeSet<ObjectKey>) {
-        self.holds.local.settling_elsewhere = keys;
+        self.holds.transient.settling_elsewhere = keys;
     }
 
     /// Tells the next update which deletions are final at other sites, and which are held there.
     pub(crate) fn follow_deletions(&mut self, confirmed: BTreeSet<ObjectKey>, held: BTreeSet<ObjectKey>) {
-        (self.holds.local.confirmed, self.holds.local.held_elsewhere) = (confirmed, held);
+        (self.holds.transient.confirmed, self.holds.transient.held_elsewhere) = (confirmed, held);
     }
 
     /// Releases the holds with these checksums in the next update.
@@ -29,7 +29,7 @@ impl<'a> GuardReader<'a> {
         self.facts
             .model()
             .host_object(key)
-            .filter(|_| !self.holds.contains(key) && !self.holds.local.deferred.contains_key(key))
+            .filter(|_| !self.holds.contains(key) && !self.holds.transient.deferred.contains_key(key))
     }
 
     /// Returns the existing objects for which [`ObjectKey::is_shared`] is true.
@@ -53,7 +53,7 @@ impl<'a> GuardReader<'a> {
 
     /// Whether this version of an object comes from a backup.
     pub fn is_restored(&self, key: &ObjectKey, object: &Object) -> bool {
-        self.holds.local.restored.contains(key, object)
+        self.holds.transient.restored.contains(key, object)
     }
 
     /// Returns the checksums of the holds that were released.
@@ -64,32 +64,32 @@ impl<'a> GuardReader<'a> {
     /// Whether a deletion in the host waits or is held.
     pub fn has_pending_deletions(&self) -> bool {
         self.holds.held.keys().any(|(scope, _)| *scope == Scope::Host)
-            || self.holds.local.series.values().any(|series| !series.keys.is_empty())
-            || !self.holds.local.postponed.is_empty()
+            || self.holds.transient.series.values().any(|series| !series.keys.is_empty())
+            || !self.holds.transient.postponed.is_empty()
     }
 
     /// Returns the deleted objects of the host that wait or are held.
     pub fn pending_deletions(&self) -> impl Iterator<Item = &'a ObjectKey> + use<'a> {
-        self.holds.of_host().chain(self.settling_deletions()).chain(&self.holds.local.postponed)
+        self.holds.of_host().chain(self.settling_deletions()).chain(&self.holds.transient.postponed)
     }
 
     /// Returns the deleted objects of the host that wait for further deletions.
     pub fn settling_deletions(&self) -> impl Iterator<Item = &'a ObjectKey> + use<'a> {
-        self.holds.local.series.values().flat_map(|series| &series.keys)
+        self.holds.transient.series.values().flat_map(|series| &series.keys)
     }
 }
 
 impl Holds {
     /// Applies the decisions of other sites to the deletions that are new, settling or held.
-    pub(super) fn follow_sites(&mut self, deletions: &mut Deletions, draft: &mut Draft<'_>) {
-        let (mut confirmed, mut held) = (take(&mut self.local.confirmed), take(&mut self.local.held_elsewhere));
+    pub(super) fn follow_sites(&mut self, deletions: &mut Deletions, draft: &mut DraftModel<'_>) {
+        let (mut confirmed, mut held) = (take(&mut self.transient.confirmed), take(&mut self.transient.held_elsewhere));
         confirmed.retain(|key| !self.restores.covers(key));
-        held.retain(|key| !self.restores.covers(key) && self.local.guard.min_objects > 0);
-        for group in confirmed.iter().chain(&held).map(group_of).collect::<BTreeSet<Group>>() {
+        held.retain(|key| !self.restores.covers(key) && self.transient.thresholds.min_objects > 0);
+        for group in confirmed.iter().chain(&held).map(group_of).collect::<BTreeSet<ObjectGroup>>() {
             let new = deletions.entry(group.clone()).or_default();
             draft.remove(new.extract_if(.., |key| confirmed.contains(key)));
             let mut to_hold: BTreeSet<_> = new.extract_if(.., |key| held.contains(key)).collect();
-            if let Some(series) = self.local.series.get_mut(&group) {
+            if let Some(series) = self.transient.series.get_mut(&group) {
                 let settled: Vec<_> = series.keys.extract_if(.., |key| confirmed.contains(key)).collect();
                 series.removed += settled.len();
                 draft.remove(settled);
@@ -99,12 +99,12 @@ impl Holds {
                 let (ended, reason) =
                     (hold.keys_mut().extract_if(.., |key| confirmed.contains(key)).collect(), hold.reason);
                 // The rest gets the checksum that it has at the other sites. Replicas may still list the old one.
-                self.local.ended.insert(hold.checksum.clone());
+                self.transient.ended.insert(hold.checksum.clone());
                 self.hold(&group, BTreeSet::new(), reason);
                 self.remove_with_statuses(&group, ended, draft);
             }
             if !to_hold.is_empty() {
-                let reason = self.judge(&group, &to_hold, 0, draft).unwrap_or(Reason::Many);
+                let reason = self.hold_reason(&group, &to_hold, 0, draft).unwrap_or(HoldReason::Many);
                 self.hold(&group, to_hold, reason).until = None;
             }
         }

@@ -5,11 +5,11 @@ use std::{collections::BTreeSet, sync::Arc};
 use mcdns_model::{ClusterName, ObjectKey, Scope, Timestamp, stored::HoldKind};
 use serde::{Deserialize, Serialize};
 
-use super::{Hold, Holds, Local, Reason, restore::Restores};
+use super::{Hold, HoldReason, Holds, TransientState, restore::Restores};
 
 /// [`Holds`] in version 1 of the state directory.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Stored {
+pub(super) struct StoredHolds {
     held: Vec<StoredHold>,
     used: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -27,20 +27,20 @@ struct StoredHold {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     until: Option<Timestamp>,
     #[serde(default)]
-    reason: Reason,
+    reason: HoldReason,
 }
 
-impl From<Stored> for Holds {
-    fn from(Stored { held, used, left, restores }: Stored) -> Self {
+impl From<StoredHolds> for Holds {
+    fn from(StoredHolds { held, used, left, restores }: StoredHolds) -> Self {
         let held = held.into_iter().map(|StoredHold { scope, kind, keys, checksum, until, reason }| {
             ((scope, kind.resolve(keys.first())), Hold { keys: keys.into(), checksum, until, reason })
         });
-        Self { held: held.collect(), released: used, unwatched: left, restores, local: Local::default() }
+        Self { held: held.collect(), released: used, unwatched: left, restores, transient: TransientState::default() }
     }
 }
 
-impl From<Holds> for Stored {
-    fn from(Holds { held, released, unwatched, restores, local: _ }: Holds) -> Self {
+impl From<Holds> for StoredHolds {
+    fn from(Holds { held, released, unwatched, restores, transient: _ }: Holds) -> Self {
         let held = held.into_iter().map(|((scope, kind), Hold { keys, checksum, until, reason })| StoredHold {
             scope,
             kind: kind.into(),

@@ -1,4 +1,4 @@
-//! Findings about the settings `clients`.
+//! Findings about the `clients` settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use mcdns_model::{
 use super::Inspector;
 
 impl Inspector<'_> {
-    /// Returns warnings about the settings `clients`.
+    /// Returns warnings about the `clients` settings.
     pub fn diagnose_clients(&self, options: &ClientOptions) -> Vec<Diagnostic> {
         [self.diagnose_networks(options), self.diagnose_regions(options)].concat()
     }

@@ -10,14 +10,14 @@ use mcdns_model::{
 use super::Inspector;
 
 impl Inspector<'_> {
-    /// Says which import gives a name in the default view.
+    /// Describes the ServiceImport that defines a name in the default cluster.
     pub(crate) fn import_at(&self, name: &OwnerName) -> Option<String> {
         let cluster = &self.facts.cluster_set()?.cluster;
         let (import, _) = self.layer.context().imported_by_default(name)?;
         Some(format!("ServiceImport {import} in {cluster}"))
     }
 
-    /// Says what else there is to know about a name below `svc` in the zone of the cluster set.
+    /// Returns hints on how the answer for a name in the cluster set's zone differs between clusters.
     pub(super) fn cluster_set_hints(&self, name: &OwnerName) -> Vec<String> {
         let Some(options) = self.facts.cluster_set().filter(|options| name.is_at_or_below(&options.zone)) else {
             return Vec::new();
@@ -26,7 +26,7 @@ impl Inspector<'_> {
         let Some(import) = options.import_of(name) else { return hints };
         let (context, default) = (self.layer.context(), &options.cluster);
         let rrsets = |cluster| context.imported(cluster, name).map(|(_, rrsets)| rrsets);
-        if rrsets(default).is_none() && self.facts.has_default_view() {
+        if rrsets(default).is_none() && self.facts.has_default_imports() {
             hints.push(format!("no ServiceImport {import} gives this name in {default}, whose view is the default"));
         }
         for cluster in self.facts.clusters().states.keys().filter(|cluster| *cluster != default) {
@@ -52,7 +52,7 @@ impl Inspector<'_> {
         refused.chain(self.cluster_set_fault()).collect()
     }
 
-    /// Says why the default view is not served.
+    /// Says why the ServiceImports of the default cluster are not served.
     fn cluster_set_fault(&self) -> Option<Diagnostic> {
         let ClusterSetOptions { zone, cluster } = self.facts.cluster_set()?;
         // The host may not have been read yet.
@@ -64,7 +64,7 @@ impl Inspector<'_> {
         } else if !self.facts.clusters().states.contains_key(cluster) {
             let why = format!("no cluster is named `{}`", shorten(cluster));
             (Reason::NoSuchCluster, "cluster", why, "`mcdns clusters` lists the clusters")
-        } else if self.facts.has_default_view() {
+        } else if self.facts.has_default_imports() {
             return None;
         } else {
             let why = format!("the ServiceImports of cluster {cluster} have not been read");

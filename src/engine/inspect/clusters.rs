@@ -29,7 +29,7 @@ impl Inspector<'_> {
             self.layer.model().workloads().flat_map(Workload::reported).map(|(name, _)| name).collect();
         for (name, state) in &self.facts.clusters().states {
             let unread = self.unread_records(name, state, reported.contains(name));
-            // Where an API server cannot be read, neither can the labels of its nodes.
+            // If the member has not been read, its Node labels are unknown rather than missing.
             let knows_nodes = unread.is_none() || is_from_file(state);
             let missing = state.locality.missing().into_iter().filter(|_| knows_nodes);
             let own = [

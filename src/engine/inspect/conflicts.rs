@@ -11,18 +11,18 @@ use mcdns_model::{
 
 use super::{Inspector, findings::origin_of};
 use crate::{
-    layer::{Claimant, Holder, Wanted},
+    layer::{Claimant, SlotOwner, WantedContent},
     store::SharedHost,
 };
 
 impl Inspector<'_> {
-    /// Names that a record claims but another one has.
+    /// Returns findings about names that a record claims but does not get.
     pub(super) fn conflict_findings(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
         let contested = self.layer.claims().contested();
         for name in &contested {
             for loser in self.layer.claimants(name) {
-                if let Some(winner) = self.taken_by(loser, name) {
+                if let Some(winner) = self.conflicting_owner(loser, name) {
                     let key = loser.key();
                     let origin = origin_of(self.facts.record_object(&key));
                     findings.push(self.conflict_finding(&key, name, &winner).at_origin(origin).with_subject(&key));
@@ -42,7 +42,8 @@ impl Inspector<'_> {
         }
         for state in self.layer.records().values() {
             let left_out = |name: &OwnerName| {
-                let zone = self.layer.zones().zone_of(name).map(|index| &self.layer.zones().list[index]);
+                let zones = self.layer.zones();
+                let zone = zones.zone_of(name).map(|index| &zones.list[index]);
                 zone.is_some_and(|zone| zone.refuses(name, false).is_some())
             };
             let reserved =
@@ -76,9 +77,12 @@ impl Inspector<'_> {
         if let Some(shared) = self.layer.model().shared_host_of(key).filter(|shared| shared.lead == *winner) {
             return unused_addresses(key, name, shared);
         }
-        let is_dark = self.addresses_at(winner, name).is_empty() && !self.addresses_at(key, name).is_empty();
-        let consequence =
-            if is_dark { ", which has no addresses there, so those of this object are not served either" } else { "" };
+        let hides_addresses = self.addresses_at(winner, name).is_empty() && !self.addresses_at(key, name).is_empty();
+        let consequence = if hides_addresses {
+            ", which has no addresses there, so those of this object are not served either"
+        } else {
+            ""
+        };
         lost(Reason::NameClaimed, consequence).help(if rules(winner).is_some_and(|rules| !rules.yields) {
             "a record object takes precedence over a discovered name; delete it, or use another name"
         } else if winner.name.namespace == key.name.namespace {
@@ -101,18 +105,18 @@ impl Inspector<'_> {
 
     fn addresses_at(&self, key: &RecordId, name: &OwnerName) -> BTreeSet<&[u8]> {
         match self.layer.records().get(key).and_then(|state| state.wanted(name)) {
-            Some(Wanted::Addresses(rrsets)) => {
+            Some(WantedContent::Addresses(rrsets)) => {
                 rrsets.iter().flat_map(|rrset| rrset.data().iter().map(|data| &data[..])).collect()
             }
             _ => BTreeSet::new(),
         }
     }
 
-    /// Who has a name instead of `claimant`, as text for people; none if `claimant` loses nothing.
-    pub(super) fn taken_by(&self, claimant: &Claimant, name: &OwnerName) -> Option<String> {
+    /// Describes the object that has a name instead of `claimant`; `None` if `claimant` loses nothing.
+    pub(super) fn conflicting_owner(&self, claimant: &Claimant, name: &OwnerName) -> Option<String> {
         let layer = self.layer;
         if layer.is_reserved(name) {
-            return Some(Holder::Zone.to_string());
+            return Some(SlotOwner::Zone.to_string());
         }
         let winner = layer.winner(name)?.claimant().clone();
         (winner != *claimant && self.layer.is_present(&claimant.key()) && !self.shares(claimant, &winner, name))
@@ -124,9 +128,9 @@ impl Inspector<'_> {
         let Some(state) = self.layer.records().get(key) else { return Vec::new() };
         let mut taken = Vec::new();
         for claim in state.claims() {
-            let beneath = self.layer.claims().beneath(&claim.name).filter(|_| claim.family);
+            let beneath = self.layer.claims().level_names(&claim.name).filter(|_| claim.family);
             for name in std::iter::once(&claim.name).chain(beneath) {
-                taken.extend(self.taken_by(&state.claimant, name).map(|winner| (name.clone(), winner)));
+                taken.extend(self.conflicting_owner(&state.claimant, name).map(|winner| (name.clone(), winner)));
             }
         }
         taken.sort();
@@ -135,7 +139,7 @@ impl Inspector<'_> {
     }
 }
 
-/// The finding of a member of a shared host that has addresses which the host lacks.
+/// Returns the finding for a record that shares a host, but has addresses that are not published there.
 fn unused_addresses(key: &RecordId, name: &OwnerName, shared: &SharedHost) -> Diagnostic {
     let clusters: Vec<&str> = shared.members.get(key).into_iter().flatten().map(|one| &**one).collect();
     let message = format!("{name} is shared, and does not get the addresses of this object in {}", clusters.join(", "));

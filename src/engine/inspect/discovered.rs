@@ -10,11 +10,11 @@ use mcdns_model::{
 
 use super::Inspector;
 
-/// The most lines that [`Engine::discovery_hints`] returns about single objects.
+/// The most lines that [`Inspector::discovery_hints`] returns about single objects.
 const MAX_HINTS: usize = 10;
 
 impl Inspector<'_> {
-    /// Returns the workload whose DNSEndpoint stands in for it at a name.
+    /// Returns the unread workload whose last written DNSEndpoint supplies a name.
     pub(super) fn stand_in_at(&self, name: &OwnerName) -> Option<WorkloadRef> {
         let (text, mut all) = (name.to_string(), self.layer.model().stand_ins());
         all.find(|(_, entries)| entries.iter().any(|entry| entry.rrset.owner == text)).map(|(workload, _)| workload)

@@ -1,9 +1,8 @@
-//! Conditions for the statuses of Domains and KubeFedClusters.
+//! Conditions for the statuses of Domains.
 //!
-//! A Domain is *Ready* when its zone is served under its own name: it is neither outside the system namespace, nor
-//! without a usable `domain`, nor behind an older Domain of the same apex. It is *Held* while a bulk loss of objects in
-//! the host is held (`hold/`): an annotation on any Domain of the system namespace releases that, so every Domain has
-//! the condition. The KubeFedCluster has it for losses in a member.
+//! A Domain is *Ready* if it is in the system namespace and has a valid `domain`. It is *Held* while the deletion guard
+//! holds a mass deletion in the host. An annotation on any Domain of the system namespace releases that hold, so each
+//! of them has the condition. Holds in a member appear on its KubeFedCluster instead.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,17 +15,17 @@ use super::Inspector;
 use crate::condition::RecordCondition;
 
 impl<'a> Inspector<'a> {
-    /// Conditions of every known Domain: `Ready`, and `Held` if a loss in the host is held.
+    /// Returns the conditions of every known Domain: `Ready`, and `Held` if a deletion in the host is held.
     pub fn domain_statuses(&self) -> BTreeMap<NamespacedName, (&'a Arc<Object>, Vec<RecordCondition>)> {
-        let wrong: BTreeMap<&ObjectKey, &Diagnostic> =
+        let faults: BTreeMap<&ObjectKey, &Diagnostic> =
             self.layer.zones().findings.iter().filter_map(|one| domain_fault(one)).collect();
         let mut conditions = BTreeMap::new();
         for (key, object) in &self.layer.model().domains {
             let Resource::Domain(fact) = &object.resource else { continue };
-            let about = ObjectKey::host(ResourceKind::Domain, &key.namespace, &key.name);
-            let mut own = vec![ready(&fact.domain, wrong.get(&about).copied())];
+            let subject = ObjectKey::host(ResourceKind::Domain, &key.namespace, &key.name);
+            let mut own = vec![ready(&fact.domain, faults.get(&subject).copied())];
             if key.namespace == self.facts.options().system_namespace {
-                own.extend(self.guard.domain_condition(&about));
+                own.extend(self.guard.domain_condition(&subject));
             }
             conditions.insert(key.clone(), (object, own));
         }
@@ -34,17 +33,17 @@ impl<'a> Inspector<'a> {
     }
 }
 
-/// The Domain that a finding keeps from being served under its own name, or with its own rules.
+/// Returns a finding with the key of its Domain, if it belongs in that Domain's `Ready` condition.
 fn domain_fault(finding: &Diagnostic) -> Option<(&ObjectKey, &Diagnostic)> {
-    let counts = matches!(
+    let is_relevant = matches!(
         finding.code,
         FindingCode::DomainNamespace | FindingCode::DomainName | FindingCode::DomainShared | FindingCode::WrongObject
     );
-    finding.key().filter(|_| counts).map(|key| (key, finding))
+    finding.key().filter(|_| is_relevant).map(|key| (key, finding))
 }
 
-fn ready(domain: &str, wrong: Option<&Diagnostic>) -> RecordCondition {
-    let (reason, message) = match wrong {
+fn ready(domain: &str, fault: Option<&Diagnostic>) -> RecordCondition {
+    let (reason, message) = match fault {
         None => ("Served", format!("the zone {domain} is served")),
         Some(finding) => {
             let reason = match finding.code {
@@ -61,6 +60,6 @@ fn ready(domain: &str, wrong: Option<&Diagnostic>) -> RecordCondition {
     };
     // The names of a younger Domain with the same apex, or of one with invalid rules, are served all the same.
     let served =
-        wrong.is_none_or(|finding| matches!(finding.code, FindingCode::DomainShared | FindingCode::WrongObject));
+        fault.is_none_or(|finding| matches!(finding.code, FindingCode::DomainShared | FindingCode::WrongObject));
     RecordCondition { condition_type: "Ready", status: served, reason, message }
 }

@@ -64,7 +64,7 @@ impl Inspector<'_> {
             return self.traffic.next_status(self.layers.drain_inputs(self.facts), state, Some(now));
         };
         let mut facts = DrainFacts { confirmation: confirmation.map(|one| (one, now)), ..state.facts() };
-        // A site that is cut off finds no healthy destination. Its pause would later restart the move at all sites.
+        // A partitioned site finds no healthy destination. If it paused, the move would later restart at all sites.
         facts.any_moves |= current.phase.is_withdrawn();
         Some(state.spec.advance(current.observed_generation, Some(current), &facts, now))
     }
@@ -94,9 +94,10 @@ impl Inspector<'_> {
                 .collect();
             if matches!(state.phase(), Some(DrainPhase::Paused | DrainPhase::Blocked)) {
                 let finding = Diagnostic::new(Reason::DrainBlocked, drained(state, state.status.as_ref()).message);
-                own.push(
-                    finding.help("give these names a healthy pool elsewhere for each address family, or cordon the cluster to empty them"),
-                );
+                own.push(finding.help(
+                    "give these names a healthy pool elsewhere for each address family, or cordon \
+                     the cluster to empty them",
+                ));
             }
             let origin = state.object.as_ref().and_then(|object| object.origin.as_ref());
             let subject = ObjectKey::host(ResourceKind::Drain, namespace, &state.name);

@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 use super::Inspector;
 use crate::{
     adapters::{NameTemplate, Workload},
-    layer::{Claimant, Computed, Wanted, Winner},
+    layer::{Claimant, ComputedRecord, WantedContent, Winner},
     options::EmptyLevels,
     traffic::Coverage,
 };
@@ -75,9 +75,9 @@ pub struct ClusterExplanation {
 }
 
 /// A delegation or a DNAME in static records, which answers for all names below it.
-struct Cut {
+struct ZoneCut {
     owner: OwnerName,
-    /// With its article.
+    /// `a delegation` or `a DNAME`.
     what: &'static str,
     /// What it does to queries.
     why: String,
@@ -85,7 +85,7 @@ struct Cut {
 
 /// The role of a name in a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Role {
+enum NameRole {
     Global,
     Region(String),
     AvailabilityZone(String, String),
@@ -99,8 +99,8 @@ impl Inspector<'_> {
         self.explain_with(name, None)
     }
 
-    /// Like [`Engine::explain`], for an engine whose objects in members were inferred from the statuses of the records.
-    /// The conditions in those statuses replace the computed ones.
+    /// Like [`Inspector::explain`], for an engine whose objects in members were inferred from the statuses of the
+    /// records. The conditions in those statuses replace the computed ones.
     pub fn explain_from_statuses(&self, name: &OwnerName, conditions: &WrittenConditions) -> Explanation {
         self.explain_with(name, Some(conditions))
     }
@@ -115,7 +115,7 @@ impl Inspector<'_> {
             Some(format!("{record} comes from site {}", self.facts.record_object(&record)?.site()?))
         }));
         let discovered = self.discovery_hints(name);
-        // They repeat some hints, with help.
+        // Discovery hints repeat some of the others and add help, so drop the shorter versions.
         explanation.hints.retain(|hint| !discovered.iter().any(|other| other.starts_with(hint)));
         explanation.hints.splice(0..0, discovered);
         explanation.hints.extend(self.sharers(name).map(|key| format!("{key} shares this name")));
@@ -126,7 +126,8 @@ impl Inspector<'_> {
     }
 
     fn explain_name(&self, name: &OwnerName, written: Option<&WrittenConditions>) -> Explanation {
-        let zone = self.layer.zones().zone_of(name).map(|index| &self.layer.zones().list[index]);
+        let zones = self.layer.zones();
+        let zone = zones.zone_of(name).map(|index| &zones.list[index]);
         let layer = self.layer;
         let winner = layer
             .winner(name)
@@ -142,7 +143,7 @@ impl Inspector<'_> {
             hints: Vec::new(),
         };
         let Some(zone) = zone else {
-            let records = self.records_called(&name.to_string());
+            let records = self.hints_for_record_name(&name.to_string());
             explanation.verdict = match &winner {
                 Some(winner) => {
                     format!(
@@ -210,7 +211,7 @@ impl Inspector<'_> {
     }
 
     /// The delegation or DNAME that answers for the name.
-    fn cut_over(&self, name: &OwnerName) -> Option<Cut> {
+    fn cut_over(&self, name: &OwnerName) -> Option<ZoneCut> {
         let found = |zone: &AuthoritativeZone, asked: &QueryName, apex| match zone.lookup(asked, apex, RecordType::A) {
             Outcome::Referral { cut, servers } => Some((cut, servers.to_rrset())),
             Outcome::Redirect { owner, dname } => Some((owner, dname.to_rrset())),
@@ -225,7 +226,7 @@ impl Inspector<'_> {
         } else {
             ("a delegation", format!("{owner} is delegated to {targets}, so queries get a referral"))
         };
-        Some(Cut { owner, what, why })
+        Some(ZoneCut { owner, what, why })
     }
 
     /// True if queries for the name are answered with NOERROR.
@@ -242,7 +243,7 @@ impl Inspector<'_> {
         std::iter::successors(Some(name.clone()), OwnerName::parent).nth(encloser)?.child(b"*").ok()
     }
 
-    /// Asks the zone that answers for a name, as a query does.
+    /// Finds the zone that would answer a query for a name, and calls `ask` with it.
     fn in_zone<T>(&self, name: &OwnerName, ask: impl FnOnce(&AuthoritativeZone, &QueryName, usize) -> T) -> Option<T> {
         let mut asked = QueryName::new();
         asked.read(name.as_wire())?;
@@ -254,16 +255,16 @@ impl Inspector<'_> {
     /// record with the most such names. Empty if no record has all three.
     pub fn example_names(&self) -> Vec<(&'static str, OwnerName)> {
         let services = self.layer.records().iter().filter(|(_, state)| state.global.is_some());
-        // The first of those that have equally many.
+        // Reversed, so that the first record wins a tie.
         let best = services.rev().max_by_key(|(_, state)| state.names_with_addresses().count());
         let Some((key, state)) = best else { return Vec::new() };
         let mut found = BTreeMap::new();
         for name in state.names_with_addresses() {
             let level = match self.role(name, key) {
-                Role::Global => (0, "global"),
-                Role::Region(_) => (1, "region"),
-                Role::AvailabilityZone(..) => (2, "availability zone"),
-                Role::Prefix | Role::Host => continue,
+                NameRole::Global => (0, "global"),
+                NameRole::Region(_) => (1, "region"),
+                NameRole::AvailabilityZone(..) => (2, "availability zone"),
+                NameRole::Prefix | NameRole::Host => continue,
             };
             found.entry(level).or_insert(name);
         }
@@ -281,11 +282,11 @@ impl Inspector<'_> {
         losers.filter(|key| self.layer.is_present(key) && !sharers.contains(key)).map(|key| key.to_string()).collect()
     }
 
-    /// The records that neither have a name nor conflict at it.
+    /// Returns the records that share a name with its owner without a conflict.
     fn sharers(&self, name: &OwnerName) -> impl Iterator<Item = RecordId> {
         let winner = self.owner_of(name);
         let unopposed =
-            self.layer.claimants(name).into_iter().filter(|claimant| self.taken_by(claimant, name).is_none());
+            self.layer.claimants(name).into_iter().filter(|claimant| self.conflicting_owner(claimant, name).is_none());
         unopposed.map(Claimant::key).filter(move |key| self.layer.is_present(key) && Some(key) != winner.as_ref())
     }
 
@@ -327,19 +328,23 @@ impl Inspector<'_> {
                     used => format!("addresses of {used} of {located} pools"),
                 }
             }
-            Some(Wanted::Addresses(_)) => {
+            Some(WantedContent::Addresses(_)) => {
                 let used = clusters.iter().filter(|one| one.used).count();
                 format!("addresses of {used} of {} clusters", clusters.len())
             }
-            Some(Wanted::Climb(_)) => "empty, falls back by CNAME to the level above".to_owned(),
-            Some(Wanted::Prefix(_)) if self.layer.holds_global(claimant) => "CNAME to the global name".to_owned(),
-            Some(Wanted::Prefix(_)) => "nothing, because the record has no addresses at its global name".to_owned(),
-            None if role != Role::Global && state.is_some_and(|state| state.climb.is_some()) => {
+            Some(WantedContent::Fallback(_)) => "empty, falls back by CNAME to the level above".to_owned(),
+            Some(WantedContent::Prefix(_)) if self.layer.holds_global(claimant) => {
+                "CNAME to the global name".to_owned()
+            }
+            Some(WantedContent::Prefix(_)) => {
+                "nothing, because the record has no addresses at its global name".to_owned()
+            }
+            None if role != NameRole::Global && state.is_some_and(|state| state.fallback_ttl.is_some()) => {
                 "empty, falls back by CNAME to the level above".to_owned()
             }
             None => {
                 let elsewhere = state.is_some_and(|state| state.names_with_addresses().next().is_some());
-                let is_level = matches!(role, Role::Region(_) | Role::AvailabilityZone(..));
+                let is_level = matches!(role, NameRole::Region(_) | NameRole::AvailabilityZone(..));
                 let nothing = if is_level && elsewhere && self.facts.options().empty_levels == EmptyLevels::Omit {
                     "nothing: no cluster at this level has a usable target, and emptyLevels: omit leaves it out"
                 } else {
@@ -369,7 +374,7 @@ impl Inspector<'_> {
         let name = if layer.winner(name).is_some() { name.clone() } else { self.wildcard_over(name)? };
         let key = layer.winner(&name)?.claimant().key();
         let role = self.role(&name, &key);
-        let name = if role == Role::Prefix { self.layer.records().get(&key)?.global.clone()? } else { name };
+        let name = if role == NameRole::Prefix { self.layer.records().get(&key)?.global.clone()? } else { name };
         let coverage = role.coverage(&name);
         Some((key, name, coverage))
     }
@@ -385,7 +390,7 @@ impl Inspector<'_> {
         one: &Contribution,
         coverage: &Coverage,
         key: &RecordId,
-        computed: &Computed,
+        computed: &ComputedRecord,
         is_inferred: bool,
     ) -> ClusterExplanation {
         let locality = self.facts.clusters().states.get(&one.cluster).map(|state| &state.locality);
@@ -463,16 +468,16 @@ impl Inspector<'_> {
         }
     }
 
-    fn role(&self, name: &OwnerName, key: &RecordId) -> Role {
+    fn role(&self, name: &OwnerName, key: &RecordId) -> NameRole {
         let state = self.layer.records().get(key);
         let Some(global) = state.and_then(|state| state.global.as_ref()) else {
-            return if self.name_template(key).is_none() { Role::Host } else { Role::Prefix };
+            return if self.name_template(key).is_none() { NameRole::Host } else { NameRole::Prefix };
         };
         if name == global {
-            return Role::Global;
+            return NameRole::Global;
         }
         if !self.layer.context().globals_above(name).contains(global) {
-            return Role::Prefix;
+            return NameRole::Prefix;
         }
         // The labels between the record's own and the apex: one for a region, two for an availability zone.
         let own = global.labels().zip(name.labels()).take_while(|(a, b)| a == b).count();
@@ -480,14 +485,14 @@ impl Inspector<'_> {
         let labels: Vec<String> =
             name.labels().skip(own).take(added).map(|label| String::from_utf8_lossy(label).into_owned()).collect();
         match &labels[..] {
-            [availability_zone, region] => Role::AvailabilityZone(availability_zone.clone(), region.clone()),
-            [region] => Role::Region(region.clone()),
-            _ => Role::Prefix,
+            [availability_zone, region] => NameRole::AvailabilityZone(availability_zone.clone(), region.clone()),
+            [region] => NameRole::Region(region.clone()),
+            _ => NameRole::Prefix,
         }
     }
 }
 
-impl Role {
+impl NameRole {
     /// Returns which pools belong at `name`, which has this role. Explanations do not follow a level's `above`.
     fn coverage(&self, name: &OwnerName) -> Coverage {
         let level = |region: &str, label: Option<&str>| Coverage::Level {
@@ -504,7 +509,7 @@ impl Role {
     }
 }
 
-impl std::fmt::Display for Role {
+impl std::fmt::Display for NameRole {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Global => f.write_str("global level"),

@@ -84,7 +84,7 @@ pub struct AddressExplanation {
     pub votes: Vec<Vote>,
 }
 
-/// The numbers of policies, and of their records in this server's view. A record counts once, in its worst state.
+/// The numbers of policies, and of their records by health at this server. A record counts once, in its worst state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TrafficCounts {
@@ -101,8 +101,8 @@ pub struct TrafficCounts {
 }
 
 /// An evaluation as it applies to one name.
-struct Subject<'a> {
-    engine: &'a Inspector<'a>,
+struct EvaluationAtName<'a> {
+    inspector: &'a Inspector<'a>,
     evaluation: &'a Evaluation,
     coverage: &'a Coverage,
     shares: Vec<PoolShare>,
@@ -123,7 +123,7 @@ impl Inspector<'_> {
         let mut counts =
             TrafficCounts { policies: self.traffic.policy_names().count() as u64, ..TrafficCounts::default() };
         for tracked in self.layer.tracked().values() {
-            let count = match tracked.health() {
+            let count = match tracked.state() {
                 RecordHealthState::FailedOpen => &mut counts.failed_open,
                 RecordHealthState::FailedOver => &mut counts.failed_over,
                 RecordHealthState::TargetsFailing => &mut counts.targets_failing,
@@ -148,8 +148,9 @@ impl Inspector<'_> {
         let steered = self.layer.snapshot().steering().get(&name);
         let steered = steered.map(|all| cluster.and_then(|cluster| all.by_cluster.get(cluster)).unwrap_or(all));
         let shares = steered.map(|steered| explain_steering(steered, clients, client)).unwrap_or_default();
-        let general = Subject { engine: self, evaluation: &evaluation, coverage: &coverage, shares: Vec::new() };
-        let subject = Subject { evaluation: own.unwrap_or(&evaluation), shares, ..general };
+        let general =
+            EvaluationAtName { inspector: self, evaluation: &evaluation, coverage: &coverage, shares: Vec::new() };
+        let subject = EvaluationAtName { evaluation: own.unwrap_or(&evaluation), shares, ..general };
         Some(TrafficExplanation {
             policy: evaluation.source.as_ref().map(ToString::to_string),
             policy_site: evaluation
@@ -187,7 +188,7 @@ impl Evaluation {
     }
 }
 
-impl Subject<'_> {
+impl EvaluationAtName<'_> {
     fn pools(&self) -> impl Iterator<Item = (usize, &Pool)> {
         let (all, answering) = (self.evaluation.pools.iter().enumerate(), self.evaluation.answering(self.coverage));
         all.filter(move |(_, pool)| self.coverage.includes(pool) || answering.contains(&pool.name))
@@ -205,7 +206,7 @@ impl Subject<'_> {
     /// Says which policy for the clients of a cluster applies, if the record has any.
     fn client_step(&self, record: &RecordId) -> Option<StepExplanation> {
         let all: Vec<&str> =
-            self.engine.layer.context().evaluator().client_policies(record).map(|(_, one)| &*one.source).collect();
+            self.inspector.layer.context().evaluator().client_policies(record).map(|(_, one)| &*one.source).collect();
         let all = Some(all.join(", ")).filter(|all| !all.is_empty())?;
         let summary = match &self.evaluation.client_policy {
             Some(policy) => format!("{} applies to this client", policy.source),
@@ -277,8 +278,8 @@ impl Subject<'_> {
         let Some(check) = &self.evaluation.check else { return "not configured".to_owned() };
         let path = if matches!(check.protocol, Protocol::Http | Protocol::Https) { &*check.path } else { "" };
         let is_probed =
-            self.evaluation.probes().iter().any(|probe| self.engine.traffic.probes().result(probe).is_some());
-        let state = match (is_probed, self.evaluation.view.addresses.values().any(|verdict| verdict.is_decided())) {
+            self.evaluation.probes().iter().any(|probe| self.inspector.traffic.probes().result(probe).is_some());
+        let state = match (is_probed, self.evaluation.health.addresses.values().any(|verdict| verdict.is_decided())) {
             (true, _) => "",
             (false, true) => "; nothing was probed here, so the verdicts are the last known ones",
             (false, false) => "; nothing was probed, so no address is removed",
@@ -295,7 +296,7 @@ impl Subject<'_> {
     }
 
     fn drains(&self, record: &RecordId) -> String {
-        let drains = self.engine.traffic.drains().applying(record, self.engine.layer.model()).into_iter();
+        let drains = self.inspector.traffic.drains().applying(record, self.inspector.layer.model()).into_iter();
         let drains = drains.filter_map(|drain| {
             let (_, effect) = self.evaluation.effects.iter().find(|(name, _)| *name == drain.name)?;
             let (name, cluster) = (&drain.name, &drain.spec.cluster);
@@ -354,8 +355,8 @@ impl Subject<'_> {
     fn explain_address(&self, pool: &Pool, address: IpAddr) -> AddressExplanation {
         let unchecked = AddressExplanation { address, verdict: None, reason: String::new(), votes: Vec::new() };
         let Some(probe) = self.evaluation.probe(address) else { return unchecked };
-        let traffic = self.engine.traffic;
-        let verdict = if pool.is_probed() { self.evaluation.view.verdict(address) } else { AddressVerdict::Unknown };
+        let traffic = self.inspector.traffic;
+        let verdict = if pool.is_probed() { self.evaluation.health.verdict(address) } else { AddressVerdict::Unknown };
         let (reason, votes) =
             match (traffic.options().limits.refusal(probe.key.socket_address()), traffic.probes().result(&probe)) {
                 (Some(refusal), _) => (refusal.to_owned(), Vec::new()),
@@ -373,8 +374,9 @@ impl Subject<'_> {
 
     fn differences(&self) -> Vec<String> {
         let addresses = |decision: &Decision| -> BTreeSet<(&ClusterName, IpAddr)> {
-            let left = self.evaluation.pools_at(decision, self.coverage).into_iter();
-            left.flat_map(|one| one.decided.addresses.iter().map(move |address| (one.index, *address)))
+            let remaining = self.evaluation.pools_at(decision, self.coverage).into_iter();
+            remaining
+                .flat_map(|one| one.decided.addresses.iter().map(move |address| (one.index, *address)))
                 .map(|(index, address)| (&self.evaluation.pools[index].name, address))
                 .collect()
         };

@@ -47,7 +47,7 @@ impl Inspector<'_> {
         findings
     }
 
-    /// Returns the findings that depend on who has which name.
+    /// Returns the findings that depend on which object owns each name.
     fn name_findings(&self) -> Vec<Diagnostic> {
         let mut findings = self.name_server_findings();
         findings.extend(self.conflict_findings());
@@ -80,7 +80,8 @@ impl Inspector<'_> {
         findings
     }
 
-    /// Name servers of Domains that are in a zone of ours but have no address there, so that nobody finds the zone.
+    /// Reports name servers of Domains that are in a served zone but have no address there. Resolvers cannot reach
+    /// them.
     fn name_server_findings(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
         let layer = self.layer;
@@ -99,7 +100,7 @@ impl Inspector<'_> {
                 let help = if server.name.is_at_or_below(&zone.apex) {
                     "write the server's IP address there, or set serve.advertise".to_owned()
                 } else {
-                    // The advertised addresses are those of servers inside the zone itself.
+                    // `serve.advertise` applies only to name servers inside the zone that they serve.
                     format!(
                         "give it an address in {}, or write its IP address there",
                         self.layer.zones().list[holder].apex

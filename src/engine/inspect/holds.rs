@@ -17,7 +17,7 @@ impl Inspector<'_> {
         self.guard.shared_holds(self, self.ranked_objects())
     }
 
-    /// The objects of the host whose age decides something.
+    /// Returns the objects of the host whose age decides a conflict.
     fn ranked_objects(&self) -> Vec<ObjectKey> {
         let contested = self.layer.claims().contested();
         let records: BTreeSet<_> =
@@ -25,14 +25,8 @@ impl Inspector<'_> {
         let mut keys: Vec<ObjectKey> = self.layer.foreign().sharing_names().collect();
         for record in records {
             keys.extend(record.object_key());
-            keys.extend(
-                self.layer
-                    .model()
-                    .workload(&record)
-                    .into_iter()
-                    .flat_map(Workload::stored_exports)
-                    .map(|one| one.key.clone()),
-            );
+            let workload = self.layer.model().workload(&record);
+            keys.extend(workload.into_iter().flat_map(Workload::stored_exports).map(|one| one.key.clone()));
         }
         let domains =
             self.layer.zones().list.iter().filter(|zone| zone.domains.len() > 1).flat_map(|zone| &zone.domains);

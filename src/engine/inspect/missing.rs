@@ -7,7 +7,7 @@ use super::Inspector;
 use crate::layer::RecordState;
 
 impl Inspector<'_> {
-    /// The zones that there are, and the Domains that do not make the zone that they name.
+    /// Lists the served zones, and the Domains that are invalid or in the wrong namespace.
     pub(super) fn zones_hint(&self) -> Vec<String> {
         let apexes: Vec<String> = self.layer.zones().list.iter().map(|zone| zone.apex.to_string()).collect();
         let zones = match &apexes[..] {
@@ -23,14 +23,14 @@ impl Inspector<'_> {
         std::iter::once(zones).chain(faults).take(10).collect()
     }
 
-    /// For who asks for `namespace/name` of a record: its names, or why it has none.
-    pub(super) fn records_called(&self, text: &str) -> Vec<String> {
-        let is_called = |key: &RecordId| key.name.to_string().eq_ignore_ascii_case(text);
-        let called = self.layer.records().iter().filter(|(key, _)| is_called(key));
+    /// If `text` is the `namespace/name` of a record, lists its DNS names or says why it has none.
+    pub(super) fn hints_for_record_name(&self, text: &str) -> Vec<String> {
+        let has_name = |key: &RecordId| key.name.to_string().eq_ignore_ascii_case(text);
+        let called = self.layer.records().iter().filter(|(key, _)| has_name(key));
         called.flat_map(|(key, state)| self.record_hints(key, state)).collect()
     }
 
-    /// What is wrong with a record, and the names that it gives.
+    /// Lists the findings about a record and the DNS names that it defines.
     fn record_hints(&self, key: &RecordId, state: &RecordState) -> Vec<String> {
         let causes = self.findings_of(state, false).into_iter().map(|finding| format!("{key}: {}", finding.message));
         let levels = state.global.iter().map(|global| format!("{key} defines {global} and its levels"));
@@ -40,7 +40,7 @@ impl Inspector<'_> {
 
     /// Similar names that may have been meant, and findings that may be the cause.
     pub(super) fn missing_hints(&self, name: &OwnerName) -> Vec<String> {
-        // The likeliest first.
+        // Grouped by relevance, the most relevant first.
         let mut hints: [Vec<String>; 3] = Default::default();
         let text = name.to_string();
         let label = |index| name.labels().nth(index).map(String::from_utf8_lossy).unwrap_or_default();
@@ -50,7 +50,7 @@ impl Inspector<'_> {
             let same_name = *key.name.name == *first;
             let same_namespace = *key.name.namespace == *second && self.name_template(key).is_some();
             if key.host().is_some_and(|host| **host == *text) {
-                // See `discovery_hints`.
+                // `discovery_hints` covers this record.
                 continue;
             }
             let is_named = state.findings.iter().flat_map(|one| &one.dns_name).any(|other| other.contains(&text));

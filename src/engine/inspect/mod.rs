@@ -47,7 +47,7 @@ use crate::{
 
 /// Describes the records and names of one view, or of all views together.
 ///
-/// It gives neither a snapshot nor names to publish; only a [`ServedView`] does.
+/// It gives neither a snapshot nor names to publish; only a [`crate::ServedView`] does.
 #[derive(Debug, Clone, Copy)]
 pub struct Inspector<'a> {
     pub(crate) facts: &'a Facts,
@@ -100,7 +100,7 @@ impl<'a> Inspector<'a> {
         self.each_view().chain(self.views().is_empty().then_some(self))
     }
 
-    /// Returns the part of an update that has this engine's names.
+    /// Returns the part of an update that has the names of the described view.
     pub fn own_part<'u>(&self, update: &'u Update) -> &'u Update {
         let name = self.view().map(|view| &view.name);
         update.views.iter().find(|part| part.view.as_ref() == name).unwrap_or(update)

@@ -16,15 +16,18 @@ use mcdns_model::{
 use super::Inspector;
 use crate::{
     condition::{RecordCondition, condition, summarize},
-    layer::Wanted,
-    traffic::{RecordHealthState, Tracked},
+    layer::WantedContent,
+    traffic::{RecordHealthState, TrackedHealth},
 };
+
+/// The reason of the condition Conflict.
+const CONFLICT: &str = "RecordTaken";
 
 /// The highest TTL that suits a health check, in seconds.
 const MAX_CHECKED_TTL: Ttl = 60;
 
-/// [`Engine::unread_workloads`], listed only if a target is missing.
-type Unread = OnceCell<BTreeSet<RecordId>>;
+/// A cache of [`crate::Facts::unread_workloads`], filled only if a target is missing.
+type UnreadWorkloads = OnceCell<BTreeSet<RecordId>>;
 
 /// What the leader writes in the status of a TrafficPolicy.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,7 +36,7 @@ pub struct PolicyReport {
     pub policy: Arc<Policy>,
     /// Its object, for the generation, the UID and the origin.
     pub object: Arc<Object>,
-    /// This server's views of the records that it governs.
+    /// The health of the records that it governs, according to this server.
     pub status: PolicyStatus,
     /// Accepted, Conflict, Degraded and Healthy.
     pub conditions: Vec<RecordCondition>,
@@ -43,12 +46,12 @@ impl Inspector<'_> {
     /// Returns [`PolicyReport::status`] without computing the conditions.
     pub fn policy_health(&self, name: &NamespacedName) -> Option<PolicyStatus> {
         self.facts.policy(name)?;
-        let health = |engine: &Self| -> Vec<RecordHealth> {
-            let tracked = engine.governed_by(name).into_iter();
-            tracked.map(|(key, one)| RecordHealth { record: key.clone(), view: one.view.clone() }).collect()
+        let health = |inspector: &Self| -> Vec<RecordHealth> {
+            let tracked = inspector.governed_by(name).into_iter();
+            tracked.map(|(key, one)| RecordHealth { record: key.clone(), view: one.health.clone() }).collect()
         };
         let views = self.views().iter().zip(self.each_view());
-        let views = views.map(|(view, engine)| (view.name.clone(), health(&engine))).collect();
+        let views = views.map(|(view, inspector)| (view.name.clone(), health(&inspector))).collect();
         Some(PolicyStatus { records: health(self), views })
     }
 
@@ -65,7 +68,7 @@ impl Inspector<'_> {
         records.filter(|key| self.layer.records().contains_key(key)).collect()
     }
 
-    fn governed_by(&self, name: &NamespacedName) -> BTreeMap<&RecordId, &Tracked> {
+    fn governed_by(&self, name: &NamespacedName) -> BTreeMap<&RecordId, &TrackedHealth> {
         self.records_governed_by(name).iter().filter_map(|key| self.layer.tracked().get_key_value(key)).collect()
     }
 
@@ -73,7 +76,7 @@ impl Inspector<'_> {
     pub fn report_policy(&self, name: &NamespacedName) -> Option<PolicyReport> {
         let (object, policy) = self.facts.policy_with_object(name)?;
         let tracked = self.governed_by(name);
-        let findings = self.findings_of_policy(name, policy, &Unread::new());
+        let findings = self.findings_of_policy(name, policy, &UnreadWorkloads::new());
         let summary = |is_conflict: bool| {
             let matching = findings.iter().filter(|(reason, _)| (*reason == CONFLICT) == is_conflict);
             matching.clone().next().map(|(reason, _)| (*reason, summarize(matching.map(|(_, finding)| finding))))
@@ -82,31 +85,31 @@ impl Inspector<'_> {
             Some((reason, message)) => condition(kind, true, reason, message),
             None => condition(kind, false, reason, message.to_owned()),
         };
-        let engines: Vec<_> = self.each_view().collect();
+        let inspectors: Vec<_> = self.each_view().collect();
         let mut all: Vec<_> = tracked.iter().map(|(key, one)| (self, *key, *one)).collect();
-        for engine in &engines {
-            let own = engine.governed_by(name).into_iter();
-            let worse = own.filter(|(key, one)| tracked.get(key).is_none_or(|union| one.health() < union.health()));
-            all.extend(worse.map(|(key, one)| (engine, key, one)));
+        for inspector in &inspectors {
+            let own = inspector.governed_by(name).into_iter();
+            let worse = own.filter(|(key, one)| tracked.get(key).is_none_or(|union| one.state() < union.state()));
+            all.extend(worse.map(|(key, one)| (inspector, key, one)));
         }
-        let health = all.into_iter().filter_map(|(engine, key, tracked)| {
-            let (state, view) = (tracked.health(), &tracked.view);
+        let health = all.into_iter().filter_map(|(inspector, key, tracked)| {
+            let (state, health) = (tracked.state(), &tracked.health);
             let (reason, message) = match state {
                 RecordHealthState::FailedOpen => {
                     let address = Family::address_noun(tracked.failed_family);
                     ("FailedOpen", format!("no {address} passes, so checks and tiers are ignored"))
                 }
                 RecordHealthState::FailedOver => {
-                    let pools: Vec<&str> = view.active_pools.iter().map(|pool| &**pool).collect();
+                    let pools: Vec<&str> = health.active_pools.iter().map(|pool| &**pool).collect();
                     ("FailedOver", format!("traffic goes to {}", pools.join(", ")))
                 }
                 RecordHealthState::TargetsFailing => (
                     "TargetsFailing",
-                    format!("{} of {} addresses fail", tracked.failing_addresses(), view.addresses.len()),
+                    format!("{} of {} addresses fail", tracked.failing_addresses(), health.addresses.len()),
                 ),
                 RecordHealthState::Healthy => return None,
             };
-            Some((state, reason, engine.with_view_name(format!("{key}: {message}"))))
+            Some((state, reason, inspector.with_view_name(format!("{key}: {message}"))))
         });
         let health: BTreeSet<_> = health.collect();
         let messages: Vec<&str> = health.iter().map(|(.., message)| &**message).collect();
@@ -121,7 +124,7 @@ impl Inspector<'_> {
                     if let Some(why) = self.facts.describe_unknown()
                         && tracked
                             .iter()
-                            .any(|(key, one)| key.workload().is_some() && one.view.active_pools.is_empty()) =>
+                            .any(|(key, one)| key.workload().is_some() && one.health.active_pools.is_empty()) =>
                 {
                     condition("Healthy", false, "PoolsUnknown", why)
                 }
@@ -138,7 +141,7 @@ impl Inspector<'_> {
 
     /// Returns the findings about all policies.
     pub(super) fn policy_findings(&self) -> Vec<Diagnostic> {
-        let (mut findings, unread) = (Vec::new(), Unread::new());
+        let (mut findings, unread) = (Vec::new(), UnreadWorkloads::new());
         for name in self.traffic.policy_names() {
             let Some((object, policy)) = self.facts.policy_with_object(name) else { continue };
             let subject = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
@@ -155,7 +158,7 @@ impl Inspector<'_> {
         policy.spec.health_check.as_ref()?;
         let ttl_of = |record: &RecordId| {
             self.layer.records().get(record)?.wanted.iter().find_map(|(_, wanted)| match wanted {
-                Wanted::Addresses(rrsets) => rrsets.first().map(|rrset| rrset.ttl),
+                WantedContent::Addresses(rrsets) => rrsets.first().map(|rrset| rrset.ttl),
                 _ => None,
             })
         };
@@ -175,7 +178,7 @@ impl Inspector<'_> {
         name: &NamespacedName,
         target: &RecordId,
         field: &str,
-        unread: &Unread,
+        unread: &UnreadWorkloads,
     ) -> Vec<(&'static str, Diagnostic)> {
         let warning =
             |reason: Reason, message: String| Diagnostic::new(reason, message).with_severity(Severity::Warning);
@@ -206,15 +209,15 @@ impl Inspector<'_> {
                 continue;
             }
             // Sharing a host is no conflict, so nothing else would report this.
-            let engines: Vec<_> = self.served().filter(|engine| engine.layer.is_present(record)).collect();
+            let inspectors: Vec<_> = self.served().filter(|inspector| inspector.layer.is_present(record)).collect();
             let claim = state.claims.first().filter(|_| state.rules.shares_names);
-            let mut owners = engines.iter().filter_map(|engine| engine.owner_of(&claim?.name));
+            let mut owners = inspectors.iter().filter_map(|inspector| inspector.owner_of(&claim?.name));
             if let Some(owner) = owners.find(|owner| self.traffic.governing_policy(owner) != Some(name)) {
                 let message = format!("the policy has no effect on {record}, because its name belongs to {owner}");
                 let finding = warning(Reason::PolicyShadowed, message).field(field);
                 findings.push(("NameTaken", finding.help("attach the policy to the object that has the name")));
             }
-            let mut shared = engines.iter().filter_map(|engine| engine.layer.model().shared_host_of(record));
+            let mut shared = inspectors.iter().filter_map(|inspector| inspector.layer.model().shared_host_of(record));
             let foreign = shared.find(|shared| shared.namespace != name.namespace);
             let has_external = self.facts.policy(name).is_some_and(|policy| !policy.spec.external_targets.is_empty());
             if let Some(owner) = foreign.filter(|_| has_external).map(|shared| &shared.namespace) {
@@ -237,7 +240,7 @@ impl Inspector<'_> {
         &self,
         name: &NamespacedName,
         policy: &Policy,
-        unread: &Unread,
+        unread: &UnreadWorkloads,
     ) -> Vec<(&'static str, Diagnostic)> {
         let (targets, policy) = (policy.targets.iter().enumerate(), &policy.spec);
         let mut findings: Vec<_> = targets
@@ -253,11 +256,8 @@ impl Inspector<'_> {
                 let finding = Diagnostic::new(Reason::ExternalTargetShadowed, message).field(field("name"));
                 findings.push(("TargetLeftOut", finding.help("choose another name")));
             }
-            for address in target
-                .addresses
-                .iter()
-                .filter(|one| self.layer.context().evaluator().loopback().usable(**one).is_none())
-            {
+            let loopback = self.layer.context().evaluator().loopback();
+            for address in target.addresses.iter().filter(|one| loopback.usable(**one).is_none()) {
                 let message = format!("{address} is a loopback, unspecified or multicast address");
                 let finding = Diagnostic::new(Reason::UnusableTarget, message).field(field("addresses"));
                 findings.push(("TargetLeftOut", finding.help("use an address that clients can reach")));
@@ -266,6 +266,3 @@ impl Inspector<'_> {
         findings
     }
 }
-
-/// The reason of the condition Conflict.
-const CONFLICT: &str = "RecordTaken";

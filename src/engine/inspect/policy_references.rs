@@ -12,7 +12,7 @@ use mcdns_model::{
 use super::Inspector;
 use crate::adapters::Workload;
 
-/// Most findings of a policy that get a suggestion, each of which visits all pools.
+/// How many findings of a policy get a suggestion. Computing one visits all pools.
 const MAX_SUGGESTIONS: usize = 10;
 
 impl Inspector<'_> {

@@ -43,7 +43,8 @@ impl<'a> Inspector<'a> {
         self.layer.owner_of(name)
     }
 
-    /// The names of a record by zone, without empty levels that are settled.
+    /// Returns the names of a record by zone. A name without addresses is included only if its targets are still
+    /// unknown.
     pub fn names_by_zone(&self, record: &RecordId) -> BTreeMap<OwnerName, Vec<OwnerName>> {
         let mut names: BTreeMap<OwnerName, Vec<OwnerName>> = BTreeMap::new();
         let Some(state) = self.layer.records().get(record) else { return names };
@@ -57,7 +58,7 @@ impl<'a> Inspector<'a> {
     }
 
     /// Returns the discovered records whose names are in the DNSEndpoint with this name; see
-    /// [`WorkloadRef::endpoint_name`]. A workload that may claim no name has no DNSEndpoint.
+    /// [`mcdns_model::WorkloadRef::endpoint_name`]. A workload that may claim no name has no DNSEndpoint.
     pub fn records_written_to(&self, endpoint: &str) -> Vec<RecordId> {
         let mut records = self.layer.model().records_written_to(endpoint);
         records.retain(|key| self.layer.records().get(key).is_some_and(|state| !state.claims.is_empty()));
@@ -69,10 +70,7 @@ impl<'a> Inspector<'a> {
         let (state, layer) = (self.layer.records().get(key)?, self.layer);
         let is_own = |name: &&OwnerName| {
             let is_level = Some(*name) != state.global.as_ref()
-                && state
-                    .global
-                    .as_ref()
-                    .is_some_and(|global| self.layer.context().globals_above(name).contains(global));
+                && state.global.as_ref().is_some_and(|global| layer.context().globals_above(name).contains(global));
             !is_level
                 && layer.winner(name).is_some_and(|winner| *winner.claimant() == state.claimant)
                 && !layer.is_reserved(name)
@@ -82,7 +80,7 @@ impl<'a> Inspector<'a> {
         (!names.is_empty()).then(|| RecordSummary { names, policy, usage: state.usage.clone() })
     }
 
-    /// Whether a record has no address in one of this engine's views, but has one in another. That is no fault.
+    /// Whether a record has no address in `view`, but has one in another view. That is not an error.
     pub fn is_only_in_other_views(&self, key: &RecordId, view: &Inspector<'_>) -> bool {
         let presence = view.layer.records().get(key).map(|state| state.claimant.presence);
         matches!(presence, Some(Presence::Empty | Presence::Elsewhere))
@@ -103,14 +101,14 @@ impl<'a> Inspector<'a> {
         Some(reported.collect())
     }
 
-    /// Whether some name of the record could change once a resolver answers for a host name. Until then, what was
-    /// published before is better than what is known now.
+    /// Whether a name of the record could change once a host name is resolved. Until then, callers should keep what was
+    /// published before.
     pub fn awaits_resolver(&self, key: &RecordId) -> bool {
         self.layer.records().get(key).is_some_and(|state| state.unsettled.is_some())
     }
 
-    /// True if records wait for a resolver and there is nothing yet that could be answered: no address of a record, and
-    /// nothing that others wrote.
+    /// Whether records wait for a resolver while there is nothing to serve: no record has an address, and there are no
+    /// third-party DNSEndpoints or static zones.
     pub fn waits_for_addresses(&self) -> bool {
         !self.layer.waiting().is_empty()
             && !self.layer.records().values().any(RecordState::has_address)
@@ -123,7 +121,7 @@ impl<'a> Inspector<'a> {
         self.layers.host_names()
     }
 
-    /// True if a resolver has answered for each of [`Engine::host_names`], even if the answer was that there are no
+    /// True if a resolver has answered for each of [`Inspector::host_names`], even if the answer was that there are no
     /// addresses.
     pub fn knows_host_names(&self) -> bool {
         self.host_names().all(|name| self.layer.model().addresses_of(name) != Lookup::Unread)

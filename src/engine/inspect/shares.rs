@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 
 use super::Inspector;
 use crate::{
-    layer::{Computed, LevelNames},
+    layer::{ComputedRecord, LevelNames},
     options::EmptyLevels,
     traffic::{Coverage, Evaluation, is_present},
 };
@@ -62,8 +62,9 @@ impl Inspector<'_> {
     /// Returns the levels of the record that answers a name, and the shares at that name for a client.
     pub fn routing(&self, name: &OwnerName, clients: &ClientMap, client: Option<IpAddr>) -> Option<NameRouting> {
         let (key, _, coverage) = self.traffic_subject(name)?;
-        let mut computed = self.layer.context().compute(&key, false)?;
-        let evaluation = self.layer.context().take_evaluation(&mut computed);
+        let context = self.layer.context();
+        let mut computed = context.compute(&key, false)?;
+        let evaluation = context.take_evaluation(&mut computed);
         let client = client.map(|address| address.to_canonical());
         let cluster = client.and_then(|address| clients.cluster_of(address).0).filter(|_| coverage == Coverage::Global);
         let own = cluster.and_then(|cluster| evaluation.clients.get(cluster)).unwrap_or(&evaluation);
@@ -79,7 +80,7 @@ impl Inspector<'_> {
         Some(NameRouting { levels: self.levels_of(&evaluation, &computed), shares: shares.map(split).collect() })
     }
 
-    fn levels_of(&self, evaluation: &Evaluation, computed: &Computed) -> Vec<LevelRouting> {
+    fn levels_of(&self, evaluation: &Evaluation, computed: &ComputedRecord) -> Vec<LevelRouting> {
         let (Some(global), Some(apex)) = (&computed.global, &computed.domain) else { return Vec::new() };
         let names = LevelNames { prefix: global.strip_suffix(apex).unwrap_or_default(), apex };
         let level = |name: OwnerName, coverage: Coverage| {

@@ -1,4 +1,4 @@
-//! What a record's `status` says: the clusters, and conditions with what is missing and why.
+//! Computes the `status` of a record: its clusters and its conditions.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -14,7 +14,7 @@ use super::Inspector;
 use crate::{
     adapters::Workload,
     condition::{RecordCondition, condition},
-    layer::{Computed, Refusal, Wanted, no_names, why_no_targets},
+    layer::{ComputedRecord, Refusal, WantedContent, no_names, why_no_targets},
     options::StatusEntries,
 };
 
@@ -43,7 +43,7 @@ pub struct ClusterEntry {
 }
 
 /// A reason for Degraded with its messages.
-type Complaint = (&'static str, Vec<String>);
+type DegradedCause = (&'static str, Vec<String>);
 
 impl Inspector<'_> {
     /// Status of a record; none if there is no such record.
@@ -51,10 +51,11 @@ impl Inspector<'_> {
         let workload = self.layer.model().workload(key)?;
         let mut computed = self.layer.context().compute_claim(workload, &workload.claim()?, true);
         let mut by_view = Vec::new();
-        for engine in self.each_view().filter(|engine| engine.layer.is_present(key)) {
-            let Some(own) = engine.layer.context().compute(key, true) else { continue };
-            let named = |one: RecordCondition| RecordCondition { message: engine.with_view_name(one.message), ..one };
-            by_view.push([engine.conflict(key), engine.ready(key, &own)].map(named));
+        for inspector in self.each_view().filter(|inspector| inspector.layer.is_present(key)) {
+            let Some(own) = inspector.layer.context().compute(key, true) else { continue };
+            let named =
+                |one: RecordCondition| RecordCondition { message: inspector.with_view_name(one.message), ..one };
+            by_view.push([inspector.conflict(key), inspector.ready(key, &own)].map(named));
             // A view keeps its last cluster even if that is unready, and servers that read only the host need it too.
             let pairs = computed.chosen.contributions.iter_mut().zip(own.chosen.contributions);
             pairs.filter(|(all, _)| all.items.is_empty()).for_each(|(all, own)| all.items = own.items);
@@ -97,15 +98,15 @@ impl Inspector<'_> {
     /// `kubectl get` shows the reason of this condition, so it repeats those of Accepted and Conflict.
     fn degraded(
         &self,
-        computed: &Computed,
+        computed: &ComputedRecord,
         workload: Workload<'_>,
         [accepted, conflict]: [&RecordCondition; 2],
     ) -> RecordCondition {
         let repeat = |other: &RecordCondition, is_bad: bool| {
             (other.reason, Vec::from_iter(is_bad.then(|| other.message.clone())))
         };
-        let complaints: [Complaint; 14] = [
-            // First what is wrong with the record itself: of the rest, its clusters tell.
+        let causes: [DegradedCause; 14] = [
+            // Problems of the record itself come first, because the statuses of its clusters show the others.
             repeat(accepted, !accepted.status),
             ("HostNameUnresolved", target_problems(computed, true)),
             ("NameLeftOut", left_out(computed)),
@@ -124,8 +125,8 @@ impl Inspector<'_> {
             ("LocalityMissing", if computed.has_levels { self.without_locality(computed) } else { Vec::new() }),
             ("ClusterUnobserved", unobserved(computed)),
         ];
-        let messages: Vec<&str> = complaints.iter().flat_map(|(_, messages)| messages).map(String::as_str).collect();
-        match complaints.iter().find(|(_, messages)| !messages.is_empty()) {
+        let messages: Vec<&str> = causes.iter().flat_map(|(_, messages)| messages).map(String::as_str).collect();
+        match causes.iter().find(|(_, messages)| !messages.is_empty()) {
             Some((reason, _)) => condition("Degraded", true, reason, messages.join("; ")),
             None if computed.used_pools().is_empty() || computed.claims.is_empty() => {
                 condition("Degraded", false, "NoTargets", "nothing is published; see the Ready condition".to_owned())
@@ -135,12 +136,12 @@ impl Inspector<'_> {
     }
 
     /// The record's names for which queries are refused.
-    fn outside_zones<'r>(&'r self, computed: &'r Computed) -> impl Iterator<Item = &'r OwnerName> {
+    fn outside_zones<'r>(&'r self, computed: &'r ComputedRecord) -> impl Iterator<Item = &'r OwnerName> {
         computed.claims.iter().map(|claim| &claim.name).filter(|name| self.layer.zones().zone_of(name).is_none())
     }
 
     /// Messages about unready clusters that the record is placed in, with what happened to their targets.
-    fn unready(&self, computed: &Computed) -> Vec<String> {
+    fn unready(&self, computed: &ComputedRecord) -> Vec<String> {
         let (mut messages, used) = (Vec::new(), computed.used_pools());
         for one in &computed.chosen.contributions {
             let Some(state) = self.facts.clusters().states.get(&one.cluster) else { continue };
@@ -165,7 +166,7 @@ impl Inspector<'_> {
     }
 
     /// Messages about cordoned clusters that the record is placed in.
-    fn cordoned(&self, computed: &Computed) -> Vec<String> {
+    fn cordoned(&self, computed: &ComputedRecord) -> Vec<String> {
         let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
         let cordoned =
             placed.filter(|one| self.facts.clusters().states.get(&one.cluster).is_some_and(|state| state.cordoned));
@@ -173,11 +174,11 @@ impl Inspector<'_> {
     }
 
     /// Messages about clusters that the record is placed in, but where objects that it needs cannot be read.
-    fn unreadable(&self, computed: &Computed, kinds: &[ResourceKind]) -> Vec<String> {
+    fn unreadable(&self, computed: &ComputedRecord, kinds: &[ResourceKind]) -> Vec<String> {
         let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
-        let told = placed
+        let unreadable = placed
             .filter_map(|one| Some((one, self.facts.clusters().states.get(&one.cluster)?.unreadable_for(kinds)?)));
-        told.map(|(one, what)| format!("cluster {}: {what}", one.cluster)).collect()
+        unreadable.map(|(one, what)| format!("cluster {}: {what}", one.cluster)).collect()
     }
 
     /// Messages about clusters that the record's placement names but the host does not have.
@@ -186,7 +187,7 @@ impl Inspector<'_> {
         unknown.map(|cluster| format!("the placement names cluster {cluster}, which does not exist")).collect()
     }
 
-    fn without_locality(&self, computed: &Computed) -> Vec<String> {
+    fn without_locality(&self, computed: &ComputedRecord) -> Vec<String> {
         let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
         placed
             .filter_map(|one| self.facts.clusters().states.get(&one.cluster).map(|state| (one, state)))
@@ -197,7 +198,7 @@ impl Inspector<'_> {
     }
 
     /// Ready means computed and served: the record holds a name with addresses.
-    fn ready(&self, key: &RecordId, computed: &Computed) -> RecordCondition {
+    fn ready(&self, key: &RecordId, computed: &ComputedRecord) -> RecordCondition {
         let refused_all = computed.claims.is_empty() && !computed.refusals.is_empty();
         if !computed.in_force() || refused_all {
             let cause = computed.refusals.first().map(ToString::to_string).unwrap_or_default();
@@ -205,7 +206,8 @@ impl Inspector<'_> {
         }
         let state = self.layer.records().get(key);
         let held = computed.wanted.iter().filter(|(name, wanted)| {
-            matches!(wanted, Wanted::Addresses(_)) && state.is_some_and(|state| self.layer.holds(&state.claimant, name))
+            matches!(wanted, WantedContent::Addresses(_))
+                && state.is_some_and(|state| self.layer.holds(&state.claimant, name))
         });
         let used = computed.used_pools();
         let (names, clusters) = (held.count(), used.len());
@@ -218,7 +220,7 @@ impl Inspector<'_> {
             };
             return condition("Ready", false, "NoTargets", message);
         }
-        // Without any zone, the DNSEndpoints for external-dns are all that the installation is for.
+        // A server without zones only writes DNSEndpoints for external-dns, so names outside zones are expected.
         if !self.layer.zones().list.is_empty() && self.outside_zones(computed).count() == computed.claims.len() {
             return condition("Ready", false, "OutsideZones", "no host is in a zone of this server".to_owned());
         }
@@ -238,7 +240,7 @@ fn true_in_any<'a>(conditions: impl Iterator<Item = &'a RecordCondition> + Clone
     Some(RecordCondition { message: messages.join("; "), ..*conditions.min_by_key(|one| !one.status)? })
 }
 
-fn accepted(computed: &Computed) -> RecordCondition {
+fn accepted(computed: &ComputedRecord) -> RecordCondition {
     let reason = computed.refusals.first().map(|refusal| match refusal {
         Refusal::DomainMissing { .. } => "DomainMissing",
         Refusal::TtlOutOfRange { .. } => "TtlOutOfRange",
@@ -254,15 +256,15 @@ fn accepted(computed: &Computed) -> RecordCondition {
 }
 
 /// Messages about host names that are unresolved, or about all other unusable targets.
-fn target_problems(computed: &Computed, unresolved: bool) -> Vec<String> {
+fn target_problems(computed: &ComputedRecord, unresolved: bool) -> Vec<String> {
     let problems =
         computed.chosen.contributions.iter().flat_map(|one| one.problems.iter().map(move |problem| (one, problem)));
     let problems = problems.filter(|(_, problem)| matches!(problem, TargetProblem::Unresolved(_)) == unresolved);
     problems.map(|(one, problem)| format!("cluster {}: {problem}", one.cluster)).collect()
 }
 
-/// Messages about the pools that traffic management has removed from the zone's content for some reasons.
-fn removed_pools(computed: &Computed, matches: impl Fn(&Removal) -> bool) -> Vec<String> {
+/// Messages about the pools that traffic management has removed from the zone's content for a matching reason.
+fn removed_pools(computed: &ComputedRecord, matches: impl Fn(&Removal) -> bool) -> Vec<String> {
     let pools = computed.traffic.iter().flat_map(|traffic| traffic.pools.iter().zip(&traffic.published.pools));
     let removed =
         pools.filter_map(|(pool, decided)| Some((pool, decided.removal.as_ref().filter(|one| matches(one))?)));
@@ -271,12 +273,12 @@ fn removed_pools(computed: &Computed, matches: impl Fn(&Removal) -> bool) -> Vec
         .collect()
 }
 
-fn left_out(computed: &Computed) -> Vec<String> {
+fn left_out(computed: &ComputedRecord) -> Vec<String> {
     let too_large = computed.too_large.iter().map(|(_, one)| one.message.clone());
-    computed.left_out.iter().map(ToString::to_string).chain(too_large).collect()
+    computed.omitted.iter().map(ToString::to_string).chain(too_large).collect()
 }
 
-fn unobserved(computed: &Computed) -> Vec<String> {
+fn unobserved(computed: &ComputedRecord) -> Vec<String> {
     let unobserved = computed.chosen.contributions.iter().filter(|one| one.choice == Choice::Unobserved);
     unobserved.map(|one| format!("cluster {} is not observed", one.cluster)).collect()
 }

@@ -15,7 +15,7 @@ use crate::{adapters::Workload, layer::Claimant, store::Lookup};
 const UNKNOWN_VIEWS: &str = "because its ServiceExport or template, which may confine it, is missing or unread";
 
 impl Inspector<'_> {
-    /// Adds the view of this engine, if any, to a message.
+    /// Appends the name of the described view, if any, to a message.
     pub fn with_view_name(&self, message: String) -> String {
         match self.view() {
             Some(view) => format!("{message} (view {})", view.name),
@@ -23,14 +23,14 @@ impl Inspector<'_> {
         }
     }
 
-    /// Collects findings from what is served. One that does not hold in every view names its view.
+    /// Collects findings from each served view. A finding that applies to only some views names its view.
     pub(super) fn served_findings(&self, find: impl Fn(&Self) -> Vec<Diagnostic>) -> Vec<Diagnostic> {
-        let by_view: Vec<BTreeSet<_>> = self.served().map(|engine| find(&engine).into_iter().collect()).collect();
+        let by_view: Vec<BTreeSet<_>> = self.served().map(|inspector| find(&inspector).into_iter().collect()).collect();
         let mut all = Vec::new();
-        for (engine, findings) in self.served().zip(&by_view) {
+        for (inspector, findings) in self.served().zip(&by_view) {
             for mut one in findings.iter().cloned() {
                 if !by_view.iter().all(|others| others.contains(&one)) {
-                    one.finding.message = engine.with_view_name(one.finding.message);
+                    one.finding.message = inspector.with_view_name(one.finding.message);
                 }
                 all.push(one);
             }
@@ -44,29 +44,32 @@ impl Inspector<'_> {
             // An agent only reports the annotation to its servers.
             return if self.layer.model().reported.is_agent() { Vec::new() } else { self.unknown_view_findings() };
         }
-        let mut findings = self.served_findings(|engine| {
+        let mut findings = self.served_findings(|inspector| {
             let mut new = Vec::new();
-            for (key, state) in engine.layer.records().iter().filter(|(key, _)| engine.layer.is_present(key)) {
+            for (key, state) in inspector.layer.records().iter().filter(|(key, _)| inspector.layer.is_present(key)) {
                 let known =
                     self.layer.records().get(key).map(|state| self.findings_of(state, false)).unwrap_or_default();
-                let own = engine.findings_of(state, true).into_iter();
+                let own = inspector.findings_of(state, true).into_iter();
                 new.extend(own.filter(|one| known.iter().all(|other| other.reason != one.reason)));
             }
             new
         });
-        let engines: Vec<_> = self.each_view().collect();
+        let inspectors: Vec<_> = self.each_view().collect();
         let hidden = |message: String| {
             let help = format!("compare its addresses and its annotation {VIEW_ANNOTATION} with serve.views");
             Diagnostic::new(Reason::NotInAnyView, message).with_severity(Severity::Warning).help(help)
         };
         for (key, state) in self.layer.records().iter() {
-            if state.has_address() && !engines.iter().any(|engine| engine.layer.is_present(key)) {
+            if state.has_address() && !inspectors.iter().any(|inspector| inspector.layer.is_present(key)) {
                 let origin = self.facts.record_object(key).and_then(|object| object.origin.as_ref());
                 findings.push(hidden("no view has any of its addresses".into()).at_origin(origin).with_subject(key));
             }
         }
-        for name in
-            self.layer.foreign().names().filter(|name| !engines.iter().any(|engine| engine.layer.foreign().has(name)))
+        for name in self
+            .layer
+            .foreign()
+            .names()
+            .filter(|name| !inspectors.iter().any(|inspector| inspector.layer.foreign().has(name)))
         {
             findings.extend(self.layer.at_entries(name, &hidden(format!("no view has {name}"))));
         }
@@ -103,7 +106,8 @@ impl Inspector<'_> {
         findings
     }
 
-    /// A server that reads only the host could not see an annotation in a member, so a record object must have its own.
+    /// Reports view annotations in members that differ from that of the record object. Only the latter applies, because
+    /// a host-only server cannot read members.
     fn member_annotation_findings(&self) -> impl Iterator<Item = Diagnostic> {
         let services = self.layer.model().services.iter().flat_map(|(name, facts)| {
             let members = facts.shards.iter().filter_map(|(cluster, shard)| Some((cluster, shard.service.as_ref()?)));
@@ -124,11 +128,11 @@ impl Inspector<'_> {
     /// Says why the objects that ask for a name are missing from views.
     pub fn view_hints(&self, name: &OwnerName) -> Vec<String> {
         let mut hints = Vec::new();
-        for (view, engine) in self.views().iter().map(|view| &view.name).zip(self.each_view()) {
+        for (view, inspector) in self.views().iter().map(|view| &view.name).zip(self.each_view()) {
             for key in
-                self.layer.claimants(name).into_iter().map(Claimant::key).filter(|key| !engine.layer.is_present(key))
+                self.layer.claimants(name).into_iter().map(Claimant::key).filter(|key| !inspector.layer.is_present(key))
             {
-                hints.push(if engine.layer.records().contains_key(&key) {
+                hints.push(if inspector.layer.records().contains_key(&key) {
                     format!("{key} has no address in view {view}")
                 } else {
                     let exports = self.layer.model().workload(&key).into_iter().flat_map(Workload::stored_exports);
@@ -146,17 +150,17 @@ impl Inspector<'_> {
                     }
                 });
             }
-            if let Some(endpoints) = self.layer.endpoints_at(name).filter(|_| !engine.layer.foreign().has(name)) {
+            if let Some(endpoints) = self.layer.endpoints_at(name).filter(|_| !inspector.layer.foreign().has(name)) {
                 hints.push(format!("its addresses or {VIEW_ANNOTATION} keep {endpoints} out of view {view}"));
             }
-            if let Some(import) = self.import_at(name).filter(|_| engine.import_at(name).is_none()) {
+            if let Some(import) = self.import_at(name).filter(|_| inspector.import_at(name).is_none()) {
                 hints.push(format!("{import} has no address in view {view}"));
             }
         }
         hints
     }
 
-    /// Says why the load balancer of a record in a cluster is not in this engine's view.
+    /// Says why the load balancer of a record in a cluster is not in the described view.
     pub(super) fn why_excluded(&self, record: &RecordId, cluster: &ClusterName) -> Option<String> {
         let (view, workload) = (&self.view()?.name, self.layer.model().workload(record)?);
         let stored: Vec<_> = workload.stored_exports().filter(|one| one.export.cluster == *cluster).collect();

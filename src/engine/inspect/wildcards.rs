@@ -11,7 +11,7 @@ use mcdns_model::check::{Diagnostic, Reason, Severity};
 use super::Inspector;
 
 impl Inspector<'_> {
-    /// Returns a finding for each name without records that a host takes away from a discovered wildcard.
+    /// Returns a finding for each empty non-terminal that a host creates and that hides a discovered wildcard.
     pub(super) fn wildcard_findings(&self) -> Vec<Diagnostic> {
         let hosts = || {
             let records = self.layer.records().iter().filter(|(_, state)| state.global.is_none());

@@ -14,12 +14,12 @@ use crate::{
     wire::alias_rrset,
 };
 
-/// What an update has to know about a name.
+/// What a dynamic update (RFC 2136) needs to know about a name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct UpdateTarget {
-    /// The served RRsets that come from elsewhere, including the SOA.
+    /// The served RRsets that do not come from dynamic updates, including the SOA.
     pub fixed: Vec<Rrset>,
-    /// Why updates cannot add a type, for those of the requested types that they cannot add.
+    /// The requested types that an update cannot add, each with the reason.
     pub conflicts: BTreeMap<RecordType, String>,
 }
 
@@ -34,7 +34,7 @@ impl<'a> Inspector<'a> {
         self.layer.snapshot().zones().map(Zone::apex)
     }
 
-    /// Serial that a master file gives its zone, if neither a Domain nor dynamic updates make names in it.
+    /// Returns the serial in a zone's master file, unless a Domain or dynamic updates add names to the zone.
     pub fn static_serial(&self, apex: &OwnerName) -> Option<Serial> {
         let zone = self.layer.zones().by_apex(apex)?;
         let zone =
@@ -60,16 +60,16 @@ impl<'a> Inspector<'a> {
         match entry {
             Some(entry) if entry.is_withheld() => Vec::new(),
             Some(entry) if !entry.rrsets.is_empty() => entry.rrsets.clone(),
-            _ => self.implied(owner).into_iter().collect(),
+            _ => self.fallback_cname(owner).into_iter().collect(),
         }
     }
 
     /// The CNAME of an empty level that has no entry of its own.
-    fn implied(&self, owner: &OwnerName) -> Option<Rrset> {
+    fn fallback_cname(&self, owner: &OwnerName) -> Option<Rrset> {
         let globals = self.layer.context().globals_above(owner);
         let fallback = globals.iter().find_map(|global| {
             let family = self.layer.claims().first_family(global.as_wire())?;
-            let ttl = self.layer.records().get(&family.key())?.climb?;
+            let ttl = self.layer.records().get(&family.key())?.fallback_ttl?;
             Some((global, ttl))
         });
         let (global, ttl) = fallback?;
@@ -85,11 +85,11 @@ impl<'a> Inspector<'a> {
         Some(alias_rrset(&region, ttl))
     }
 
-    /// Returns the names of static records, of the DNSEndpoints of others and of ServiceImports.
+    /// Returns the zone apexes, and the names from static records, third-party DNSEndpoints and ServiceImports.
     pub fn names_without_record(&self) -> impl Iterator<Item = &'a OwnerName> + use<'a> {
         let static_zones = self.layer.zones().list.iter().filter_map(|zone| zone.static_zone.as_ref());
         let names = static_zones.flat_map(|zone| zone.names.keys());
-        self.apexes().chain(names).chain(self.layer.foreign().names()).chain(self.facts.default_view_names())
+        self.apexes().chain(names).chain(self.layer.foreign().names()).chain(self.facts.default_import_names())
     }
 
     /// Describes a name for an update that adds `types` to it. `None` if the name is not in the zone `apex`.
@@ -99,12 +99,8 @@ impl<'a> Inspector<'a> {
         name: &OwnerName,
         types: &BTreeSet<RecordType>,
     ) -> Option<UpdateTarget> {
-        let zone = self
-            .layer
-            .zones()
-            .zone_of(name)
-            .map(|index| &self.layer.zones().list[index])
-            .filter(|zone| zone.apex == *apex)?;
+        let zones = self.layer.zones();
+        let zone = zones.zone_of(name).map(|index| &zones.list[index]).filter(|zone| zone.apex == *apex)?;
         let (layer, served) = (self.layer, self.layer.snapshot().authoritative(apex)?);
         let dynamic: BTreeSet<_> = layer.dynamic_rrsets(zone, name).map(|rrset| rrset.record_type).collect();
         let mut fixed = self.shown(name, served.entry(name).as_ref());
@@ -114,9 +110,9 @@ impl<'a> Inspector<'a> {
         Some(UpdateTarget { fixed, conflicts: types.iter().filter_map(conflict).collect() })
     }
 
-    /// The names that the latest update has left without addresses in any view. A level that falls back is not one.
+    /// Returns the names that the latest update has left without addresses in some view, except levels that fall back.
     pub fn names_emptied_by<'u>(&self, update: &'u Update) -> Vec<&'u OwnerName> {
-        let names = self.served().flat_map(|engine| engine.emptied_in_layer(engine.own_part(update)));
+        let names = self.served().flat_map(|inspector| inspector.emptied_in_layer(inspector.own_part(update)));
         names.collect::<BTreeSet<_>>().into_iter().collect()
     }
 

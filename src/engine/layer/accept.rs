@@ -1,7 +1,7 @@
 //! Applies a patch, or as much as possible of one that is refused.
 //!
-//! A refused patch is a bug in this module. Only the name at fault may suffer from it, so the rest is applied piece by
-//! piece.
+//! A refused patch is a bug in the engine. It must affect only the faulty name, so the rest of the patch is applied one
+//! name at a time.
 
 use std::collections::BTreeMap;
 
@@ -11,42 +11,59 @@ use mcdns_dns::OwnerName;
 use crate::update::NameChange;
 
 /// The result of applying a patch.
-pub(super) struct Accepted {
+pub(super) struct AppliedPatch {
     pub(super) snapshot: Snapshot,
     /// What was applied.
     pub(super) patch: Patch,
     /// The changes among what was applied.
     pub(super) changes: Vec<NameChange>,
-    /// Why the rest was not.
+    /// The errors for the parts that were not applied.
     pub(super) refused: Vec<PatchError>,
 }
 
-/// Applies all of `patch` that `snapshot` accepts.
-pub(super) fn accept(snapshot: &Snapshot, patch: Patch, changes: Vec<NameChange>) -> Accepted {
-    if patch.is_empty() {
-        return Accepted { snapshot: snapshot.clone(), patch, changes, refused: Vec::new() };
-    }
-    match snapshot.apply(&patch) {
-        Ok(snapshot) => Accepted { snapshot, patch, changes, refused: Vec::new() },
-        Err(_) => piece_by_piece(snapshot, patch, changes),
+impl AppliedPatch {
+    /// Applies one piece; false if it is refused.
+    fn try_apply(&mut self, piece: &Patch) -> bool {
+        match self.snapshot.apply(piece) {
+            Ok(snapshot) => {
+                self.snapshot = snapshot;
+                true
+            }
+            Err(error) => {
+                self.refused.push(error);
+                false
+            }
+        }
     }
 }
 
-fn piece_by_piece(snapshot: &Snapshot, patch: Patch, changes: Vec<NameChange>) -> Accepted {
-    let mut accepted = Accepted { snapshot: snapshot.clone(), patch: Patch::default(), changes, refused: Vec::new() };
+/// Applies all of `patch` that `snapshot` accepts.
+pub(super) fn accept(snapshot: &Snapshot, patch: Patch, changes: Vec<NameChange>) -> AppliedPatch {
+    if patch.is_empty() {
+        return AppliedPatch { snapshot: snapshot.clone(), patch, changes, refused: Vec::new() };
+    }
+    match snapshot.apply(&patch) {
+        Ok(snapshot) => AppliedPatch { snapshot, patch, changes, refused: Vec::new() },
+        Err(_) => apply_name_by_name(snapshot, patch, changes),
+    }
+}
+
+fn apply_name_by_name(snapshot: &Snapshot, patch: Patch, changes: Vec<NameChange>) -> AppliedPatch {
+    let mut accepted =
+        AppliedPatch { snapshot: snapshot.clone(), patch: Patch::default(), changes, refused: Vec::new() };
     let Patch { removed_zones, zones } = patch;
-    if accepted.take(&Patch { removed_zones: removed_zones.clone(), ..Patch::default() }) {
+    if accepted.try_apply(&Patch { removed_zones: removed_zones.clone(), ..Patch::default() }) {
         accepted.patch.removed_zones = removed_zones;
     }
     for (apex, ZonePatch { soa, levels, names }) in zones {
         let frame = ZonePatch { soa, levels, names: BTreeMap::new() };
-        if !accepted.take(&of_zone(&apex, frame.clone())) {
+        if !accepted.try_apply(&of_zone(&apex, frame.clone())) {
             continue;
         }
         let mut kept = frame;
         for (name, entry) in names {
             let alone = ZonePatch { names: BTreeMap::from([(name.clone(), entry.clone())]), ..ZonePatch::default() };
-            if accepted.take(&of_zone(&apex, alone)) {
+            if accepted.try_apply(&of_zone(&apex, alone)) {
                 kept.names.insert(name, entry);
             }
         }
@@ -59,22 +76,6 @@ fn piece_by_piece(snapshot: &Snapshot, patch: Patch, changes: Vec<NameChange>) -
     };
     accepted.changes.retain(is_applied);
     accepted
-}
-
-impl Accepted {
-    /// Applies one piece; false if it is refused.
-    fn take(&mut self, piece: &Patch) -> bool {
-        match self.snapshot.apply(piece) {
-            Ok(snapshot) => {
-                self.snapshot = snapshot;
-                true
-            }
-            Err(error) => {
-                self.refused.push(error);
-                false
-            }
-        }
-    }
 }
 
 fn of_zone(apex: &OwnerName, zone: ZonePatch) -> Patch {
@@ -93,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_at_one_name_costs_no_other() {
+    fn an_invalid_name_does_not_block_other_names() {
         let address = || Rrset::new(RecordType::A, 60, vec![Box::new([192, 0, 2, 1])]);
         let soa = Soa {
             primary: name("ns.test"),

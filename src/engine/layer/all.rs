@@ -10,11 +10,11 @@ use mcdns_dns::{OwnerName, Soa};
 use mcdns_model::{ClusterName, EndpointId, Observation, RecordId, Scope, Timestamp, view::View};
 
 use super::{
-    Affected, Layer, LayerReader, LayerScope,
+    AffectedNames, Layer, LayerReader, LayerScope,
     cluster_set::build_zones,
-    dynamic::{Dynamic, DynamicRecords},
+    dynamic::{DynamicRecords, DynamicZones},
     events::EventCollector,
-    recompute::{Recomputed, Step},
+    recompute::{Recomputed, StepInputs},
     record_state::RecordState,
     sharing::HostRequesters,
     target_history::TargetHistory,
@@ -37,7 +37,7 @@ pub(crate) struct Layers {
     /// `serve.views`, in the order of `views`.
     definitions: Vec<Arc<View>>,
     signed_zones: BTreeSet<OwnerName>,
-    dynamic: Dynamic,
+    dynamic: DynamicZones,
     requesters: HostRequesters,
 }
 
@@ -124,7 +124,8 @@ impl Layers {
             traffic.note_record(key, false);
         }
         let has_views = !self.views.is_empty();
-        let mut step = Step { facts, guard, traffic, dynamic: &self.dynamic, requesters: &self.requesters, has_views };
+        let mut step =
+            StepInputs { facts, guard, traffic, dynamic: &self.dynamic, requesters: &self.requesters, has_views };
         for layer in [&mut self.union].into_iter().chain(&mut self.views) {
             layer.scope.zones = build_zones(facts, layer.scope.model(facts), self.signed_zones.clone());
             layer.rebuild(&mut step);
@@ -145,7 +146,8 @@ impl Layers {
         let records = touched.iter().filter_map(|one| if let Touched::Record(key) = one { Some(key) } else { None });
         self.requesters.update(records, facts.model());
         let has_views = !self.views.is_empty();
-        let mut step = Step { facts, guard, traffic, dynamic: &self.dynamic, requesters: &self.requesters, has_views };
+        let mut step =
+            StepInputs { facts, guard, traffic, dynamic: &self.dynamic, requesters: &self.requesters, has_views };
         let mut all = self.union.recompute(&mut step, touched, clusters);
         for layer in &mut self.views {
             // A change of a record in the union may also affect a view in which the record has nothing yet.
@@ -174,7 +176,7 @@ impl Layers {
         &mut self,
         facts: &Facts,
         traffic: &mut Traffic,
-        affected: Affected,
+        affected: AffectedNames,
         imports: ChangedImports,
     ) -> Update {
         let patch = |layer: &mut Layer| layer.patch(facts, traffic, &self.dynamic, affected.clone(), imports.clone());
@@ -214,7 +216,7 @@ impl UnusedObjects for Layers {
     }
 }
 
-/// Frees the views' own copies of what these records of the union want, if they are equal.
+/// Saves memory: where a record wants the same content in a view as in the union, both share one allocation.
 fn share_wanted<'a>(layers: &mut [Layer], union: impl Iterator<Item = (&'a RecordId, &'a RecordState)>) {
     if layers.is_empty() {
         return;

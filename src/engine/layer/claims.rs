@@ -1,14 +1,14 @@
-//! Who claims which name, and who gets it.
+//! Indexes the claims of records on names, and decides which record gets each name.
 //!
-//! A record that exists wins against one whose loss is held, and a record object against a discovered record. Then the
-//! oldest creationTimestamp wins (a missing one is youngest), then namespace, name, kind. The lead of a
-//! [shared host](super::sharing) competes for all its routes and Ingresses.
+//! A record that exists wins against one whose deletion is held, and a record object against a discovered record. Then
+//! the oldest creationTimestamp wins (a missing one is youngest), then namespace, name, kind. The lead of a [shared
+//! host](super::sharing) competes for all its routes and Ingresses.
 //!
 //! In a view, a record without an address there leaves its names to the next record of its namespace that has one.
 //!
-//! A record in force claims every name that its spec gives, published or not. A
-//! service record claims its global name together with all its level names as one *family*, so that a federation of
-//! many levels does not cost a claim for each.
+//! An accepted record claims every name in its spec, published or not. A service record claims its global name and all
+//! its region and availability-zone names as one *family*, so the number of claims does not grow with the number of
+//! levels.
 
 use std::{cmp::Ordering, collections::BTreeSet};
 
@@ -22,7 +22,7 @@ use crate::{
     wire::{NameMap, WireKey},
 };
 
-/// A record in the order of precedence.
+/// A record that claims a name. Claimants sort by precedence, the winner first.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Claimant {
     is_held: bool,
@@ -33,14 +33,14 @@ pub(crate) struct Claimant {
     pub(crate) presence: Presence,
 }
 
-/// All claims.
+/// The claims of all records in a layer.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
     single: NameMap<SmallSet<Claimant>>,
     families: NameMap<SmallSet<Claimant>>,
-    /// Single claims by the global name whose level they would be.
-    beneath: NameMap<SmallSet<OwnerName>>,
-    /// Names that no record can have, by the global name whose level they would be.
+    /// Individually claimed names that have the form of a level name, by the global name of that level.
+    level_names: NameMap<SmallSet<OwnerName>>,
+    /// The same index for names that static records or name servers reserve.
     reserved: NameMap<SmallSet<OwnerName>>,
 }
 
@@ -86,7 +86,7 @@ impl Claims {
 
     pub(super) fn add_single(&mut self, name: &OwnerName, globals: Vec<OwnerName>, claimant: &Claimant) {
         for global in globals {
-            self.beneath.entry(global).or_default().insert(name.clone());
+            self.level_names.entry(global).or_default().insert(name.clone());
         }
         self.single.entry(name.clone()).or_default().insert(claimant.clone());
     }
@@ -99,10 +99,10 @@ impl Claims {
         }
         self.single.remove(name);
         for global in globals {
-            if let Some(names) = self.beneath.get_mut(global) {
+            if let Some(names) = self.level_names.get_mut(global) {
                 names.remove(name);
                 if names.is_empty() {
-                    self.beneath.remove(global);
+                    self.level_names.remove(global);
                 }
             }
         }
@@ -141,9 +141,9 @@ impl Claims {
         self.single.get(name).and_then(winner)
     }
 
-    /// Names that would be levels of this global name, with single claims or reserved.
-    pub(crate) fn beneath(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
-        [self.beneath.get(global), self.reserved.get(global)].into_iter().flatten().flatten()
+    /// Returns the level names of `global` that are claimed individually or reserved.
+    pub(crate) fn level_names(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
+        [self.level_names.get(global), self.reserved.get(global)].into_iter().flatten().flatten()
     }
 
     /// Names with more than one claim, in canonical order: single claims with another claim or with a family over them,
@@ -154,9 +154,9 @@ impl Claims {
         };
         let mut names: BTreeSet<OwnerName> = many(&self.single).into_iter().chain(many(&self.families)).collect();
         names.extend(self.single.keys().filter(|name| self.families.contains_key(*name)).cloned());
-        for (global, beneath) in self.beneath.iter().chain(&self.reserved) {
+        for (global, level_names) in self.level_names.iter().chain(&self.reserved) {
             if self.families.contains_key(global) {
-                names.extend(beneath.into_iter().cloned());
+                names.extend(level_names.into_iter().cloned());
             }
         }
         names

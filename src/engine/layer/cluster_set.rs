@@ -10,7 +10,7 @@ use mcdns_answer::{Entry, ViewState, Views, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl};
 use mcdns_model::{ClusterName, NamespacedName, discovery::ClusterSetOptions};
 
-use super::{Affected, Context, Layer, zones::Zones};
+use super::{AffectedNames, Context, Layer, zones::Zones};
 use crate::{
     facts::{ChangedImports, Facts},
     options::{ZoneOptions, default_soa},
@@ -31,7 +31,7 @@ pub(super) fn build_zones(facts: &Facts, model: ViewedModel<'_>, signed: BTreeSe
     let mut options = facts.options().clone();
     let position = options.zones.iter().position(|zone| zone.apex == *apex);
     let mut zone = position.map_or_else(|| ZoneOptions::new(apex.clone()), |at| options.zones.remove(at));
-    zone.is_lost |= !facts.has_default_view();
+    zone.is_lost |= !facts.has_default_imports();
     options.zones.push(zone);
     let mut zones = Zones::build(model, &options, &facts.clusters().levels, signed, Some(apex));
     if let Some(zone) = zones.list.iter_mut().find(|zone| zone.apex == *apex && zone.domains.is_empty()) {
@@ -45,12 +45,12 @@ pub(super) fn build_zones(facts: &Facts, model: ViewedModel<'_>, signed: BTreeSe
 }
 
 impl Layer {
-    /// Brings the views up to date, and adds the names that have changed in the default one to `affected`.
+    /// Updates the imports that each cluster sees, and adds the changed names of the default cluster to `affected`.
     pub(super) fn update_views(
         &mut self,
         facts: &Facts,
         traffic: &Traffic,
-        affected: &mut Affected,
+        affected: &mut AffectedNames,
         changed: ChangedImports,
     ) {
         let Some(ClusterSetOptions { zone: apex, cluster: default }) = facts.cluster_set().cloned() else { return };
@@ -60,7 +60,7 @@ impl Layer {
         });
         for (cluster, names) in changed {
             if cluster == default {
-                if let Affected::Names(affected) = affected {
+                if let AffectedNames::Names(affected) = affected {
                     affected.extend(names);
                 }
                 continue;
@@ -86,7 +86,7 @@ impl Layer {
 }
 
 impl Context<'_> {
-    /// Returns the import that gives a name in the default view, and its RRsets there.
+    /// Returns the default cluster's ServiceImport for a name, and the RRsets at that name.
     pub(crate) fn imported_by_default(&self, name: &OwnerName) -> Option<(NamespacedName, Vec<Rrset>)> {
         let (options, zones) = (self.facts.discovery().options.cluster_set.as_ref()?, self.zones);
         zones.list[zones.zone_of(name)?].is_cluster_set.then(|| self.imported(&options.cluster, name))?

@@ -1,4 +1,4 @@
-//! What an owner name holds, decided among all who claim it.
+//! Builds the content of one owner name from all sources that claim it.
 //!
 //! A name is shared by type, in [`Slot`]s. In order of precedence, these are filled by static records, the zone itself
 //! (NS, addresses of its servers, delegations), the record that gets the name, foreign DNSEndpoints, and dynamic
@@ -10,12 +10,12 @@ use mcdns_answer::Entry;
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::check::Reason;
 
-use super::{LayerReader, claims::Claimant, compute::Wanted, presence::Presence, zones::ZoneInfo};
+use super::{LayerReader, claims::Claimant, compute::WantedContent, presence::Presence, zones::ZoneInfo};
 
 /// The part of a name that has one owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Slot {
-    /// All of it, for a CNAME or a delegation.
+    /// The whole name, for a CNAME or a delegation.
     Name,
     /// A and AAAA, which must lead to the same service.
     Addresses,
@@ -40,12 +40,12 @@ impl Slot {
 
 /// What occupies a slot ahead of DNSEndpoints.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Holder<'a> {
+pub(crate) enum SlotOwner<'a> {
     Zone,
     Record(&'a Claimant),
 }
 
-impl Holder<'_> {
+impl SlotOwner<'_> {
     /// Whether it is a record without an address in the view.
     pub(super) fn is_absent(self) -> bool {
         matches!(self, Self::Record(claimant) if claimant.presence != Presence::Present)
@@ -56,13 +56,13 @@ impl Holder<'_> {
         self.is_absent() && matches!(self, Self::Record(claimant) if *claimant.key().name.namespace == *namespace)
     }
 
-    /// The reason of a finding about a name that this holds.
+    /// Returns the reason to report for an entry that conflicts with this owner.
     pub(super) fn reason(self) -> Reason {
         if matches!(self, Self::Zone) { Reason::NameReserved } else { Reason::NameClaimed }
     }
 }
 
-impl fmt::Display for Holder<'_> {
+impl fmt::Display for SlotOwner<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Zone => f.write_str("static records or the zone itself"),
@@ -71,7 +71,7 @@ impl fmt::Display for Holder<'_> {
     }
 }
 
-/// Who a name goes to.
+/// The record that gets a name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Winner<'a> {
     /// A record that claims exactly this name.
@@ -89,7 +89,7 @@ impl<'a> Winner<'a> {
 }
 
 impl<'a> LayerReader<'a> {
-    /// Who gets `name` among the records.
+    /// Returns the record with the highest precedence among those that claim `name`.
     pub(crate) fn winner(&self, name: &OwnerName) -> Option<Winner<'a>> {
         let single = self.layer.claims.first_single(name);
         let mut family = self.layer.claims.first_family(name.as_wire());
@@ -118,24 +118,24 @@ impl<'a> LayerReader<'a> {
     }
 
     /// The slots of `name` that DNSEndpoints cannot have.
-    pub(super) fn taken(&self, name: &OwnerName) -> Vec<(Slot, Holder<'a>)> {
+    pub(super) fn taken(&self, name: &OwnerName) -> Vec<(Slot, SlotOwner<'a>)> {
         let Some(zone) = self.context.zones.zone_of(name) else { return Vec::new() };
         let zone = &self.context.zones.list[zone];
         let mut taken: Vec<_> =
-            own_slots(zone, name, &own_rrsets(zone, name)).map(|slot| (slot, Holder::Zone)).collect();
+            own_slots(zone, name, &own_rrsets(zone, name)).map(|slot| (slot, SlotOwner::Zone)).collect();
         let winner = self.winner(name).filter(|_| !self.is_reserved(name));
-        taken.extend(winner.map(|winner| (self.slot(name, &winner), Holder::Record(winner.claimant()))));
+        taken.extend(winner.map(|winner| (self.slot(name, &winner), SlotOwner::Record(winner.claimant()))));
         taken
     }
 
-    /// What the record that gets `name` needs of it, with or without targets. A level needs all of its name only while
-    /// it falls back.
+    /// Returns the slot that the winning record occupies, even if it has no targets. A level occupies the whole name
+    /// only while it is a CNAME to the level above.
     fn slot(&self, name: &OwnerName, winner: &Winner<'_>) -> Slot {
         let Some(state) = self.layer.records.get(&winner.claimant().key()) else { return Slot::Addresses };
         match state.wanted(name) {
-            Some(Wanted::Climb(_) | Wanted::Prefix(_)) => Slot::Name,
-            None if state.climb.is_some() && state.global.as_ref() != Some(name) => Slot::Name,
-            Some(Wanted::Addresses(_)) | None => Slot::Addresses,
+            Some(WantedContent::Fallback(_) | WantedContent::Prefix(_)) => Slot::Name,
+            None if state.fallback_ttl.is_some() && state.global.as_ref() != Some(name) => Slot::Name,
+            Some(WantedContent::Addresses(_)) | None => Slot::Addresses,
         }
     }
 
@@ -153,11 +153,12 @@ impl<'a> LayerReader<'a> {
             return Some(Entry::fixed(self.context.imported_by_default(name)?.1));
         }
         let family = self.layer.claims.first_family(name.as_wire());
-        let climb = family.and_then(|claimant| self.layer.records.get(&claimant.key())).and_then(|state| state.climb);
+        let climb =
+            family.and_then(|claimant| self.layer.records.get(&claimant.key())).and_then(|state| state.fallback_ttl);
         let mut withheld = false;
         if let Some(winner) = self.winner(name).filter(|_| rrsets.is_empty() || !self.is_reserved(name)) {
             let wanted = self.wanted(name, winner.claimant());
-            withheld = wanted.is_empty() && self.would_climb(name, &winner);
+            withheld = wanted.is_empty() && self.would_fall_back(name, &winner);
             rrsets.extend(wanted);
         }
         rrsets.extend(self.foreign_rrsets(name));
@@ -170,14 +171,14 @@ impl<'a> LayerReader<'a> {
         (withheld || !entry.is_withheld()).then_some(entry)
     }
 
-    /// What the record that gets the name wants there now.
+    /// Returns the RRsets that the winning record wants at `name`.
     fn wanted(&self, name: &OwnerName, claimant: &Claimant) -> Vec<Rrset> {
         let Some(state) = self.layer.records.get(&claimant.key()) else { return Vec::new() };
         match state.wanted(name) {
-            Some(Wanted::Addresses(rrsets)) => rrsets.clone(),
-            Some(Wanted::Climb(alias)) => vec![alias.clone()],
-            Some(Wanted::Prefix(alias)) if self.holds_global(claimant) => vec![alias.clone()],
-            Some(Wanted::Prefix(_)) | None => Vec::new(),
+            Some(WantedContent::Addresses(rrsets)) => rrsets.clone(),
+            Some(WantedContent::Fallback(alias)) => vec![alias.clone()],
+            Some(WantedContent::Prefix(alias)) if self.holds_global(claimant) => vec![alias.clone()],
+            Some(WantedContent::Prefix(_)) | None => Vec::new(),
         }
     }
 
@@ -185,7 +186,7 @@ impl<'a> LayerReader<'a> {
     pub(crate) fn holds_global(&self, claimant: &Claimant) -> bool {
         let Some(state) = self.layer.records.get(&claimant.key()) else { return false };
         let Some(global) = &state.global else { return false };
-        matches!(state.wanted(global), Some(Wanted::Addresses(_))) && self.holds(claimant, global)
+        matches!(state.wanted(global), Some(WantedContent::Addresses(_))) && self.holds(claimant, global)
     }
 
     /// True if `claimant` gets `name`.
@@ -193,34 +194,34 @@ impl<'a> LayerReader<'a> {
         !self.is_reserved(name) && self.winner(name).is_some_and(|winner| winner.claimant() == claimant)
     }
 
-    /// True if the name is a level that climbs unless it has an entry of its own.
-    fn would_climb(&self, name: &OwnerName, winner: &Winner<'_>) -> bool {
+    /// Whether `name` is a level that would fall back to the level above if it had no entry of its own.
+    fn would_fall_back(&self, name: &OwnerName, winner: &Winner<'_>) -> bool {
         if matches!(winner, Winner::Family(_)) {
             return false;
         }
-        let mut climbs = false;
+        let mut falls_back = false;
         self.context.each_global_above(name.as_wire(), |global| {
             let family =
                 self.layer.claims.first_family(global).and_then(|family| self.layer.records.get(&family.key()));
-            climbs |= family.is_some_and(|state| state.climb.is_some());
+            falls_back |= family.is_some_and(|state| state.fallback_ttl.is_some());
         });
-        climbs
+        falls_back
     }
 }
 
-/// What the zone itself holds at a name: static records first.
+/// Returns the zone's static and generated RRsets at a name. Static records take precedence.
 fn own_rrsets(zone: &ZoneInfo, name: &OwnerName) -> Vec<Rrset> {
     let fixed = zone.static_zone.as_ref().and_then(|static_zone| static_zone.names.get(name));
     let generated = zone.generated.get(name).filter(|_| !zone.is_presigned);
     match (fixed, generated) {
         (Some(fixed), Some(generated)) if *name == zone.apex => {
-            // Static records at the apex replace the generated NS only if they bring NS of their own, and
-            // settings that name the servers come before both.
-            let set = zone.has_configured_servers;
+            // For the NS RRset at the apex, configured servers come first, then static NS records, then the generated
+            // default.
+            let is_configured = zone.has_configured_servers;
             let has_servers = fixed.iter().any(|rrset| rrset.record_type == RecordType::NS);
-            let keep_fixed = |rrset: &&Rrset| !(set && rrset.record_type == RecordType::NS);
+            let keep_fixed = |rrset: &&Rrset| !(is_configured && rrset.record_type == RecordType::NS);
             let mut rrsets: Vec<Rrset> = fixed.iter().filter(keep_fixed).cloned().collect();
-            if set || !has_servers {
+            if is_configured || !has_servers {
                 rrsets.extend(generated.iter().cloned());
             }
             rrsets

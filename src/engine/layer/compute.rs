@@ -1,4 +1,4 @@
-//! One record on its own: what it claims, what it wants at each name, and what is wrong with it.
+//! Computes one record: the names that it claims, the content that it wants at each, and its errors.
 //!
 //! Nothing here looks at other records; who gets a name that several want is decided in [`compose`](super::compose).
 //! The names of a service record (KubeFed, with `first` = `externalName` or the record's name):
@@ -46,24 +46,24 @@ const MAX_TTL: i64 = 2_147_483_647;
 /// Why a record, or one name of it, is not accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Refusal {
-    /// The Domain that it refers to does not exist, or is ignored because this, its `domain`, is no valid name.
+    /// The referenced Domain does not exist, or is ignored because its `domain` (in `invalid`) is not a valid name.
     DomainMissing { domain_ref: Arc<str>, invalid: Option<String> },
     /// `recordTTL` is out of range.
     TtlOutOfRange { ttl: i64 },
-    /// The Domain does not let the namespace claim names; with the name, or all names of the record.
+    /// The Domain does not let the namespace claim `name`, or any name if that is `None`.
     NamespaceNotAllowed { name: Option<OwnerName>, denial: Denial },
 }
 
-/// A name that the record gives but cannot have.
+/// A name that the record asks for, but that is invalid or not allowed in its zone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct LeftOut {
+pub(crate) struct OmittedName {
     pub(crate) name: String,
     pub(crate) field: &'static str,
     pub(crate) reason: Reason,
     pub(crate) why: String,
 }
 
-impl fmt::Display for LeftOut {
+impl fmt::Display for OmittedName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = if self.name.is_empty() { "an empty name" } else { &self.name };
         write!(f, "{name} is omitted: {}", self.why)
@@ -72,11 +72,11 @@ impl fmt::Display for LeftOut {
 
 /// What a record wants at one of its names.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Wanted {
-    /// Addresses.
+pub(crate) enum WantedContent {
+    /// A and AAAA RRsets.
     Addresses(Vec<Rrset>),
-    /// An empty level that is an entry of its own: CNAME to the level above.
-    Climb(Rrset),
+    /// A CNAME from an empty level to the level above, in a zone that stores each level explicitly.
+    Fallback(Rrset),
     /// CNAME to the record's own global name, as long as the record has addresses there.
     Prefix(Rrset),
 }
@@ -89,27 +89,27 @@ pub(crate) struct Claim {
     pub(crate) family: bool,
 }
 
-/// All that follows from one record and its clusters.
+/// The result of computing one record from its spec and its clusters.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Computed {
+pub(crate) struct ComputedRecord {
     pub(crate) refusals: Vec<Refusal>,
-    /// The terms of its messages.
+    /// Whether messages refer to a record object or to a workload.
     pub(crate) terms: Terms,
     /// Whether the claim asks for region and availability-zone names.
     pub(crate) has_levels: bool,
     /// Apex of the Domain of a service record.
     pub(crate) domain: Option<OwnerName>,
-    /// Global name of a service record in force.
+    /// The global name of an accepted service record.
     pub(crate) global: Option<OwnerName>,
-    /// Set on a family: TTL of the CNAMEs of its empty levels.
-    pub(crate) climb: Option<Ttl>,
+    /// The TTL of the implied CNAMEs at empty levels, if the record claims a family and its levels fall back.
+    pub(crate) fallback_ttl: Option<Ttl>,
     pub(crate) ttl: Ttl,
     /// The TTL before a drain has lowered it.
     pub(crate) undrained_ttl: Ttl,
     pub(crate) claims: Vec<Claim>,
     /// Sorted by name.
-    pub(crate) wanted: BTreeMap<OwnerName, Wanted>,
-    pub(crate) left_out: Vec<LeftOut>,
+    pub(crate) wanted: BTreeMap<OwnerName, WantedContent>,
+    pub(crate) omitted: Vec<OmittedName>,
     /// RRsets that are omitted because no message can carry them.
     pub(crate) too_large: Vec<(OwnerName, Mistake)>,
     /// Names that the namespace may not claim or their zone cannot have.
@@ -121,7 +121,7 @@ pub(crate) struct Computed {
     pub(crate) traffic: Option<Box<Evaluation>>,
 }
 
-impl Computed {
+impl ComputedRecord {
     /// True if the record is in force: it may claim names.
     pub(crate) fn in_force(&self) -> bool {
         self.refusals.iter().all(|refusal| matches!(refusal, Refusal::NamespaceNotAllowed { name: Some(_), .. }))
@@ -134,7 +134,7 @@ impl Computed {
 
     /// Whether the record wants addresses at a name.
     pub(super) fn has_addresses_at(&self, name: &OwnerName) -> bool {
-        matches!(self.wanted.get(name), Some(Wanted::Addresses(_)))
+        matches!(self.wanted.get(name), Some(WantedContent::Addresses(_)))
     }
 
     /// Returns the clusters and external targets in use at any name, each with its addresses.
@@ -148,21 +148,52 @@ impl Computed {
             pools.filter(|(_, decided)| if self.has_levels { decided.is_in_levels() } else { decided.is_live() });
         used.map(|(pool, decided)| (&pool.name, &decided.addresses)).collect()
     }
+
+    /// Returns the names that the record claims individually or has content for.
+    pub(super) fn explicit_names(&self) -> impl Iterator<Item = &OwnerName> {
+        let claimed = self.claims.iter().filter(|claim| !claim.family).map(|claim| &claim.name);
+        claimed.chain(self.wanted.keys())
+    }
+
+    /// Sets the TTL to the lower of the record's and the policy's. 0 means unset. A record whose TTL is out of range is
+    /// refused.
+    fn set_ttl(&mut self, written: i64, of_policy: Option<Ttl>) {
+        self.ttl = match Ttl::try_from(written) {
+            Ok(0) => of_policy.unwrap_or(DEFAULT_TTL),
+            Ok(ttl) if written <= MAX_TTL => ttl.min(of_policy.unwrap_or(ttl)),
+            _ => {
+                self.refusals.push(Refusal::TtlOutOfRange { ttl: written });
+                DEFAULT_TTL
+            }
+        };
+        if let Some(limit) = self.chosen.ttl_limit {
+            self.ttl = self.ttl.min(limit);
+        }
+        self.undrained_ttl = self.ttl;
+        if let Some(limit) = self.traffic.as_ref().and_then(|traffic| traffic.ttl_limit) {
+            self.ttl = self.ttl.min(limit);
+        }
+    }
 }
 
 impl Context<'_> {
-    /// Computes a record; none if there is no such record. With `all_clusters`, clusters that have nothing for the
-    /// record are among the contributions too (for its status); the names are the same.
-    pub(crate) fn compute(&self, key: &RecordId, all_clusters: bool) -> Option<Computed> {
+    /// Computes a record, if it exists. With `all_clusters`, the contributions also list clusters without targets,
+    /// which the status needs. This does not change the names.
+    pub(crate) fn compute(&self, key: &RecordId, all_clusters: bool) -> Option<ComputedRecord> {
         let workload = self.model.workload(key)?;
         Some(self.compute_claim(workload, &workload.claim()?, all_clusters))
     }
 
     /// Like `compute`, for a claim that has already been looked up.
-    pub(crate) fn compute_claim(&self, workload: Workload<'_>, claim: &NameClaim<'_>, all_clusters: bool) -> Computed {
+    pub(crate) fn compute_claim(
+        &self,
+        workload: Workload<'_>,
+        claim: &NameClaim<'_>,
+        all_clusters: bool,
+    ) -> ComputedRecord {
         let chosen = self.evaluator().choose_targets(workload, all_clusters);
         let traffic = self.evaluator().evaluate(workload, claim, &chosen).map(Box::new);
-        let mut computed = Computed { chosen, traffic, terms: claim.rules.terms, ..Computed::default() };
+        let mut computed = ComputedRecord { chosen, traffic, terms: claim.rules.terms, ..ComputedRecord::default() };
         computed.presence = self.presence(workload, &computed);
         match claim.names {
             Names::Levels(template) => self.compute_levels(claim, template, computed),
@@ -170,7 +201,12 @@ impl Context<'_> {
         }
     }
 
-    fn compute_levels(&self, claim: &NameClaim<'_>, template: NameTemplate<'_>, mut computed: Computed) -> Computed {
+    fn compute_levels(
+        &self,
+        claim: &NameClaim<'_>,
+        template: NameTemplate<'_>,
+        mut computed: ComputedRecord,
+    ) -> ComputedRecord {
         computed.has_levels = true;
         let domain = self.zones.domain(template.domain_ref);
         computed.domain = domain.map(|domain| domain.apex.clone());
@@ -188,20 +224,20 @@ impl Context<'_> {
                 computed.refusals.extend(refused.map(|denial| Refusal::NamespaceNotAllowed { name: None, denial }));
             }
         }
-        computed.take_ttl(claim.ttl, self.policy_ttl(&computed));
+        computed.set_ttl(claim.ttl, self.policy_ttl(&computed));
         if let (Some(domain), true) = (domain, computed.in_force()) {
-            self.level_names(claim, template, domain, &mut computed);
+            self.add_level_names(claim, template, domain, &mut computed);
         }
         computed
     }
 
     /// Fills in claims and wanted names of a service record in force.
-    fn level_names(
+    fn add_level_names(
         &self,
         claim: &NameClaim<'_>,
         template: NameTemplate<'_>,
         domain: &DomainInfo,
-        computed: &mut Computed,
+        computed: &mut ComputedRecord,
     ) {
         let prefix = format!("{}.{}.{}.svc", template.service, claim.namespace, template.domain_ref);
         let parsed = OwnerName::parse_host(&prefix, false).map_err(|error| error.to_string()).and_then(|prefix| {
@@ -214,7 +250,7 @@ impl Context<'_> {
             Ok(parsed) => parsed,
             Err(why) => {
                 let name = format!("{prefix}.{} and all its levels", domain.apex);
-                computed.left_out.push(LeftOut { name, field, reason: Reason::InvalidName, why });
+                computed.omitted.push(OmittedName { name, field, reason: Reason::InvalidName, why });
                 return;
             }
         };
@@ -226,23 +262,24 @@ impl Context<'_> {
             .unwrap_or_else(|| self.addresses_by_level(&computed.chosen, &levels, &global));
         let expanded = self.zones.by_apex(&domain.apex).is_some_and(|zone| zone.expanded);
         // A fallback would reveal a service of another view.
-        let climbs = self.facts.options().empty_levels == EmptyLevels::Climb && computed.presence == Presence::Present;
+        let falls_back =
+            self.facts.options().empty_levels == EmptyLevels::Climb && computed.presence == Presence::Present;
         computed.claims.push(Claim { name: global.clone(), family: !expanded });
         for (name, addresses) in &addresses {
-            computed.wanted.insert(name.clone(), Wanted::Addresses(address_rrsets(addresses, ttl)));
+            computed.wanted.insert(name.clone(), WantedContent::Addresses(address_rrsets(addresses, ttl)));
         }
         if expanded {
             for (name, above) in levels.all(&self.facts.clusters().levels, &global) {
                 computed.claims.push(Claim { name: name.clone(), family: false });
-                if climbs && !addresses.contains_key(&name) {
-                    computed.wanted.insert(name, Wanted::Climb(alias_rrset(&above, ttl)));
+                if falls_back && !addresses.contains_key(&name) {
+                    computed.wanted.insert(name, WantedContent::Fallback(alias_rrset(&above, ttl)));
                 }
             }
-        } else if climbs {
-            computed.climb = Some(ttl);
+        } else if falls_back {
+            computed.fallback_ttl = Some(ttl);
         }
         for name in levels.too_long(&self.facts.clusters().levels) {
-            computed.left_out.push(LeftOut {
+            computed.omitted.push(OmittedName {
                 name,
                 field,
                 reason: Reason::InvalidName,
@@ -250,13 +287,13 @@ impl Context<'_> {
             });
         }
         if let Some(alias) = template.alias {
-            self.prefix_name(alias, domain, &global, computed);
+            self.add_prefix_name(alias, domain, &global, computed);
         }
         self.admit_names(claim, computed);
     }
 
-    /// The CNAME that `dnsPrefix` asks for; if its name is also a level of the record, the level keeps it.
-    fn prefix_name(&self, alias: &str, domain: &DomainInfo, global: &OwnerName, computed: &mut Computed) {
+    /// Adds the CNAME for `dnsPrefix`, unless that name is also one of the record's levels.
+    fn add_prefix_name(&self, alias: &str, domain: &DomainInfo, global: &OwnerName, computed: &mut ComputedRecord) {
         let text = format!("{alias}.{}", domain.apex);
         match OwnerName::parse_host(&text, false) {
             Ok(name) => {
@@ -265,11 +302,11 @@ impl Context<'_> {
                     || self.globals_above(&name).iter().any(|above| above == global);
                 if !own_level {
                     computed.claims.push(Claim { name: name.clone(), family: false });
-                    computed.wanted.insert(name, Wanted::Prefix(alias_rrset(global, computed.ttl)));
+                    computed.wanted.insert(name, WantedContent::Prefix(alias_rrset(global, computed.ttl)));
                 }
             }
             Err(error) => {
-                computed.left_out.push(LeftOut {
+                computed.omitted.push(OmittedName {
                     name: text,
                     field: "spec.dnsPrefix",
                     reason: Reason::InvalidName,
@@ -280,7 +317,7 @@ impl Context<'_> {
     }
 
     /// Addresses by name, if a policy or a drain decides them.
-    fn managed_addresses(&self, computed: &Computed) -> Option<BTreeMap<OwnerName, BTreeSet<IpAddr>>> {
+    fn managed_addresses(&self, computed: &ComputedRecord) -> Option<BTreeMap<OwnerName, BTreeSet<IpAddr>>> {
         let names = self.published_targets(computed.traffic.as_ref()?, computed).into_iter();
         Some(names.map(|(name, targets)| (name, targets.into_iter().flat_map(|one| one.addresses).collect())).collect())
     }
@@ -308,8 +345,8 @@ impl Context<'_> {
         addresses
     }
 
-    fn compute_hosts(&self, claim: &NameClaim<'_>, hosts: &[String], mut computed: Computed) -> Computed {
-        computed.take_ttl(claim.ttl, self.policy_ttl(&computed));
+    fn compute_hosts(&self, claim: &NameClaim<'_>, hosts: &[String], mut computed: ComputedRecord) -> ComputedRecord {
+        computed.set_ttl(claim.ttl, self.policy_ttl(&computed));
         if !computed.in_force() {
             return computed;
         }
@@ -319,7 +356,7 @@ impl Context<'_> {
                 Ok(name) => name,
                 Err(error) => {
                     let (name, why) = (host.clone(), error.to_string());
-                    computed.left_out.push(LeftOut {
+                    computed.omitted.push(OmittedName {
                         name,
                         field: claim.names_field,
                         reason: Reason::InvalidName,
@@ -332,7 +369,7 @@ impl Context<'_> {
             let zone = self.zones.zone_of(&name).map(|index| &self.zones.list[index]);
             if claim.rules.needs_domain && zone.is_none_or(|zone| zone.domains.is_empty()) {
                 let why = "it is not in the zone of a Domain".to_owned();
-                computed.left_out.push(LeftOut {
+                computed.omitted.push(OmittedName {
                     name: host.clone(),
                     field: claim.names_field,
                     reason: Reason::NameNotAllowed,
@@ -347,29 +384,30 @@ impl Context<'_> {
             seen.into_iter().filter(|_| !all.is_empty()).map(|name| (name, all.clone())).collect()
         });
         let ttl = computed.ttl;
-        computed
-            .wanted
-            .extend(addresses.into_iter().map(|(name, all)| (name, Wanted::Addresses(address_rrsets(&all, ttl)))));
+        computed.wanted.extend(
+            addresses.into_iter().map(|(name, all)| (name, WantedContent::Addresses(address_rrsets(&all, ttl)))),
+        );
         self.admit_names(claim, &mut computed);
         computed
     }
 
     /// Removes the names that the namespace may not claim or their zone cannot have, and RRsets that are too large.
-    fn admit_names(&self, claim: &NameClaim<'_>, computed: &mut Computed) {
+    fn admit_names(&self, claim: &NameClaim<'_>, computed: &mut ComputedRecord) {
         let mut removed = BTreeMap::new();
         for name in computed.explicit_names() {
             let Some(zone) = self.zones.zone_of(name).map(|index| &self.zones.list[index]) else { continue };
-            let alias = matches!(computed.wanted.get(name), Some(Wanted::Climb(_) | Wanted::Prefix(_)));
+            let alias =
+                matches!(computed.wanted.get(name), Some(WantedContent::Fallback(_) | WantedContent::Prefix(_)));
             let verdict = self.zones.admit(claim.namespace, name).map(|()| zone.refuses(name, alias));
             removed.extend(verdict.transpose().map(|why| (name.clone(), why)));
         }
         computed.claims.retain(|claim| claim.family || !removed.contains_key(&claim.name));
         computed.removed = removed.keys().cloned().collect();
         for (name, why) in removed {
-            let is_prefix = matches!(computed.wanted.remove(&name), Some(Wanted::Prefix(_)));
+            let is_prefix = matches!(computed.wanted.remove(&name), Some(WantedContent::Prefix(_)));
             let field = if is_prefix { "spec.dnsPrefix" } else { claim.names_field };
             match why {
-                Ok(why) => computed.left_out.push(LeftOut {
+                Ok(why) => computed.omitted.push(OmittedName {
                     name: name.to_string(),
                     field,
                     reason: Reason::NameNotAllowed,
@@ -379,39 +417,12 @@ impl Context<'_> {
             }
         }
         computed.wanted.retain(|name, wanted| {
-            let Wanted::Addresses(rrsets) = wanted else { return true };
+            let WantedContent::Addresses(rrsets) = wanted else { return true };
             let oversized = rrsets.extract_if(.., |rrset| !self.zones.fits(name, rrset));
             computed
                 .too_large
                 .extend(oversized.map(|rrset| (name.clone(), too_large(name, rrset.record_type, rrset.data().len()))));
             !rrsets.is_empty()
         });
-    }
-}
-
-impl Computed {
-    /// Names that the record claims one by one, or wants something at.
-    pub(super) fn explicit_names(&self) -> impl Iterator<Item = &OwnerName> {
-        let claimed = self.claims.iter().filter(|claim| !claim.family).map(|claim| &claim.name);
-        claimed.chain(self.wanted.keys())
-    }
-
-    /// Takes the lower of the record's TTL and its policy's. 0 means unset, and a value out of range refuses the record.
-    fn take_ttl(&mut self, written: i64, of_policy: Option<Ttl>) {
-        self.ttl = match Ttl::try_from(written) {
-            Ok(0) => of_policy.unwrap_or(DEFAULT_TTL),
-            Ok(ttl) if written <= MAX_TTL => ttl.min(of_policy.unwrap_or(ttl)),
-            _ => {
-                self.refusals.push(Refusal::TtlOutOfRange { ttl: written });
-                DEFAULT_TTL
-            }
-        };
-        if let Some(limit) = self.chosen.ttl_limit {
-            self.ttl = self.ttl.min(limit);
-        }
-        self.undrained_ttl = self.ttl;
-        if let Some(limit) = self.traffic.as_ref().and_then(|traffic| traffic.ttl_limit) {
-            self.ttl = self.ttl.min(limit);
-        }
     }
 }

@@ -6,9 +6,9 @@ use mcdns_answer::{Levels, Patch, Zone, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa};
 
 use super::{
-    Affected, Layer, LayerReader,
-    accept::{Accepted, accept},
-    dynamic::Dynamic,
+    AffectedNames, Layer, LayerReader,
+    accept::{AppliedPatch, accept},
+    dynamic::DynamicZones,
     record_state::RecordState,
 };
 use crate::{
@@ -24,17 +24,17 @@ impl Layer {
         &mut self,
         facts: &Facts,
         traffic: &mut Traffic,
-        dynamic: &Dynamic,
-        mut affected: Affected,
+        dynamic: &DynamicZones,
+        mut affected: AffectedNames,
         imports: ChangedImports,
     ) -> Update {
         self.update_views(facts, traffic, &mut affected, imports);
         let stale = traffic.take_stale_names(self.scope.id);
         let reader = self.read(facts, traffic, dynamic);
         let steered = reader.steering_changes(stale, &affected);
-        let is_full = matches!(affected, Affected::All);
+        let is_full = matches!(affected, AffectedNames::All);
         let (patch, changes) = reader.difference(affected);
-        let Accepted { snapshot, patch, changes, refused } = accept(&self.snapshot, patch, changes);
+        let AppliedPatch { snapshot, patch, changes, refused } = accept(&self.snapshot, patch, changes);
         self.snapshot = snapshot;
         for (name, answers) in steered {
             self.snapshot.steering_mut().set(name, answers);
@@ -48,8 +48,8 @@ impl Layer {
         if is_full {
             self.mark_generated();
         }
-        let host_names_changed = self.host_users.settle();
-        let resettled = std::mem::take(&mut self.resettled);
+        let host_names_changed = self.host_users.take_changed();
+        let resettled = std::mem::take(&mut self.names_to_republish);
         let view = self.scope.view.as_ref().map(|view| view.name.clone());
         Update { patch, changes, refused, host_names_changed, resettled, view, ..Update::default() }
     }
@@ -68,10 +68,10 @@ impl Layer {
 
 impl LayerReader<'_> {
     /// Composes the affected names and returns what differs from the snapshot.
-    fn difference(&self, affected: Affected) -> (Patch, Vec<NameChange>) {
+    fn difference(&self, affected: AffectedNames) -> (Patch, Vec<NameChange>) {
         let mut patch = Patch::default();
         let mut changes = Vec::new();
-        let full = matches!(affected, Affected::All);
+        let full = matches!(affected, AffectedNames::All);
         if full {
             for zone in self.layer.snapshot.zones().filter(|served| self.context.zones.by_apex(served.apex()).is_none())
             {
@@ -83,14 +83,14 @@ impl LayerReader<'_> {
         }
         let mut by_zone: BTreeMap<usize, Vec<OwnerName>> = BTreeMap::new();
         match affected {
-            Affected::Names(names) => {
+            AffectedNames::Names(names) => {
                 for name in names {
                     if let Some(zone) = self.context.zones.zone_of(&name) {
                         by_zone.entry(zone).or_default().push(name);
                     }
                 }
             }
-            Affected::All => self.all_names(&mut by_zone),
+            AffectedNames::All => self.all_names(&mut by_zone),
         }
         let levels = match self.context.facts.options().empty_levels {
             EmptyLevels::Climb => self.context.facts.clusters().levels.clone(),
@@ -125,7 +125,7 @@ impl LayerReader<'_> {
         (patch, changes)
     }
 
-    /// Every name that is served or wanted anywhere, by zone and in order; each zone is there even without a name.
+    /// Collects all served or wanted names, sorted and grouped by zone. Zones without names are included.
     fn all_names(&self, by_zone: &mut BTreeMap<usize, Vec<OwnerName>>) {
         for (index, zone) in self.context.zones.list.iter().enumerate() {
             let names = by_zone.entry(index).or_default();
@@ -138,13 +138,13 @@ impl LayerReader<'_> {
         let wanted = self.layer.records.values().flat_map(RecordState::names);
         let claimed = self.layer.records.values().flat_map(|state| state.claims.iter().map(|claim| &claim.name));
         let others =
-            self.layer.foreign.names().chain(self.dynamic.names()).chain(self.context.facts.default_view_names());
+            self.layer.foreign.names().chain(self.dynamic.names()).chain(self.context.facts.default_import_names());
         for name in wanted.chain(claimed).chain(others) {
             if let Some(zone) = self.context.zones.zone_of(name) {
                 by_zone.entry(zone).or_default().push(name.clone());
             }
         }
-        // Once at the end: a set would compare each name with dozens of others when it is added.
+        // Sorting once is cheaper than a set, which makes dozens of comparisons for each insertion.
         for names in by_zone.values_mut() {
             names.sort_unstable();
             names.dedup();

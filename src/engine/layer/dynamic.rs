@@ -16,24 +16,24 @@ pub type DynamicRecords = BTreeMap<OwnerName, Vec<Rrset>>;
 
 /// The dynamic records of all zones that accept updates.
 #[derive(Debug, Default)]
-pub(crate) struct Dynamic {
+pub(crate) struct DynamicZones {
     pub(super) zones: BTreeMap<OwnerName, Arc<DynamicRecords>>,
-    /// Names with records, by the global name whose level they would be.
-    beneath: NameMap<Vec<OwnerName>>,
+    /// The names that have the form of a level name, by the global name of that level.
+    level_names: NameMap<Vec<OwnerName>>,
     /// By zone, the names that begin with an underscore: they describe the name above (RFC 8552).
     attributes: BTreeMap<OwnerName, BTreeSet<OwnerName>>,
 }
 
-impl Dynamic {
+impl DynamicZones {
     /// Rebuilds the indices after the records or the zones have changed.
     pub(super) fn index(&mut self, context: &Context<'_>) {
-        let mut beneath = NameMap::<Vec<_>>::default();
+        let mut level_names = NameMap::<Vec<_>>::default();
         for name in self.names() {
             for global in context.globals_above(name) {
-                beneath.entry(global).or_default().push(name.clone());
+                level_names.entry(global).or_default().push(name.clone());
             }
         }
-        self.beneath = beneath;
+        self.level_names = level_names;
         let is_attribute = |name: &&OwnerName| name.labels().next().is_some_and(|label| label.starts_with(b"_"));
         let attributes = |records: &DynamicRecords| records.keys().filter(is_attribute).cloned().collect();
         self.attributes = self.zones.iter().map(|(apex, all)| (apex.clone(), attributes(all))).collect();
@@ -47,8 +47,8 @@ impl Dynamic {
         self.zones.values().flat_map(|records| records.keys())
     }
 
-    pub(super) fn beneath(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
-        self.beneath.get(global).into_iter().flatten()
+    pub(super) fn level_names(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
+        self.level_names.get(global).into_iter().flatten()
     }
 
     pub(super) fn attributes(&self) -> impl Iterator<Item = (&OwnerName, &BTreeSet<OwnerName>)> {

@@ -16,24 +16,24 @@ use crate::{
     update::{Causes, Event, Update, cause},
 };
 
-/// What the observations of a batch concern.
+/// The events of one batch of observations, by the record or name that they affect.
 #[derive(Debug, Default)]
-pub(crate) struct Events {
+pub(crate) struct BatchEvents {
     records: BTreeMap<RecordId, Arc<Event>>,
-    /// The names of records that were edited or deleted, as they were before: they may be nobody's now.
+    /// The previous names of edited or deleted records. These names may have no owner now.
     before: BTreeMap<OwnerName, Arc<Event>>,
     others: Arc<str>,
 }
 
-/// Collects [`Events`] while the layer still has the results of the previous step.
+/// Collects [`BatchEvents`] while the layer still has the results of the previous step.
 pub(crate) struct EventCollector<'a> {
     layer: &'a Layer,
-    events: Events,
+    events: BatchEvents,
 }
 
 impl<'a> EventCollector<'a> {
     pub(super) fn new(layer: &'a Layer) -> Self {
-        Self { layer, events: Events::default() }
+        Self { layer, events: BatchEvents::default() }
     }
 
     /// Notes what an observation has touched.
@@ -57,7 +57,7 @@ impl<'a> EventCollector<'a> {
         derived: BTreeMap<RecordId, ObjectKey>,
         accepted: &[Observation],
         facts: &Facts,
-    ) -> Events {
+    ) -> BatchEvents {
         let is_start = self.layer.records.is_empty();
         for (record, key) in derived.into_iter().filter(|_| !is_start) {
             let cluster = facts.clusters().states.get(&key.name).filter(|_| key.kind == ResourceKind::Cluster);
@@ -90,7 +90,7 @@ impl<'a> EventCollector<'a> {
     }
 }
 
-impl Events {
+impl BatchEvents {
     /// Returns the causes of the changes in each served layer. Names whose records had no event changed because of
     /// `clusters`, if there are any.
     pub(crate) fn into_causes<'a>(

@@ -9,7 +9,7 @@ use mcdns_model::{
 
 use super::{
     Context,
-    compute::{Computed, LeftOut, Refusal, Wanted},
+    compute::{ComputedRecord, OmittedName, Refusal, WantedContent},
     presence::Presence,
 };
 use crate::{
@@ -23,7 +23,7 @@ impl Context<'_> {
         &self,
         workload: Workload<'_>,
         claim: &NameClaim<'_>,
-        computed: &Computed,
+        computed: &ComputedRecord,
     ) -> (Box<[Diagnostic]>, Option<Box<str>>) {
         let locate = |finding: Diagnostic| finding.with_subject(claim.source.clone()).at_origin(claim.origin);
         let about = |reason, message: String| locate(Diagnostic::new(reason, message));
@@ -40,11 +40,11 @@ impl Context<'_> {
         let probes = probes.chain(self.evaluator().unusable_outside_pools(workload));
         let mut findings: Vec<Diagnostic> =
             refusals.chain(too_large).chain(probes).chain(self.name_advice(claim, computed)).map(locate).collect();
-        for left_out in &computed.left_out {
+        for omitted in &computed.omitted {
             let usual = "use a host name of letters, digits and inner hyphens, at most 253 characters long, that \
                          the zone itself does not use";
-            let help = host_correction(&left_out.name).unwrap_or_else(|| usual.to_owned());
-            findings.push(locate(left_out.finding(left_out.reason)).help(help));
+            let help = host_correction(&omitted.name).unwrap_or_else(|| usual.to_owned());
+            findings.push(locate(omitted.finding(omitted.reason)).help(help));
         }
         for contribution in &computed.chosen.contributions {
             for problem in &contribution.problems {
@@ -81,20 +81,20 @@ impl Context<'_> {
             computed.in_force() && computed.presence == Presence::Present && computed.used_pools().is_empty();
         let why = match computed.terms {
             Terms::RecordObject => has_no_targets.then(|| no_targets(computed).into()),
-            // No status has the reasons.
+            // A discovered workload has no status that lists the reasons, so the finding includes them.
             Terms::Workload => (has_no_targets && !computed.claims.is_empty()).then(|| why_no_targets(computed).into()),
         };
         (findings.into(), why)
     }
 
     /// Returns the only finding of a discovered host that is in no Domain. Members have many hosts that are not ours.
-    fn outside_domains(&self, claim: &NameClaim<'_>, computed: &Computed) -> Option<Diagnostic> {
-        let (Names::Hosts([host]), [left_out], true) = (claim.names, &computed.left_out[..], claim.rules.needs_domain)
+    fn outside_domains(&self, claim: &NameClaim<'_>, computed: &ComputedRecord) -> Option<Diagnostic> {
+        let (Names::Hosts([host]), [omitted], true) = (claim.names, &computed.omitted[..], claim.rules.needs_domain)
         else {
             return None;
         };
         self.is_outside_domains(host).then(|| {
-            let finding = left_out.finding(Reason::HostOutsideDomains);
+            let finding = omitted.finding(Reason::HostOutsideDomains);
             finding.with_severity(Severity::Info).help("create a Domain for its zone if mcdns is to publish it")
         })
     }
@@ -106,11 +106,11 @@ impl Context<'_> {
     }
 
     /// Warnings about names of a record that are not answered here, or are probably not the intended ones.
-    fn name_advice(&self, claim: &NameClaim<'_>, computed: &Computed) -> Vec<Diagnostic> {
+    fn name_advice(&self, claim: &NameClaim<'_>, computed: &ComputedRecord) -> Vec<Diagnostic> {
         let advice = |name| {
             let finding = self.zones.advice(name)?.with_dns_name(name);
             Some(match computed.wanted.get(name) {
-                Some(Wanted::Prefix(_)) if finding.reason == Reason::RepeatedZone => {
+                Some(WantedContent::Prefix(_)) if finding.reason == Reason::RepeatedZone => {
                     finding.field("spec.dnsPrefix").help("leave the zone out of dnsPrefix; it is appended")
                 }
                 _ => finding.field(claim.names_field),
@@ -132,7 +132,7 @@ impl Context<'_> {
     }
 }
 
-impl LeftOut {
+impl OmittedName {
     fn finding(&self, reason: Reason) -> Diagnostic {
         Diagnostic::new(reason, self.to_string()).field(self.field).with_dns_name(&self.name)
     }
@@ -213,19 +213,19 @@ fn at_target_annotation(finding: Diagnostic, workload: Workload<'_>, cluster: &C
     }
 }
 
-/// That a record asks for no name at all, which only an `IngressDNSRecord` can.
-pub(crate) fn no_names(computed: &Computed) -> Option<&'static str> {
-    let Computed { claims, left_out, refusals, .. } = computed;
-    let is_nameless = claims.is_empty() && left_out.is_empty() && refusals.is_empty();
+/// Returns a message if the record asks for no name, which is possible only for an `IngressDNSRecord`.
+pub(crate) fn no_names(computed: &ComputedRecord) -> Option<&'static str> {
+    let ComputedRecord { claims, omitted, refusals, .. } = computed;
+    let is_nameless = claims.is_empty() && omitted.is_empty() && refusals.is_empty();
     is_nameless.then_some("the record lists no hosts, so it has no DNS names")
 }
 
-fn is_cordoned(computed: &Computed) -> bool {
+fn is_cordoned(computed: &ComputedRecord) -> bool {
     computed.chosen.contributions.iter().any(|one| one.choice == Choice::Cordoned)
 }
 
-/// That a record has no target that may be used, in one sentence.
-fn no_targets(computed: &Computed) -> &'static str {
+/// Returns the message for a record without a usable target.
+fn no_targets(computed: &ComputedRecord) -> &'static str {
     if is_cordoned(computed) {
         "every cluster with a usable target is cordoned"
     } else {
@@ -235,7 +235,7 @@ fn no_targets(computed: &Computed) -> &'static str {
 
 /// [`no_targets`] with the different reasons of the clusters. They name neither clusters nor numbers, so the text stays
 /// the same while endpoints come and go.
-pub(crate) fn why_no_targets(computed: &Computed) -> String {
+pub(crate) fn why_no_targets(computed: &ComputedRecord) -> String {
     let (what, contributions) = (no_targets(computed), &computed.chosen.contributions);
     if is_cordoned(computed) {
         return what.to_owned();

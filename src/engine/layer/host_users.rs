@@ -7,8 +7,8 @@ use std::{
 
 use mcdns_model::RecordId;
 
-/// Records by host name. A resolver looks up exactly these names and is told only when they change. A recomputed record
-/// gives up its names and takes them again, which does not count as a change.
+/// Records by target host name. The resolver looks up exactly these names, and is notified only when the set changes.
+/// Recomputing a record removes its names and adds them again, which is not a change.
 #[derive(Debug, Default)]
 pub(super) struct HostUsers {
     users: BTreeMap<Arc<str>, BTreeSet<RecordId>>,
@@ -44,7 +44,7 @@ impl HostUsers {
     }
 
     /// Forgets idle names. True if the names differ from those at the last call.
-    pub(super) fn settle(&mut self) -> bool {
+    pub(super) fn take_changed(&mut self) -> bool {
         let mut changed = std::mem::take(&mut self.added);
         for host in std::mem::take(&mut self.idle) {
             if self.users.get(&host).is_some_and(BTreeSet::is_empty) {
@@ -73,20 +73,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_that_is_computed_anew_changes_nothing() {
+    fn recomputing_a_record_is_not_a_change() {
         let key = RecordId::object(RecordKind::Service, NamespacedName::new("shop", "web"));
         let host: Arc<str> = "lb.test".into();
         let mut users = HostUsers::default();
         users.add(&host, &key);
-        assert!(users.settle());
+        assert!(users.take_changed());
         users.remove(&host, &key);
         users.add(&host, &key);
-        assert!(!users.settle());
+        assert!(!users.take_changed());
         users.remove_all();
         users.add(&host, &key);
-        assert!(!users.settle());
+        assert!(!users.take_changed());
         users.remove(&host, &key);
-        assert!(users.settle());
+        assert!(users.take_changed());
         assert_eq!(users.names().count(), 0);
     }
 }

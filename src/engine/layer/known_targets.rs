@@ -1,8 +1,8 @@
-//! Updates of published names while a list of any site is neither read nor reported.
+//! Tracks the targets of records while a resource list of some member is unknown: no site has read or reported it.
 //!
-//! A published name may then have addresses of the unknown member, which must stay, beside known ones, which must go when
-//! they fail. So the engine remembers every target that it has seen for a record. Once one of them has failed or gone,
-//! the outputs replace these *known targets* with the wanted ones, and keep all others.
+//! A published name may then mix addresses of the unknown member, which must stay, with known addresses, which must be
+//! removed when they fail. So the engine remembers every target that it has seen for a record. Once one fails or
+//! disappears, `output/partial.rs` replaces these *known targets* with the wanted ones, and keeps all others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,9 +13,9 @@ use mcdns_model::{
     traffic::Removal,
 };
 
-use super::{Context, compute::Computed};
+use super::{Context, compute::ComputedRecord};
 
-/// What the records have had since lists became unknown, by the names of their DNSEndpoints.
+/// The names and targets that each record has had since a list became unknown, by DNSEndpoint name.
 #[derive(Debug, Default)]
 pub(crate) struct KnownTargets(BTreeMap<String, BTreeMap<RecordId, RecordTargets>>);
 
@@ -47,7 +47,7 @@ impl KnownTargets {
     }
 
     /// Adds the current targets of a record; `computed` is `None` if the record has gone.
-    pub(super) fn note_targets(&mut self, context: &Context<'_>, key: &RecordId, computed: Option<&Computed>) {
+    pub(super) fn note_targets(&mut self, context: &Context<'_>, key: &RecordId, computed: Option<&ComputedRecord>) {
         if context.facts.unknown_lists().next().is_none() {
             return self.0.clear();
         }
@@ -70,18 +70,14 @@ impl KnownTargets {
                 }
             }
             Some((computed, traffic)) => {
+                let evaluator = context.evaluator();
                 for one in &computed.chosen.contributions {
                     names.extend(context.names_of(computed, &one.cluster));
-                    seen.extend(context.evaluator().cluster_targets(one).flat_map(with_addresses));
+                    seen.extend(evaluator.cluster_targets(one).flat_map(with_addresses));
                     // Standbys that wait for an unknown primary are wanted nowhere, but have not failed.
                     let kept = if traffic.is_some() { &mut waiting } else { &mut usable };
-                    kept.extend(
-                        context
-                            .evaluator()
-                            .cluster_targets(one)
-                            .filter(|_| one.choice.is_used())
-                            .flat_map(with_addresses),
-                    );
+                    let targets = evaluator.cluster_targets(one);
+                    kept.extend(targets.filter(|_| one.choice.is_used()).flat_map(with_addresses));
                 }
             }
             None => {}
@@ -92,9 +88,15 @@ impl KnownTargets {
         record.has_lost |= computed.is_none() || !record.targets.is_subset(&usable);
     }
 
-    /// Whether a record is published without the unknown members, because they are withdrawn and another cluster serves
-    /// it. A health check might vouch for their addresses, so a record with one waits until it must change anyway.
-    pub(super) fn does_without_unknown(&self, context: &Context<'_>, key: &RecordId, computed: &Computed) -> bool {
+    /// Whether a record can be published without the unknown members, because they are withdrawn and another cluster
+    /// serves it. Their addresses might still pass a health check, so a record with a check waits until it must change
+    /// anyway.
+    pub(super) fn can_ignore_unknown_members(
+        &self,
+        context: &Context<'_>,
+        key: &RecordId,
+        computed: &ComputedRecord,
+    ) -> bool {
         let has_check = computed.traffic.as_ref().is_some_and(|traffic| traffic.check.is_some());
         context.facts.are_unknown_withdrawn()
             && computed.chosen.contributions.iter().any(|one| one.choice == Choice::Ready)
@@ -103,7 +105,7 @@ impl KnownTargets {
     }
 }
 
-/// A load balancer is published by its host name or by its addresses.
+/// Returns a target and its addresses, because a load balancer may be published in either form.
 pub(super) fn with_addresses(target: ClusterTarget) -> impl Iterator<Item = Target> {
     target.addresses.into_iter().map(Target::Address).chain([target.target])
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use mcdns_answer::Levels;
 use mcdns_dns::OwnerName;
 
-use super::{Context, compute::Computed};
+use super::{Context, compute::ComputedRecord};
 
 /// Names of the levels of one service record. Names that would be too long are left out.
 pub(crate) struct LevelNames<'a> {
@@ -24,7 +24,7 @@ impl LevelNames<'_> {
         below.prepend_wire(self.prefix).ok()
     }
 
-    /// Every level below the global one with the name above it.
+    /// Returns each region and availability-zone name, paired with the name one level above.
     pub(crate) fn all(&self, levels: &Levels, global: &OwnerName) -> Vec<(OwnerName, OwnerName)> {
         let mut names = Vec::new();
         for (region, availability_zones) in &levels.regions {
@@ -96,8 +96,8 @@ impl Context<'_> {
         }
     }
 
-    /// The names of a record at which a cluster's addresses are.
-    pub(crate) fn names_of(&self, computed: &Computed, cluster: &str) -> Vec<OwnerName> {
+    /// Returns the names of a record that can contain the addresses of `cluster`.
+    pub(crate) fn names_of(&self, computed: &ComputedRecord, cluster: &str) -> Vec<OwnerName> {
         if !computed.has_levels {
             return computed.claims.iter().map(|claim| claim.name.clone()).collect();
         }
@@ -114,8 +114,8 @@ impl Context<'_> {
         names
     }
 
-    /// Every name that the record could hold something at.
-    pub(super) fn all_names_of(&self, computed: &Computed) -> BTreeSet<OwnerName> {
+    /// Returns all names that the record claims, including every level name.
+    pub(super) fn all_names_of(&self, computed: &ComputedRecord) -> BTreeSet<OwnerName> {
         let mut names: BTreeSet<OwnerName> = computed.claims.iter().map(|claim| claim.name.clone()).collect();
         if let (Some(global), Some(apex)) = (&computed.global, &computed.domain)
             && let Some(prefix) = global.strip_suffix(apex)

@@ -1,12 +1,16 @@
 //! Turns records into names: who gets each name, what it contains, and how the snapshot changes.
 //!
-//! Each of `serve.views` has a [`Layer`], and one more has the union of all addresses. The same code computes all of them.
+//! Each of `serve.views` has a [`Layer`], and one more has the union of all addresses. The same code computes all of
+//! them.
 //!
 //! | File | Job |
 //! |---|---|
 //! | `all.rs` | runs each step in every layer |
 //! | `zones/`, `cluster_set.rs` | zones, name servers, delegations and admission |
 //! | `compute.rs`, `steering.rs`, `findings.rs` | the names, answers and findings of one record |
+//! | `levels.rs`, `presence.rs`, `usage.rs` | its level names, its presence in a view, and its health |
+//! | `record_state.rs`, `host_users.rs`, `target_history.rs` | what is kept of records between steps |
+//! | `events.rs` | the cause of each changed name |
 //! | `recompute.rs` | which records and names a change affects |
 //! | `claims.rs`, `sharing.rs` | precedence among records; routes and Ingresses that serve one host together |
 //! | `foreign/`, `dynamic.rs` | DNSEndpoints of other writers; records from dynamic updates |
@@ -50,20 +54,20 @@ use mcdns_model::{RecordId, view::View};
 pub(crate) use self::{
     all::Layers,
     claims::Claimant,
-    compose::{Holder, Winner},
-    compute::{Computed, Refusal, Wanted},
-    events::Events,
+    compose::{SlotOwner, Winner},
+    compute::{ComputedRecord, Refusal, WantedContent},
+    events::BatchEvents,
     findings::{no_names, why_no_targets},
     known_targets::RecordTargets,
     levels::LevelNames,
     presence::Presence,
     recompute::Recomputed,
     record_state::RecordState,
-    unsettled::Unsettled,
+    unsettled::UnsettledNames,
 };
 use self::{
-    claims::Claims, dynamic::Dynamic, foreign::Foreign, host_users::HostUsers, known_targets::KnownTargets,
-    target_history::TargetHistory, unsettled::Waits, zones::Zones,
+    claims::Claims, dynamic::DynamicZones, foreign::ForeignEndpoints, host_users::HostUsers,
+    known_targets::KnownTargets, target_history::TargetHistory, unsettled::ResolverWaits, zones::Zones,
 };
 pub use self::{
     dynamic::DynamicRecords,
@@ -73,7 +77,7 @@ pub use self::{
 use crate::{
     facts::Facts,
     store::{SharedHost, ViewedModel},
-    traffic::{Evaluator, LayerId, Tracked, Traffic},
+    traffic::{Evaluator, LayerId, TrackedHealth, Traffic},
 };
 
 /// The records, names and answers of one view, or of the union.
@@ -82,16 +86,16 @@ struct Layer {
     scope: LayerScope,
     claims: Claims,
     records: BTreeMap<RecordId, RecordState>,
-    foreign: Foreign,
+    foreign: ForeignEndpoints,
     host_users: HostUsers,
     /// The zone of `sources.clusterSet` for clients in clusters other than the default one.
     cluster_views: Option<Arc<Views>>,
-    /// Names that may have changed for publishers in more than their RRsets, since the last update.
-    resettled: BTreeSet<OwnerName>,
+    /// Collects [`Update::resettled`](crate::Update::resettled) for the next update.
+    names_to_republish: BTreeSet<OwnerName>,
     /// Records that wait for a resolver, and a cache of their names.
     waiting: BTreeSet<RecordId>,
     waiting_names: OnceLock<Arc<WaitingNames>>,
-    waits: Waits,
+    waits: ResolverWaits,
     known_targets: KnownTargets,
     /// Only the union fills this.
     target_history: TargetHistory,
@@ -122,12 +126,12 @@ pub(crate) struct Context<'a> {
 pub(crate) struct LayerReader<'a> {
     context: Context<'a>,
     layer: &'a Layer,
-    dynamic: &'a Dynamic,
+    dynamic: &'a DynamicZones,
 }
 
 /// The names to compose again.
 #[derive(Debug, Clone)]
-pub(crate) enum Affected {
+pub(crate) enum AffectedNames {
     All,
     Names(BTreeSet<OwnerName>),
 }
@@ -143,7 +147,7 @@ impl LayerScope {
 }
 
 impl Layer {
-    fn read<'a>(&'a self, facts: &'a Facts, traffic: &'a Traffic, dynamic: &'a Dynamic) -> LayerReader<'a> {
+    fn read<'a>(&'a self, facts: &'a Facts, traffic: &'a Traffic, dynamic: &'a DynamicZones) -> LayerReader<'a> {
         LayerReader { context: self.scope.context(facts, traffic), layer: self, dynamic }
     }
 }
@@ -175,11 +179,11 @@ impl<'a> LayerReader<'a> {
         &self.layer.records
     }
 
-    pub(crate) fn foreign(&self) -> &'a Foreign {
+    pub(crate) fn foreign(&self) -> &'a ForeignEndpoints {
         &self.layer.foreign
     }
 
-    pub(crate) fn dynamic(&self) -> &'a Dynamic {
+    pub(crate) fn dynamic(&self) -> &'a DynamicZones {
         self.dynamic
     }
 
@@ -202,7 +206,7 @@ impl<'a> LayerReader<'a> {
     }
 
     /// Returns the last evaluation of each record that has a policy.
-    pub(crate) fn tracked(&self) -> &'a BTreeMap<RecordId, Tracked> {
+    pub(crate) fn tracked(&self) -> &'a BTreeMap<RecordId, TrackedHealth> {
         self.context.traffic.tracked(self.context.id)
     }
 
@@ -211,7 +215,7 @@ impl<'a> LayerReader<'a> {
         Some(self.winner(name)?.claimant().key())
     }
 
-    /// Whether a record has an address in this engine's view.
+    /// Whether a record has an address in this layer's view.
     pub(crate) fn is_present(&self, record: &RecordId) -> bool {
         self.layer.records.get(record).is_some_and(|state| state.claimant.presence == Presence::Present)
     }

@@ -7,10 +7,10 @@ use mcdns_model::{
     steering::{Choice, Target},
 };
 
-use super::{Context, compute::Computed};
+use super::{Context, compute::ComputedRecord};
 use crate::{adapters::Workload, store::Lookup};
 
-/// What a record has in a view. Within one namespace, the first of these gets a contested name.
+/// Whether a record has addresses in a view. Within one namespace, the earlier variant wins a contested name.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Presence {
     /// It has an address there, healthy or not. Outside a view, every record counts as present.
@@ -26,7 +26,7 @@ pub(crate) enum Presence {
 
 impl<'a> Context<'a> {
     /// Classifies a record whose targets have been chosen.
-    pub(super) fn presence(&self, workload: Workload<'_>, computed: &Computed) -> Presence {
+    pub(super) fn presence(&self, workload: Workload<'_>, computed: &ComputedRecord) -> Presence {
         let contributions = &computed.chosen.contributions;
         let is_inside = |cluster| match workload.export_in(cluster) {
             Lookup::Found(export) => self.model.has_any(export.addresses) == Some(true),

@@ -8,8 +8,8 @@ use mcdns_model::{ClusterName, RecordId, steering::Target};
 use super::{
     Layer,
     claims::{Claimant, Claims},
-    compute::{Claim, Computed},
-    dynamic::Dynamic,
+    compute::{Claim, ComputedRecord},
+    dynamic::DynamicZones,
     presence::Presence,
     record_state::RecordState,
     sharing::HostRequesters,
@@ -24,12 +24,12 @@ use crate::{
 };
 
 /// What a layer needs from outside while it computes records.
-pub(super) struct Step<'a> {
+pub(super) struct StepInputs<'a> {
     pub(super) facts: &'a Facts,
     pub(super) guard: GuardReader<'a>,
     /// Records register their probes, deadlines and effects on drains here.
     pub(super) traffic: &'a mut Traffic,
-    pub(super) dynamic: &'a Dynamic,
+    pub(super) dynamic: &'a DynamicZones,
     pub(super) requesters: &'a HostRequesters,
     pub(super) has_views: bool,
 }
@@ -41,11 +41,11 @@ pub(crate) struct Recomputed {
     pub(crate) records: BTreeSet<RecordId>,
 }
 
-/// What recomputed records may change.
+/// The names and claims that the recomputed records may affect.
 #[derive(Default)]
-struct AffectedSets {
+struct AffectedClaims {
     names: BTreeSet<OwnerName>,
-    /// Their claims that other records have too; true if a claim was made, withdrawn or reranked.
+    /// Names that other records claim too. The value is true if a claim was added, removed or reranked.
     shared: BTreeMap<OwnerName, bool>,
 }
 
@@ -58,14 +58,14 @@ impl Recomputed {
 
 impl Layer {
     /// Computes all records and reads all DNSEndpoints.
-    pub(super) fn rebuild(&mut self, step: &mut Step<'_>) {
+    pub(super) fn rebuild(&mut self, step: &mut StepInputs<'_>) {
         self.claims = Claims::default();
         for name in self.scope.zones.reserved_names() {
             self.claims.add_reserved(name, self.scope.context(step.facts, step.traffic).globals_above(name));
         }
         for (key, state) in std::mem::take(&mut self.records) {
-            state.traffic.iter().for_each(|traffic| step.traffic.withdraw(self.scope.id, &key, traffic));
-            self.resettled.extend(state.unsettled.into_iter().flat_map(|unsettled| unsettled.names));
+            state.traffic.iter().for_each(|traffic| step.traffic.unregister(self.scope.id, &key, traffic));
+            self.names_to_republish.extend(state.unsettled.into_iter().flat_map(|unsettled| unsettled.names));
         }
         self.host_users.remove_all();
         self.waiting.clear();
@@ -87,17 +87,17 @@ impl Layer {
         }
 
         let before = std::mem::take(&mut self.foreign);
-        self.resettled.extend(before.names().filter(|name| before.is_routed(name)).cloned());
+        self.names_to_republish.extend(before.names().filter(|name| before.is_routed(name)).cloned());
         for (key, object) in context.model.foreign.iter().filter(|(key, _)| !context.model.is_output(key)) {
             self.foreign.insert(context, key, object);
         }
-        self.resettled.extend(self.foreign.names().filter(|name| self.foreign.is_routed(name)).cloned());
+        self.names_to_republish.extend(self.foreign.names().filter(|name| self.foreign.is_routed(name)).cloned());
     }
 
     /// Recomputes the records and DNSEndpoints that depend on `touched` and `clusters`.
     pub(super) fn recompute(
         &mut self,
-        step: &mut Step<'_>,
+        step: &mut StepInputs<'_>,
         touched: &BTreeSet<Touched>,
         clusters: &[ClusterName],
     ) -> Recomputed {
@@ -119,29 +119,34 @@ impl Layer {
         let sharing = self.scope.share_hosts(step.facts, step.traffic, step.requesters, &records);
         records.extend(sharing);
 
-        let mut affected = AffectedSets::default();
+        let mut affected = AffectedClaims::default();
         for key in &records {
             self.recompute_record(step, key, Some(&mut affected));
         }
-        let mut rivals = self.take_rivals(&mut affected);
-        // A rival that was deleted since it was computed, and is only held, now ranks last.
-        let held: Vec<RecordId> = rivals.iter().filter(|key| step.guard.is_record_held(key)).cloned().collect();
+        let mut competitors = self.take_competitors(&mut affected);
+        // A competing record whose deletion has been held since it was last computed must now rank last.
+        let held: Vec<RecordId> = competitors.iter().filter(|key| step.guard.is_record_held(key)).cloned().collect();
         for key in &held {
             self.recompute_record(step, key, Some(&mut affected));
         }
-        rivals.append(&mut self.take_rivals(&mut affected));
-        records.extend(rivals);
+        competitors.append(&mut self.take_competitors(&mut affected));
+        records.extend(competitors);
 
         let mut names = affected.names;
         for key in &foreign {
-            self.foreign.update(self.scope.context(step.facts, step.traffic), key, &mut names, &mut self.resettled);
+            self.foreign.update(
+                self.scope.context(step.facts, step.traffic),
+                key,
+                &mut names,
+                &mut self.names_to_republish,
+            );
         }
-        self.resettled.extend(names.iter().filter(|name| self.foreign.is_routed(name)).cloned());
+        self.names_to_republish.extend(names.iter().filter(|name| self.foreign.is_routed(name)).cloned());
         Recomputed { names, records }
     }
 
     /// Returns the records that depend on the state of these clusters.
-    fn records_of_clusters(&self, step: &Step<'_>, clusters: &[ClusterName]) -> BTreeSet<RecordId> {
+    fn records_of_clusters(&self, step: &StepInputs<'_>, clusters: &[ClusterName]) -> BTreeSet<RecordId> {
         if clusters.is_empty() {
             return BTreeSet::new();
         }
@@ -159,7 +164,7 @@ impl Layer {
     }
 
     /// Recomputes one record, and notes in `affected` what may differ now.
-    fn recompute_record(&mut self, step: &mut Step<'_>, key: &RecordId, affected: Option<&mut AffectedSets>) {
+    fn recompute_record(&mut self, step: &mut StepInputs<'_>, key: &RecordId, affected: Option<&mut AffectedClaims>) {
         let (before, mut state) = (self.records.remove(key), self.compute_state(step, key));
         if before.is_some() != state.is_some() && self.scope.id == LayerId::Union {
             step.traffic.note_record(key, state.is_some());
@@ -172,38 +177,39 @@ impl Layer {
         }
         let unsettled = self.waits.note(key, state.as_mut().and_then(|state| state.unsettled.take()), step.facts.now());
         let mut state = state.map(|state| RecordState { unsettled, ..state });
-        let keeps_claims = before.as_ref().zip(state.as_ref()).is_some_and(|(before, state)| before.claims_like(state));
+        let keeps_claims =
+            before.as_ref().zip(state.as_ref()).is_some_and(|(before, state)| before.has_same_claims(state));
         if let Some(before) = &before {
             if !keeps_claims {
-                self.withdraw_claims(step, before);
+                self.remove_claims(step, before);
             }
-            self.withdraw_hosts(key, before);
-            before.traffic.iter().for_each(|traffic| step.traffic.withdraw(self.scope.id, key, traffic));
+            self.remove_hosts(key, before);
+            before.traffic.iter().for_each(|traffic| step.traffic.unregister(self.scope.id, key, traffic));
         }
-        step.traffic.enter(self.scope.id, key, state.as_mut().and_then(|state| state.traffic.as_deref_mut()));
+        step.traffic.register(self.scope.id, key, state.as_mut().and_then(|state| state.traffic.as_deref_mut()));
         if let Some(state) = &state {
             if !keeps_claims {
-                self.enter_claims(step, state);
+                self.add_claims(step, state);
             }
-            self.enter_hosts(key, state);
+            self.add_hosts(key, state);
         }
         match (affected, &before, &state) {
-            // What others can have is as before, so only names at which the record wants something else may differ.
+            // The claims are unchanged, so only names whose wanted content has changed can differ.
             (Some(affected), Some(before), Some(state)) if keeps_claims => {
                 affected.names.extend(before.names_that_differ(state).cloned());
                 self.note_shared(state, false, affected);
             }
             (Some(affected), ..) => {
-                before.iter().chain(&state).for_each(|one| self.note_affected(step.dynamic, one, affected))
+                before.iter().chain(&state).for_each(|one| self.note_affected(step.dynamic, one, affected));
             }
             (None, ..) => {}
         }
         let unsettled = before.and_then(|before| before.unsettled);
-        self.resettled.extend(unsettled.into_iter().flat_map(|unsettled| unsettled.names));
+        self.names_to_republish.extend(unsettled.into_iter().flat_map(|unsettled| unsettled.names));
         self.records.extend(state.map(|state| (key.clone(), state)));
     }
 
-    fn compute_state(&mut self, step: &Step<'_>, key: &RecordId) -> Option<RecordState> {
+    fn compute_state(&mut self, step: &StepInputs<'_>, key: &RecordId) -> Option<RecordState> {
         let context = self.scope.context(step.facts, step.traffic);
         let workload = context.model.workload(key)?;
         let claim = workload.claim()?;
@@ -227,13 +233,13 @@ impl Layer {
         let served = (self.scope.view.is_some() || !step.has_views).then_some(&self.snapshot);
         let traffic = context.record_traffic(key, &computed, served).map(Box::new);
         let usage = RecordUsage::of(&computed);
-        let Computed { global, climb, mut claims, wanted, .. } = computed;
+        let ComputedRecord { global, fallback_ttl, mut claims, wanted, .. } = computed;
         claims.shrink_to_fit();
         let wanted = wanted.into_iter().collect();
         Some(RecordState {
             claimant,
             global,
-            climb,
+            fallback_ttl,
             claims,
             wanted,
             hosts,
@@ -246,7 +252,7 @@ impl Layer {
         })
     }
 
-    fn enter_claims(&mut self, step: &Step<'_>, state: &RecordState) {
+    fn add_claims(&mut self, step: &StepInputs<'_>, state: &RecordState) {
         for claim in &state.claims {
             if claim.family {
                 self.claims.add_family(&claim.name, &state.claimant);
@@ -257,7 +263,7 @@ impl Layer {
         }
     }
 
-    fn withdraw_claims(&mut self, step: &Step<'_>, state: &RecordState) {
+    fn remove_claims(&mut self, step: &StepInputs<'_>, state: &RecordState) {
         for claim in &state.claims {
             if claim.family {
                 self.claims.remove_family(&claim.name, &state.claimant);
@@ -268,7 +274,7 @@ impl Layer {
         }
     }
 
-    fn enter_hosts(&mut self, key: &RecordId, state: &RecordState) {
+    fn add_hosts(&mut self, key: &RecordId, state: &RecordState) {
         for host in &state.hosts {
             self.host_users.add(host, key);
         }
@@ -278,7 +284,7 @@ impl Layer {
         }
     }
 
-    fn withdraw_hosts(&mut self, key: &RecordId, state: &RecordState) {
+    fn remove_hosts(&mut self, key: &RecordId, state: &RecordState) {
         for host in &state.hosts {
             self.host_users.remove(host, key);
         }
@@ -288,22 +294,27 @@ impl Layer {
     }
 
     /// Notes the names whose entry can depend on this state of a record.
-    fn note_affected(&self, dynamic: &Dynamic, state: &RecordState, affected: &mut AffectedSets) {
+    fn note_affected(&self, dynamic: &DynamicZones, state: &RecordState, affected: &mut AffectedClaims) {
         affected.names.extend(state.names().cloned());
         for claim in &state.claims {
             affected.names.insert(claim.name.clone());
             if claim.family {
-                let levels = self.claims.beneath(&claim.name).chain(self.foreign.beneath(&claim.name));
-                affected.names.extend(levels.chain(dynamic.beneath(&claim.name)).cloned());
+                let levels = self.claims.level_names(&claim.name).chain(self.foreign.level_names(&claim.name));
+                affected.names.extend(levels.chain(dynamic.level_names(&claim.name)).cloned());
             }
         }
         self.note_shared(state, true, affected);
     }
 
     /// Notes the claims that this record shares with others.
-    fn note_shared(&self, state: &RecordState, has_changed: bool, affected: &mut AffectedSets) {
+    fn note_shared(&self, state: &RecordState, has_changed: bool, affected: &mut AffectedClaims) {
         for Claim { name, .. } in &state.claims {
-            if self.claims.single(name).chain(self.claims.families(name)).any(|rival| *rival != state.claimant) {
+            if self
+                .claims
+                .single(name)
+                .chain(self.claims.families(name))
+                .any(|competitor| *competitor != state.claimant)
+            {
                 *affected.shared.entry(name.clone()).or_default() |= has_changed;
             }
         }
@@ -311,17 +322,17 @@ impl Layer {
 
     /// Returns the records with the shared claims, and notes their names where a claim has changed. Each claim and
     /// each record is visited once, however many recomputed records share it.
-    fn take_rivals(&self, affected: &mut AffectedSets) -> BTreeSet<RecordId> {
-        let mut rivals: BTreeMap<RecordId, bool> = BTreeMap::new();
+    fn take_competitors(&self, affected: &mut AffectedClaims) -> BTreeSet<RecordId> {
+        let mut competitors: BTreeMap<RecordId, bool> = BTreeMap::new();
         for (name, has_changed) in std::mem::take(&mut affected.shared) {
             for claimant in self.claims.single(&name).chain(self.claims.families(&name)) {
-                *rivals.entry(claimant.key()).or_default() |= has_changed;
+                *competitors.entry(claimant.key()).or_default() |= has_changed;
             }
         }
-        let changed = rivals.iter().filter(|(_, has_changed)| **has_changed);
+        let changed = competitors.iter().filter(|(_, has_changed)| **has_changed);
         affected
             .names
             .extend(changed.filter_map(|(key, _)| self.records.get(key)).flat_map(RecordState::names).cloned());
-        rivals.into_keys().collect()
+        competitors.into_keys().collect()
     }
 }

@@ -1,4 +1,4 @@
-//! What the engine knows of one record after it was computed.
+//! The state that a layer keeps for each record between steps.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -7,8 +7,8 @@ use mcdns_model::check::Diagnostic;
 
 use super::{
     claims::Claimant,
-    compute::{Claim, Wanted},
-    unsettled::Unsettled,
+    compute::{Claim, WantedContent},
+    unsettled::UnsettledNames,
     usage::RecordUsage,
 };
 use crate::{adapters::ClaimRules, traffic::RecordTraffic};
@@ -18,12 +18,12 @@ use crate::{adapters::ClaimRules, traffic::RecordTraffic};
 pub(crate) struct RecordState {
     pub(crate) claimant: Claimant,
     pub(crate) global: Option<OwnerName>,
-    pub(crate) climb: Option<Ttl>,
+    pub(crate) fallback_ttl: Option<Ttl>,
     pub(crate) claims: Vec<Claim>,
     /// Views share it with the union if it is the same.
-    pub(crate) wanted: Arc<[(OwnerName, Wanted)]>,
+    pub(crate) wanted: Arc<[(OwnerName, WantedContent)]>,
     pub(super) hosts: BTreeSet<Arc<str>>,
-    pub(crate) unsettled: Option<Unsettled>,
+    pub(crate) unsettled: Option<UnsettledNames>,
     pub(crate) rules: &'static ClaimRules,
     pub(crate) findings: Box<[Diagnostic]>,
     /// Set if no cluster has a usable target. Its finding depends on other records, so it is rendered when it is read.
@@ -34,7 +34,7 @@ pub(crate) struct RecordState {
 
 impl RecordState {
     /// What the record wants at a name.
-    pub(crate) fn wanted(&self, name: &OwnerName) -> Option<&Wanted> {
+    pub(crate) fn wanted(&self, name: &OwnerName) -> Option<&WantedContent> {
         let index = self.wanted.binary_search_by(|(other, _)| other.cmp(name)).ok()?;
         Some(&self.wanted[index].1)
     }
@@ -45,11 +45,11 @@ impl RecordState {
         self.wanted.iter().map(|(name, _)| name).chain(steered.filter(|name| self.wanted(name).is_none()))
     }
 
-    /// True if both claim the same with the same precedence, so that every name goes to the same record with either.
-    pub(super) fn claims_like(&self, other: &Self) -> bool {
+    /// Whether both states have the same claims and precedence, so that no name changes its owner.
+    pub(super) fn has_same_claims(&self, other: &Self) -> bool {
         self.claimant == other.claimant
             && self.global == other.global
-            && self.climb == other.climb
+            && self.fallback_ttl == other.fallback_ttl
             && self.claims == other.claims
     }
 
@@ -57,8 +57,8 @@ impl RecordState {
     pub(super) fn names_that_differ<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a OwnerName> {
         let differing = |one: &'a Self, other: &'a Self| {
             // A prefix follows the addresses of the global name.
-            let differs = |name: &OwnerName, wanted: &Wanted| {
-                matches!(wanted, Wanted::Prefix(_)) || other.wanted(name) != Some(wanted)
+            let differs = |name: &OwnerName, wanted: &WantedContent| {
+                matches!(wanted, WantedContent::Prefix(_)) || other.wanted(name) != Some(wanted)
             };
             one.wanted.iter().filter(move |(name, wanted)| differs(name, wanted)).map(|(name, _)| name)
         };
@@ -67,15 +67,15 @@ impl RecordState {
 
     /// Names at which the record wants addresses.
     pub(crate) fn names_with_addresses(&self) -> impl Iterator<Item = &OwnerName> {
-        self.wanted.iter().filter(|(_, wanted)| matches!(wanted, Wanted::Addresses(_))).map(|(name, _)| name)
+        self.wanted.iter().filter(|(_, wanted)| matches!(wanted, WantedContent::Addresses(_))).map(|(name, _)| name)
     }
 
     /// True if clients get an address at one of its names.
     pub(crate) fn has_address(&self) -> bool {
-        self.wanted.iter().any(|(_, wanted)| matches!(wanted, Wanted::Addresses(rrsets) if !rrsets.is_empty()))
+        self.wanted.iter().any(|(_, wanted)| matches!(wanted, WantedContent::Addresses(rrsets) if !rrsets.is_empty()))
     }
 
-    /// Names whose contents are not settled yet (see `unsettled.rs`).
+    /// Returns the names that wait for a resolver or an unread member (see [`super::unsettled`]).
     pub(crate) fn unsettled_names(&self) -> impl Iterator<Item = &OwnerName> {
         self.unsettled.iter().flat_map(|unsettled| &unsettled.names)
     }

@@ -27,17 +27,17 @@ use crate::{
 pub(super) struct HostRequesters(BTreeMap<Arc<str>, BTreeSet<RecordId>>);
 
 /// An admitted record that asks for the host.
-struct Candidate<'a> {
+struct HostCandidate<'a> {
     id: &'a RecordId,
     discovered: &'a Discovered,
-    /// The export that counts in each cluster of the view.
+    /// The effective export in each cluster of the view.
     exports: BTreeMap<&'a ClusterName, &'a Exported>,
     created: Option<Timestamp>,
     has_backends: bool,
     policy: Option<&'a NamespacedName>,
 }
 
-impl<'a> Candidate<'a> {
+impl<'a> HostCandidate<'a> {
     fn exports(&self) -> impl Iterator<Item = &'a Exported> {
         self.exports.values().copied()
     }
@@ -50,7 +50,7 @@ impl<'a> Candidate<'a> {
         let gateways = |one: &Self| -> BTreeSet<&'a NamespacedName> {
             one.exports().flat_map(|one| &one.export.forwarding).flat_map(|forwarding| &forwarding.gateways).collect()
         };
-        if pairs().any(|(own, other)| meets(own, other, true)) {
+        if pairs().any(|(own, other)| shares_load_balancer(own, other, true)) {
             return true;
         }
         // They are in different clusters, or their common load balancer has lost its address.
@@ -99,7 +99,7 @@ impl LayerScope {
 }
 
 impl Context<'_> {
-    /// Returns `None` if no export needs to be replaced.
+    /// Decides how the requesters share `host`. Returns `None` if no export needs to be replaced.
     fn share(&self, host: &str, requesters: &BTreeSet<RecordId>) -> Option<SharedHost> {
         let name = OwnerName::parse_host(host, true).ok()?;
         let admitted = requesters.iter().filter(|id| self.zones.admit(&id.name.namespace, &name).is_ok());
@@ -109,20 +109,20 @@ impl Context<'_> {
             let exports = discovered.clusters.keys().filter_map(export).collect();
             let (created, policy) = (discovered.oldest()?.object.created, self.traffic.governing_policy(id));
             let has_backends = discovered.exports().any(|one| has_backends(&one.export));
-            Some(Candidate { id, discovered, exports, created, has_backends, policy })
+            Some(HostCandidate { id, discovered, exports, created, has_backends, policy })
         });
-        let mut all: Vec<Candidate<'_>> = candidates.collect();
+        let mut all: Vec<HostCandidate<'_>> = candidates.collect();
         if let [only] = &all[..]
             && only.exports().all(|one| has_backends(&one.export) == only.has_backends)
         {
             return None;
         }
-        let age = |one: &Candidate<'_>| (one.created.is_none(), one.created);
+        let age = |one: &HostCandidate<'_>| (one.created.is_none(), one.created);
         all.sort_by(|one, other| age(one).cmp(&age(other)).then_with(|| one.id.compare_by_name(other.id)));
         let (namespace, created) = all.first().map(|oldest| (oldest.id.name.namespace.clone(), oldest.created))?;
         all.retain(|one| !one.exports.is_empty());
         // A host name without addresses may belong to another view, and must not displace a load balancer of this one.
-        let is_unresolved = |one: &Candidate<'_>| {
+        let is_unresolved = |one: &HostCandidate<'_>| {
             let items = one.exports().map(|one| &one.export.addresses).filter(|items| !items.is_empty());
             self.model.view.is_some() && items.map(|items| self.model.has_any(items)).max() == Some(None)
         };
@@ -147,9 +147,9 @@ impl Context<'_> {
 
 /// Joins the candidates that reach the same Gateways or load balancers as `first`, which is in the owning namespace.
 /// `all` has those with backends first, and then the oldest.
-fn group(first: &Candidate<'_>, all: &[Candidate<'_>], created: Option<Timestamp>) -> SharedHost {
+fn group(first: &HostCandidate<'_>, all: &[HostCandidate<'_>], created: Option<Timestamp>) -> SharedHost {
     let namespace = &first.id.name.namespace;
-    let is_owner = |one: &Candidate<'_>| one.id.name.namespace == *namespace;
+    let is_owner = |one: &HostCandidate<'_>| one.id.name.namespace == *namespace;
     let suppliers = all.iter().filter(|one| one.id != first.id && is_owner(one) && one.extends(first));
 
     // In each cluster: the export that supplies the addresses, and those that are behind them.
@@ -173,7 +173,9 @@ fn group(first: &Candidate<'_>, all: &[Candidate<'_>], created: Option<Timestamp
             {
                 unused.insert(export.cluster.clone());
             }
-            if let Some((_, behind)) = cluster.filter(|(chosen, _)| meets(&chosen.export, export, is_owner(one))) {
+            if let Some((_, behind)) =
+                cluster.filter(|(chosen, _)| shares_load_balancer(&chosen.export, export, is_owner(one)))
+            {
                 behind.extend((export.is_placed && has_backends(export)).then_some(export));
                 members.entry(one.id.clone()).or_default();
             }
@@ -185,7 +187,7 @@ fn group(first: &Candidate<'_>, all: &[Candidate<'_>], created: Option<Timestamp
     let joined = || all.iter().filter(|one| members.contains_key(one.id));
     let is_passive = !joined().any(|one| is_owner(one) && (one.has_backends || one.policy.is_some()));
     let oldest = joined().find(|one| is_passive && one.has_backends).unwrap_or(first);
-    let is_leading = |one: &Candidate<'_>| one.id.name.namespace == oldest.id.name.namespace;
+    let is_leading = |one: &HostCandidate<'_>| one.id.name.namespace == oldest.id.name.namespace;
     let lead = joined().find(|one| is_leading(one) && one.policy.is_some()).unwrap_or(oldest).id.clone();
     let ttls = joined().filter(|one| is_owner(one) || is_leading(one)).map(|one| one.discovered.ttl());
     let ttl = ttls.filter(|ttl| *ttl != 0).min().unwrap_or(0);
@@ -202,7 +204,7 @@ fn group(first: &Candidate<'_>, all: &[Candidate<'_>], created: Option<Timestamp
     SharedHost { lead, namespace: namespace.clone(), created, members, pooled }
 }
 
-/// Gives an export the backends of all that are behind its addresses. Each Service counts once.
+/// Sets the backends of `export` to the sum of the exports `behind` its addresses. Each Service counts once.
 fn with_backends(mut export: Export, behind: &[&Export]) -> Export {
     let (mut services, mut totals) = (BTreeMap::new(), Vec::new());
     for one in behind {
@@ -225,7 +227,7 @@ fn with_backends(mut export: Export, behind: &[&Export]) -> Export {
 
 /// Whether two exports in one cluster reach the same Gateway or load balancer. Anyone can annotate any target, so that
 /// counts only within a namespace.
-fn meets(one: &Export, other: &Export, is_same_namespace: bool) -> bool {
+fn shares_load_balancer(one: &Export, other: &Export, is_same_namespace: bool) -> bool {
     fn reported(export: &Export) -> impl Iterator<Item = &LoadBalancerItem> {
         let plain = export.addresses.iter().filter(|_| export.target_annotation.is_none());
         plain.chain(export.forwarding.iter().flat_map(|forwarding| &forwarding.load_balancers))

@@ -13,12 +13,12 @@ use mcdns_model::{
     traffic::{Decision, Eligibility, Location, Pool, SteeredName},
 };
 
-use super::{Affected, Context, LayerReader, compute::Computed, levels::LevelNames, presence::Presence};
+use super::{AffectedNames, Context, LayerReader, compute::ComputedRecord, levels::LevelNames, presence::Presence};
 use crate::traffic::{Coverage, Evaluation, RecordEffect, RecordTraffic};
 
 impl Context<'_> {
-    /// Returns the names at which the pools of a record in force can be.
-    pub(crate) fn coverage(&self, evaluation: &Evaluation, computed: &Computed) -> BTreeMap<OwnerName, Coverage> {
+    /// Returns the names at which the pools of an accepted record can appear.
+    pub(crate) fn coverage(&self, evaluation: &Evaluation, computed: &ComputedRecord) -> BTreeMap<OwnerName, Coverage> {
         if !computed.has_levels {
             let hosts = computed.claims.iter().map(|claim| &claim.name);
             return hosts.map(|name| (name.clone(), Coverage::Host(name.to_string()))).collect();
@@ -49,7 +49,7 @@ impl Context<'_> {
     pub(crate) fn published_targets(
         &self,
         evaluation: &Evaluation,
-        computed: &Computed,
+        computed: &ComputedRecord,
     ) -> BTreeMap<OwnerName, Vec<ClusterTarget>> {
         let names = self.coverage(evaluation, computed).into_iter();
         let targets = names.map(|(name, coverage)| (name, evaluation.published_targets(&coverage)));
@@ -57,7 +57,7 @@ impl Context<'_> {
     }
 
     /// Takes the evaluation of a record. One without a policy or a drain gets that of an empty policy.
-    pub(crate) fn take_evaluation(&self, computed: &mut Computed) -> Evaluation {
+    pub(crate) fn take_evaluation(&self, computed: &mut ComputedRecord) -> Evaluation {
         if let Some(evaluation) = computed.traffic.take() {
             return *evaluation;
         }
@@ -78,12 +78,12 @@ impl Context<'_> {
             })
         });
         let mut evaluation = Evaluation { pools: pools.collect(), terms: computed.terms, ..Evaluation::default() };
-        evaluation.stages.push((100, Decision::new(&evaluation.pools, &evaluation.policy, &evaluation.view, &[])));
+        evaluation.stages.push((100, Decision::new(&evaluation.pools, &evaluation.policy, &evaluation.health, &[])));
         evaluation
     }
 
     /// Returns `spec.ttl` of the policy that governs a record.
-    pub(super) fn policy_ttl(&self, computed: &Computed) -> Option<Ttl> {
+    pub(super) fn policy_ttl(&self, computed: &ComputedRecord) -> Option<Ttl> {
         self.facts.policy_with_object(computed.traffic.as_ref()?.source.as_ref()?)?.1.ttl
     }
 
@@ -92,7 +92,7 @@ impl Context<'_> {
     fn steered_names(
         &self,
         evaluation: &Evaluation,
-        computed: &Computed,
+        computed: &ComputedRecord,
         served: &Snapshot,
     ) -> BTreeMap<OwnerName, Arc<SteeredName>> {
         let names = self.coverage(evaluation, computed).into_iter();
@@ -112,7 +112,7 @@ impl Context<'_> {
     pub(super) fn record_traffic(
         &self,
         key: &RecordId,
-        computed: &Computed,
+        computed: &ComputedRecord,
         served: Option<&Snapshot>,
     ) -> Option<RecordTraffic> {
         let is_active = computed.in_force() && !computed.claims.is_empty() && computed.presence != Presence::Elsewhere;
@@ -133,16 +133,16 @@ impl LayerReader<'_> {
     pub(super) fn steering_changes(
         &self,
         mut names: BTreeSet<OwnerName>,
-        affected: &Affected,
+        affected: &AffectedNames,
     ) -> Vec<(OwnerName, Option<Arc<SteeredName>>)> {
         let table = self.snapshot().steering();
         match affected {
-            Affected::All => {
+            AffectedNames::All => {
                 let routed = self.layer.foreign.names().filter(|name| self.layer.foreign.is_routed(name));
                 names.extend(table.names().chain(routed).cloned());
             }
-            // A name may have changed hands between two records, of which only one was computed again.
-            Affected::Names(affected) => names.extend(affected.iter().cloned()),
+            // A name may have moved between two records, of which only one was recomputed.
+            AffectedNames::Names(affected) => names.extend(affected.iter().cloned()),
         }
         let changes = names.into_iter().map(|name| (self.steered_at(&name), name));
         changes.filter(|(now, name)| now.as_ref() != table.get(name)).map(|(now, name)| (name, now)).collect()

@@ -1,12 +1,12 @@
-//! The targets that workloads have given up. A publisher that has missed an edit may replace these, but no unknown ones.
+//! The former targets of workloads. A publisher that has missed an edit may replace these, but not unknown targets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::{RecordId, steering::Target};
 
-use super::{compute::Computed, known_targets::with_addresses};
+use super::{compute::ComputedRecord, known_targets::with_addresses};
 
-/// The most former targets of one record. The addresses of some load balancers change all the time.
+/// The maximum number of former targets per record. The addresses of some load balancers change constantly.
 const MAX_FORMER: usize = 64;
 
 /// The targets that each record has had in any cluster, the most recent ones first.
@@ -14,7 +14,7 @@ const MAX_FORMER: usize = 64;
 pub(crate) struct TargetHistory(BTreeMap<RecordId, Box<[Target]>>);
 
 impl TargetHistory {
-    pub(super) fn note(&mut self, key: &RecordId, computed: &Computed) {
+    pub(super) fn note(&mut self, key: &RecordId, computed: &ComputedRecord) {
         let known = self.0.get(key).map_or(&[][..], |targets| targets);
         let current = offered(computed);
         if known.len() <= current.len() + MAX_FORMER && known.iter().take(current.len()).eq(&current) {
@@ -33,7 +33,7 @@ impl TargetHistory {
     }
 
     /// Returns the targets that the record no longer has in any cluster or pool.
-    pub(crate) fn former(&self, key: &RecordId, computed: &Computed) -> BTreeSet<Target> {
+    pub(crate) fn former(&self, key: &RecordId, computed: &ComputedRecord) -> BTreeSet<Target> {
         let pools = computed.traffic.iter().flat_map(|traffic| &traffic.pools);
         let mut current = offered(computed);
         current.extend(pools.flat_map(|pool| &pool.targets).cloned().flat_map(with_addresses));
@@ -45,7 +45,7 @@ impl TargetHistory {
     }
 }
 
-fn offered(computed: &Computed) -> BTreeSet<Target> {
+fn offered(computed: &ComputedRecord) -> BTreeSet<Target> {
     let all = computed.chosen.contributions.iter();
     all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain(one.targets.iter().cloned())).collect()
 }

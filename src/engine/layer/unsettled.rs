@@ -1,23 +1,23 @@
-//! Names whose contents are not settled yet.
+//! Unsettled names: those whose content depends on an unresolved host name or an unread member.
 //!
-//! If no resolver has answered yet for the host name of a load balancer, its addresses are unknown, which is not the
-//! same as having none. The server answers with what is known, and does not deny a name that has nothing else. A publisher
-//! still has what was true before, so it does not touch the names that could depend on the host name:
+//! Until a resolver answers for the host name of a load balancer, its addresses are unknown, not absent. The server
+//! answers with the known addresses, and gives no negative answer for a name without any. A provider still has the
+//! previous records, so publishers do not change names that could depend on the host name:
 //!
 //! ```text
 //!   host name without an answer ─► cluster whose addresses are (or would be) used ─► its names
 //!                                   nothing else has addresses, or all are down  ─► all names of the record
 //! ```
 //!
-//! The same holds for all names of every workload while a list of discovery is neither read nor reported; `partial.rs` has
-//! the exceptions.
+//! The same applies to all names of every workload while no site has read or reported one of the resource lists for
+//! discovery. See [`super::known_targets`] for the exceptions.
 //!
-//! A withdrawn or cordoned cluster is meant to disappear, so its host names hold nothing back.
+//! A withdrawn or cordoned cluster is meant to disappear, so its host names delay nothing.
 //!
-//! Some host names are never answered for: one that only its own cluster can resolve, for instance. Publishers must hear
-//! all the same that another cluster is gone. So a record does without such a host name once it has waited for [`PATIENCE`]
-//! *and* one of its other addresses has gone. A lost resolver alone changes nothing, however long it lasts, and a record
-//! that has nothing else waits for ever.
+//! Some host names never resolve, such as one that only its own cluster knows. Publishers must still learn that another
+//! cluster is gone. So a record stops waiting once [`MIN_WAIT_SECONDS`] have passed *and* one of its other addresses
+//! has disappeared. A resolver outage alone never changes anything, and a record without other addresses waits
+//! indefinitely.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,14 +33,14 @@ use mcdns_model::{
 
 use super::{
     Context, LayerReader,
-    compute::{Computed, Refusal},
+    compute::{ComputedRecord, Refusal},
     known_targets::KnownTargets,
     record_state::RecordState,
 };
 use crate::store::Lookup;
 
-/// Shortest wait for the addresses of a host name, in seconds: the resolver is asked several times in it.
-const PATIENCE: i64 = 120;
+/// The minimum wait for the addresses of a host name. It is long enough for several lookups.
+const MIN_WAIT_SECONDS: i64 = 120;
 
 /// Names that may have addresses once a resolver answers.
 #[derive(Debug, Default)]
@@ -51,9 +51,9 @@ pub struct WaitingNames {
     pub wildcards: BTreeSet<OwnerName>,
 }
 
-/// What is not settled yet about a record.
+/// The unsettled names of one record, and what they wait for.
 #[derive(Debug)]
-pub(crate) struct Unsettled {
+pub(crate) struct UnsettledNames {
     /// What is not known yet, as text for people.
     why: Arc<str>,
     /// The names whose contents could change with the answers.
@@ -64,55 +64,59 @@ pub(crate) struct Unsettled {
 
 /// The records that wait for a resolver, and when they give up.
 #[derive(Debug, Default)]
-pub(super) struct Waits {
-    records: BTreeMap<RecordId, Wait>,
-    /// Of those that have news and lack only the time.
-    ends: BTreeSet<(Timestamp, RecordId)>,
+pub(super) struct ResolverWaits {
+    records: BTreeMap<RecordId, ResolverWait>,
+    /// The deadlines of records that have lost an address, and now wait only for the minimum time to pass.
+    deadlines: BTreeSet<(Timestamp, RecordId)>,
 }
 
 #[derive(Debug)]
-struct Wait {
+struct ResolverWait {
     earliest_end: Timestamp,
-    /// The addresses known so far; none once one of them has gone. More of them are no news: first answers bring those.
-    intact: Option<BTreeSet<IpAddr>>,
+    /// The addresses known so far, or `None` once one has disappeared. New addresses do not end the wait, because the
+    /// resolver's first answers add them.
+    known_addresses: Option<BTreeSet<IpAddr>>,
 }
 
-impl Waits {
+impl ResolverWaits {
     /// When the next record stops waiting.
     pub(super) fn next_deadline(&self) -> Option<Timestamp> {
-        self.ends.first().map(|(end, _)| *end)
+        self.deadlines.first().map(|(end, _)| *end)
     }
 
     /// Takes the records that stop waiting now. They have to be computed again.
     pub(super) fn take_ended(&mut self, now: Option<Timestamp>) -> Vec<RecordId> {
         let mut ended = Vec::new();
-        while let (Some((end, _)), Some(now)) = (self.ends.first(), now)
+        while let (Some((end, _)), Some(now)) = (self.deadlines.first(), now)
             && *end <= now
         {
-            ended.extend(self.ends.pop_first().map(|(_, key)| key));
+            ended.extend(self.deadlines.pop_first().map(|(_, key)| key));
         }
         ended
     }
 
-    /// Notes what a record waits for now, and returns that unless the wait is over. Without a clock it never is.
+    /// Updates the wait of a record, and returns `unsettled` unless the wait has ended. Without a clock, it never ends.
     pub(super) fn note(
         &mut self,
         key: &RecordId,
-        unsettled: Option<Unsettled>,
+        unsettled: Option<UnsettledNames>,
         now: Option<Timestamp>,
-    ) -> Option<Unsettled> {
+    ) -> Option<UnsettledNames> {
         let before = self.records.remove(key);
         if let Some(before) = &before {
-            self.ends.remove(&(before.earliest_end, key.clone()));
+            self.deadlines.remove(&(before.earliest_end, key.clone()));
         }
-        let (Some(Unsettled { known, .. }), Some(now)) = (&unsettled, now) else { return unsettled };
-        let begin = || Wait { earliest_end: now.plus_seconds(PATIENCE), intact: Some(BTreeSet::new()) };
+        let (Some(UnsettledNames { known, .. }), Some(now)) = (&unsettled, now) else { return unsettled };
+        let begin = || ResolverWait {
+            earliest_end: now.plus_seconds(MIN_WAIT_SECONDS),
+            known_addresses: Some(BTreeSet::new()),
+        };
         let mut wait = before.unwrap_or_else(begin);
-        wait.intact = wait.intact.filter(|before| before.is_subset(known)).map(|_| known.clone());
-        let has_news = wait.intact.is_none() && !known.is_empty();
-        let is_over = has_news && wait.earliest_end <= now;
-        if has_news && !is_over {
-            self.ends.insert((wait.earliest_end, key.clone()));
+        wait.known_addresses = wait.known_addresses.filter(|before| before.is_subset(known)).map(|_| known.clone());
+        let has_lost_address = wait.known_addresses.is_none() && !known.is_empty();
+        let is_over = has_lost_address && wait.earliest_end <= now;
+        if has_lost_address && !is_over {
+            self.deadlines.insert((wait.earliest_end, key.clone()));
         }
         self.records.insert(key.clone(), wait);
         unsettled.filter(|_| !is_over)
@@ -121,31 +125,36 @@ impl Waits {
     /// Moves the end of every wait.
     pub(super) fn shift(&mut self, shift: impl Fn(&mut Timestamp)) {
         self.records.values_mut().for_each(|wait| shift(&mut wait.earliest_end));
-        for (mut end, key) in std::mem::take(&mut self.ends) {
+        for (mut end, key) in std::mem::take(&mut self.deadlines) {
             shift(&mut end);
-            self.ends.insert((end, key));
+            self.deadlines.insert((end, key));
         }
     }
 
     /// Forgets the records that are gone.
     pub(super) fn retain(&mut self, exists: impl Fn(&RecordId) -> bool) {
         self.records.retain(|key, _| exists(key));
-        self.ends.retain(|(_, key)| exists(key));
+        self.deadlines.retain(|(_, key)| exists(key));
     }
 }
 
-impl Unsettled {
-    /// Why the names are not touched, as text for people.
+impl UnsettledNames {
+    /// Returns a message that says why publishers leave the names unchanged.
     pub(crate) fn why(&self) -> String {
         self.why.to_string()
     }
 }
 
 impl Context<'_> {
-    /// What is not settled yet about the record; none if everything is known.
-    pub(super) fn unsettled(&self, key: &RecordId, computed: &Computed, targets: &KnownTargets) -> Option<Unsettled> {
+    /// Returns the unsettled names of a record, or `None` if all its inputs are known.
+    pub(super) fn unsettled(
+        &self,
+        key: &RecordId,
+        computed: &ComputedRecord,
+        targets: &KnownTargets,
+    ) -> Option<UnsettledNames> {
         let unknown = self.facts.describe_unknown().filter(|_| self.facts.may_lack_targets(key));
-        let unknown = unknown.filter(|_| !targets.does_without_unknown(self, key, computed));
+        let unknown = unknown.filter(|_| !targets.can_ignore_unknown_members(self, key, computed));
         // Only the wait for a resolver ends by itself.
         let may_end = unknown.is_none();
         let (why, mut names) = match unknown {
@@ -159,21 +168,21 @@ impl Context<'_> {
         }
         let ready = computed.chosen.contributions.iter().filter(|one| one.choice == Choice::Ready);
         let known = ready.filter(|_| may_end).flat_map(|one| one.addresses.iter().copied()).collect();
-        Some(Unsettled { why: why.into(), names, known })
+        Some(UnsettledNames { why: why.into(), names, known })
     }
 
     /// Says which host names no resolver has answered for, and returns the names that depend on them.
-    fn unresolved(&self, computed: &Computed) -> Option<(String, BTreeSet<OwnerName>)> {
+    fn unresolved(&self, computed: &ComputedRecord) -> Option<(String, BTreeSet<OwnerName>)> {
         if self.facts.options().host_names_are_final {
             return None;
         }
         let contributions = &computed.chosen.contributions;
-        let counted = contributions.iter().any(|one| one.choice == Choice::Ready);
+        let has_ready_cluster = contributions.iter().any(|one| one.choice == Choice::Ready);
         let (mut hosts, mut clusters) = (BTreeSet::new(), BTreeSet::new());
         for one in contributions {
             let matters = match one.choice {
-                // Where no cluster that counts has addresses, the last known ones stay, and these may be among them.
-                Choice::Withdrawn => !counted,
+                // If no ready cluster has addresses, the last known ones stay in use, and may include this cluster's.
+                Choice::Withdrawn => !has_ready_cluster,
                 choice => choice.is_used() || choice == Choice::NoAddress,
             };
             let unknown = one.targets.iter().filter_map(|target| match target {

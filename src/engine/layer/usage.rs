@@ -10,8 +10,8 @@ use mcdns_model::{
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::compute::Computed;
-use crate::traffic::{Coverage, Evaluation, is_down, size};
+use super::compute::ComputedRecord;
+use crate::traffic::{Coverage, Evaluation, count_as_f64, is_down};
 
 /// The health of the names of a record, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -57,11 +57,11 @@ impl RecordUsage {
     /// All traffic of a record.
     pub const WHOLE: u32 = 1_000_000;
 
-    pub(super) fn of(computed: &Computed) -> Self {
+    pub(super) fn of(computed: &ComputedRecord) -> Self {
         let contributions = &computed.chosen.contributions;
         let traffic = computed.traffic.as_deref();
         let pools: Box<[PoolUsage]> = if let Some(traffic) = traffic {
-            let fails = |address: &IpAddr| traffic.view.verdict(*address) == AddressVerdict::Failing;
+            let fails = |address: &IpAddr| traffic.health.verdict(*address) == AddressVerdict::Failing;
             let usage = |(pool, percent): (&Pool, f64)| PoolUsage {
                 name: pool.name.clone(),
                 parts: parts(percent),
@@ -69,7 +69,7 @@ impl RecordUsage {
             };
             traffic.pools.iter().zip(traffic.actual_shares(&Coverage::Global, None)).map(usage).collect()
         } else {
-            let used = |one: &Contribution| size(one.addresses.len() * usize::from(one.choice.is_used()));
+            let used = |one: &Contribution| count_as_f64(one.addresses.len() * usize::from(one.choice.is_used()));
             let total = contributions.iter().map(used).sum::<f64>().max(1.0);
             let usage = |one: &Contribution| PoolUsage {
                 name: one.cluster.clone(),
@@ -78,7 +78,7 @@ impl RecordUsage {
             };
             contributions.iter().filter(|one| !one.targets.is_empty() || is_down(one.choice)).map(usage).collect()
         };
-        let verdicts = || traffic.into_iter().flat_map(|traffic| traffic.view.addresses.values().copied());
+        let verdicts = || traffic.into_iter().flat_map(|traffic| traffic.health.addresses.values().copied());
         let state = if pools.iter().all(|pool| pool.parts == 0) {
             NameState::NoAddresses
         } else if traffic.is_some_and(|traffic| traffic.own().failed_open()) {

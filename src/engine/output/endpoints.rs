@@ -7,7 +7,7 @@ use mcdns_model::RecordId;
 
 use super::ServedView;
 use crate::{
-    layer::{Computed, LevelNames, Wanted},
+    layer::{ComputedRecord, LevelNames, WantedContent},
     options::EmptyLevels,
     wire::alias_rrset,
 };
@@ -28,8 +28,8 @@ pub struct EndpointRrset {
 }
 
 impl ServedView<'_> {
-    /// What the DNSEndpoint of a record holds: every name that the record has, empty levels as CNAMEs; sorted
-    /// by name, then type. None if there is no such record; empty if it has no names.
+    /// Returns the entries of a record's DNSEndpoint, sorted by name and type: all names that the record owns, with
+    /// empty levels as CNAMEs. Returns `None` if the record does not exist.
     pub fn endpoints_of(&self, key: &RecordId) -> Option<Vec<EndpointRrset>> {
         let computed = self.layer.context().compute(key, false)?;
         let state = self.layer.records().get(key)?;
@@ -37,9 +37,9 @@ impl ServedView<'_> {
         let mut prefix_names = BTreeSet::new();
         for (name, wanted) in &computed.wanted {
             let rrsets = match wanted {
-                Wanted::Addresses(rrsets) => rrsets.clone(),
-                Wanted::Climb(alias) => vec![alias.clone()],
-                Wanted::Prefix(alias) => {
+                WantedContent::Addresses(rrsets) => rrsets.clone(),
+                WantedContent::Fallback(alias) => vec![alias.clone()],
+                WantedContent::Prefix(alias) => {
                     if !self.layer.holds_global(&state.claimant) {
                         continue;
                     }
@@ -66,8 +66,8 @@ impl ServedView<'_> {
     }
 
     /// The empty levels that the snapshot does not store, because they follow from the level above.
-    fn implied_levels(&self, computed: &Computed) -> Vec<(OwnerName, Rrset)> {
-        let (Some(ttl), Some(global), Some(apex)) = (computed.climb, &computed.global, &computed.domain) else {
+    fn implied_levels(&self, computed: &ComputedRecord) -> Vec<(OwnerName, Rrset)> {
+        let (Some(ttl), Some(global), Some(apex)) = (computed.fallback_ttl, &computed.global, &computed.domain) else {
             return Vec::new();
         };
         if self.facts.options().empty_levels == EmptyLevels::Omit {

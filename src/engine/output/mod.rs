@@ -1,4 +1,4 @@
-//! What leaves the engine for clients: the snapshot, DNSEndpoints and the names for publishers.
+//! The outputs of a served view: the snapshot, DNSEndpoints and the names for publishers.
 
 mod endpoints;
 mod names;
@@ -18,8 +18,9 @@ pub use self::{
 };
 use crate::{inspect::Inspector, layer::WaitingNames};
 
-/// The answers and names of one view, or of an engine without views. Only [`Engine::served`] and [`Engine::in_view`]
-/// return one, so code cannot serve or publish the union of several views by mistake.
+/// The answers and names of one view, or of an engine without views. Only [`Engine::served`](crate::Engine::served) and
+/// [`Engine::in_view`](crate::Engine::in_view) return one, so code cannot serve or publish the union of several views
+/// by mistake.
 ///
 /// ```
 /// # let engine = mcdns_engine::Engine::new(Default::default());
@@ -70,10 +71,10 @@ impl<'a> ServedView<'a> {
         self.layer.routed_sets(owner)
     }
 
-    /// Returns what answers for the zone of the cluster set while its default cluster has not been read.
+    /// Returns the per-cluster answers for the zone of the cluster set while its default cluster is unread.
     pub fn unread_cluster_set(&self) -> Option<Arc<Views>> {
         let zone = &self.facts.cluster_set()?.zone;
-        // A server without zones is not ready, and must not become so by this one.
+        // A server without zones is not ready, and this zone alone must not make it ready.
         self.layer
             .cluster_views()
             .cloned()

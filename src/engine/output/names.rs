@@ -1,7 +1,7 @@
-//! What publishers are told: every name of a zone, what it holds, and which clusters that comes from.
+//! The input of publishers: the names of a zone, their RRsets, and the clusters that supply the addresses.
 //!
-//! The names and RRsets are those of the snapshot, so that publishers say what the server answers. Where they come from
-//! is computed again here, record by record, because a snapshot does not store it.
+//! Names and RRsets come from the snapshot, so published records match the server's answers. The snapshot does not
+//! store their origin, so that is recomputed here for each record.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,7 +15,7 @@ use mcdns_plan::WantedName;
 
 use super::ServedView;
 use crate::{
-    layer::{RecordState, Unsettled, Winner},
+    layer::{RecordState, UnsettledNames, Winner},
     options::DEFAULT_TTL,
     update::Update,
 };
@@ -25,21 +25,21 @@ use crate::{
 pub struct ChangedNames {
     /// Any name may have changed: the zone is new, gone, or its levels changed.
     pub whole_zone: bool,
-    /// The names that are known to have changed, each with the cause that a loss counts for, as text for people. Equal
-    /// texts mean the same cause.
+    /// The names that are known to have changed, each with a readable cause. Publishers count deleted names by cause,
+    /// and equal texts mean the same cause.
     pub names: BTreeMap<OwnerName, Arc<str>>,
 }
 
-/// The targets that each record gives at each name, computed once for each record.
-type Givers = BTreeMap<RecordId, BTreeMap<OwnerName, Vec<ClusterTarget>>>;
+/// Caches the targets at each name of a record, so that each record is computed once.
+type TargetCache = BTreeMap<RecordId, BTreeMap<OwnerName, Vec<ClusterTarget>>>;
 
 impl ServedView<'_> {
     /// Every name of the zone that has records or is not settled yet, in canonical order; empty if there is no such
-    /// zone. [`Options::empty_levels`](crate::options::Options::empty_levels) decides whether empty levels are included; a
-    /// publisher that omits them leaves out names for which [`Engine::is_empty_level`] is true.
+    /// zone. [`Options::empty_levels`](crate::options::Options::empty_levels) decides whether empty levels are
+    /// included; a publisher that omits them leaves out names for which [`Self::is_empty_level`] is true.
     pub fn wanted_names(&self, apex: &OwnerName) -> Vec<WantedName> {
         let Some(zone) = self.authoritative(apex) else { return Vec::new() };
-        let mut givers = Givers::new();
+        let mut cache = TargetCache::new();
         let mut names = zone.expanded();
         if names.first().is_none_or(|(owner, _)| owner != apex) {
             names.insert(0, (apex.clone(), Vec::new()));
@@ -54,14 +54,14 @@ impl ServedView<'_> {
             names.extend(more.into_iter().map(|owner| (owner.clone(), Vec::new())));
             names.sort_by(|(one, _), (other, _)| one.cmp(other));
         }
-        names.into_iter().filter_map(|(owner, rrsets)| self.wanted(zone, owner, rrsets, &mut givers)).collect()
+        names.into_iter().filter_map(|(owner, rrsets)| self.wanted(zone, owner, rrsets, &mut cache)).collect()
     }
 
-    /// One name of the zone, as in [`Engine::wanted_names`]; none if it holds nothing.
+    /// One name of the zone, as in [`Self::wanted_names`]; none if it holds nothing.
     pub fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<WantedName> {
         let zone = self.authoritative(apex)?;
         let rrsets = zone.rrsets_at(owner);
-        self.wanted(zone, owner.clone(), rrsets, &mut Givers::new())
+        self.wanted(zone, owner.clone(), rrsets, &mut TargetCache::new())
     }
 
     /// True if the name is a level of a service record without targets, which holds a CNAME to the level above.
@@ -79,7 +79,7 @@ impl ServedView<'_> {
     }
 
     /// The names that an update may have changed for publishers, by zone: entries that changed, the levels that
-    /// climb to them, and names whose addresses are the same but come from other targets.
+    /// fall back to them, and names whose addresses are the same but come from other targets.
     pub fn names_changed_by(&self, update: &Update) -> BTreeMap<OwnerName, ChangedNames> {
         let mut changed: BTreeMap<OwnerName, ChangedNames> = BTreeMap::new();
         for apex in &update.patch.removed_zones {
@@ -129,7 +129,7 @@ impl ServedView<'_> {
         zone: &AuthoritativeZone,
         owner: OwnerName,
         mut rrsets: Vec<Rrset>,
-        givers: &mut Givers,
+        cache: &mut TargetCache,
     ) -> Option<WantedName> {
         let apex = zone.apex().clone();
         if owner == apex {
@@ -139,10 +139,10 @@ impl ServedView<'_> {
         let address = |rrset: &&Rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA);
         let with_addresses = rrsets.iter().find(address);
         let ttl = with_addresses.or(rrsets.first()).map_or(DEFAULT_TTL, |rrset| rrset.ttl);
-        let (record, targets, reason) = self.giver(&apex, &owner, with_addresses.is_some(), givers);
+        let (record, targets, reason) = self.origin_of(&apex, &owner, with_addresses.is_some(), cache);
         let state = record.as_ref().and_then(|record| self.layer.records().get(record));
         let unsettled = state.and_then(|state| state.unsettled.as_ref()).filter(|one| one.names.contains(&owner));
-        let unsettled = unsettled.map(Unsettled::why);
+        let unsettled = unsettled.map(UnsettledNames::why);
         if rrsets.is_empty() && unsettled.is_none() {
             return None;
         }
@@ -151,20 +151,20 @@ impl ServedView<'_> {
         Some(WantedName { owner, apex, rrsets, targets, ttl, record, reason, unsettled, infrastructure })
     }
 
-    /// The record behind a name, what its clusters give there, and the reason as text.
-    fn giver(
+    /// Returns the record that owns a name, its targets there, and a description of where the name comes from.
+    fn origin_of(
         &self,
         apex: &OwnerName,
         owner: &OwnerName,
         has_addresses: bool,
-        givers: &mut Givers,
+        cache: &mut TargetCache,
     ) -> (Option<RecordId>, Vec<ClusterTarget>, String) {
         let layer = self.layer;
-        let in_zone = self.layer.zones().zone_of(owner).is_some_and(|zone| self.layer.zones().list[zone].apex == *apex);
+        let in_zone = layer.zones().zone_of(owner).is_some_and(|zone| layer.zones().list[zone].apex == *apex);
         if !in_zone {
             return (None, Vec::new(), format!("delegation to {owner} or glue of it"));
         }
-        let endpoints = self.layer.endpoints_at(owner).map(|endpoints| endpoints.to_string());
+        let endpoints = layer.endpoints_at(owner).map(|endpoints| endpoints.to_string());
         let with_endpoints =
             |reason: String| endpoints.as_ref().map_or(reason.clone(), |more| format!("{reason}; {more}"));
         if layer.is_reserved(owner) {
@@ -173,12 +173,12 @@ impl ServedView<'_> {
         if let Some(winner) = layer.winner(owner) {
             let family = matches!(winner, Winner::Family(_));
             let key = winner.claimant().key();
-            if !has_addresses || !self.layer.is_present(&key) {
+            if !has_addresses || !layer.is_present(&key) {
                 let what = if family { "empty level" } else { "alias" };
                 let reason = endpoints.unwrap_or_else(|| format!("{key}: {what}"));
                 return (Some(key), Vec::new(), reason);
             }
-            let by_name = givers.entry(key.clone()).or_insert_with(|| self.targets_by_name(&key));
+            let by_name = cache.entry(key.clone()).or_insert_with(|| self.targets_by_name(&key));
             let targets = by_name.get(owner).cloned().unwrap_or_default();
             // At the apex the addresses may be those of a name server.
             let mut clusters: Vec<&str> = targets.iter().map(|one| &*one.cluster).collect();
@@ -190,14 +190,15 @@ impl ServedView<'_> {
     }
 
     fn targets_by_name(&self, key: &RecordId) -> BTreeMap<OwnerName, Vec<ClusterTarget>> {
-        let Some(computed) = self.layer.context().compute(key, false) else { return BTreeMap::new() };
+        let context = self.layer.context();
+        let Some(computed) = context.compute(key, false) else { return BTreeMap::new() };
         if let Some(traffic) = &computed.traffic {
-            return self.layer.context().published_targets(traffic, &computed);
+            return context.published_targets(traffic, &computed);
         }
         let mut by_name: BTreeMap<OwnerName, BTreeSet<ClusterTarget>> = BTreeMap::new();
         for contribution in computed.chosen.contributions.iter().filter(|one| one.choice.is_used()) {
-            let names = self.layer.context().names_of(&computed, &contribution.cluster);
-            for target in self.layer.context().evaluator().cluster_targets(contribution) {
+            let names = context.names_of(&computed, &contribution.cluster);
+            for target in context.evaluator().cluster_targets(contribution) {
                 for name in &names {
                     by_name.entry(name.clone()).or_default().insert(target.clone());
                 }

@@ -9,19 +9,19 @@ use super::{ServedView, endpoints::EndpointRrset};
 use crate::layer::RecordTargets;
 
 impl ServedView<'_> {
-    /// Returns the known targets at those of these names, or of all, that have lost one.
+    /// Returns the known targets at each name whose record has lost one. `owners` limits the result to these names.
     pub fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
         self.targets_after_loss(self.layer.known_targets().all(), owners)
     }
 
-    /// Whether a DNSEndpoint must be [amended](Engine::amend_endpoint). `endpoint` is the
+    /// Whether a DNSEndpoint must be [amended](Self::amend_endpoint). `endpoint` is the
     /// [`RecordId::system_endpoint_name`] of its records, also if it has another name.
     pub fn amends_endpoint(&self, endpoint: &str) -> bool {
         self.facts.unknown_lists().next().is_some() && self.known_in(endpoint).values().any(|record| record.has_lost)
     }
 
-    /// Returns the records of a DNSEndpoint, and those that have their hosts now. The DNSEndpoint keeps such a host for
-    /// the sake of the unknown members, so it must follow the new owner.
+    /// Returns the known targets of a DNSEndpoint's records, and of the records that now own their hosts. The
+    /// DNSEndpoint keeps such a host because unknown members may serve it, so it must follow the new owner.
     fn known_in(&self, endpoint: &str) -> BTreeMap<RecordId, &RecordTargets> {
         let own = || self.layer.known_targets().records_in(endpoint);
         let owners = own().filter_map(|key| self.owner_of(&OwnerName::parse_host(key.host()?, true).ok()?));

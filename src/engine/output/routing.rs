@@ -1,6 +1,6 @@
 //! Policies and drains in the form that publishers need.
 //!
-//! Everything here follows from the published view, so that all replicas describe a name alike.
+//! Everything here is derived from the published health state, so all replicas describe a name identically.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +22,7 @@ use mcdns_plan::WantedName;
 use super::ServedView;
 use crate::{
     store::Lookup,
-    traffic::{Coverage, DrainState, Evaluation, unite},
+    traffic::{Coverage, DrainState, Evaluation, merge_addresses},
 };
 
 /// A TrafficPolicy as it applies at one name, for a provider that can route by itself.
@@ -59,7 +59,7 @@ pub struct RoutedPool {
     pub regions: BTreeSet<Option<Box<str>>>,
 }
 
-/// The names that publishers must hold before a drain goes on.
+/// The names that must be up to date at the publishers before a drain continues.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DrainedNames {
     /// By apex. They include the levels that the drain has emptied.
@@ -69,7 +69,8 @@ pub struct DrainedNames {
 }
 
 impl Evaluation {
-    /// Returns the pools at a name: the active ones with rank 0 or, `with_standbys`, all that may answer with their ranks.
+    /// Returns the pools at a name: the active ones with rank 0 or, `with_standbys`, all that may answer with their
+    /// ranks.
     fn routed_pools(
         &self,
         decision: &Decision,
@@ -84,7 +85,7 @@ impl Evaluation {
                 let located = family.pools().filter(|(index, _)| coverage.includes(&self.pools[*index]));
                 located.filter(|(_, decided)| decided.is_in_levels()).collect()
             } else {
-                self.left_at(family, &coverage).into_iter().map(|one| (one.index, one.decided)).collect()
+                self.remaining_at(family, &coverage).into_iter().map(|one| (one.index, one.decided)).collect()
             };
             for (index, decided) in pools {
                 let weight = self.merged_weight(decided, index, &coverage, ready);
@@ -94,7 +95,7 @@ impl Evaluation {
                 entries.push(((index, if with_standbys { rank } else { 0 }, weight.max(1), regions), decided));
             }
         }
-        let routed = unite(entries).into_iter().map(|((index, rank, weight, regions), addresses)| {
+        let routed = merge_addresses(entries).into_iter().map(|((index, rank, weight, regions), addresses)| {
             let targets = self.kept_targets(&addresses, index).collect();
             RoutedPool { name: self.pools[index].name.clone(), targets, rank, weight, regions }
         });
@@ -107,21 +108,17 @@ impl ServedView<'_> {
     pub fn name_policies(&self, names: &[WantedName]) -> BTreeMap<OwnerName, NamePolicy> {
         let mut by_record: BTreeMap<RecordId, Vec<&OwnerName>> = BTreeMap::new();
         for name in names.iter().filter(|name| !name.targets.is_empty()) {
-            if let Some(record) = name
-                .record
-                .as_ref()
-                .and_then(|_| self.owner_of(&name.owner))
-                .filter(|record| self.traffic.governing_policy(record).is_some())
-            {
+            let owner = name.record.as_ref().and_then(|_| self.owner_of(&name.owner));
+            if let Some(record) = owner.filter(|record| self.traffic.governing_policy(record).is_some()) {
                 by_record.entry(record).or_default().push(&name.owner);
             }
         }
         let mut policies = BTreeMap::new();
         for (record, owners) in &by_record {
-            let Some((evaluation, coverages)) = self.covered(record) else { continue };
+            let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
             let Some(source) = &evaluation.source else { continue };
             let ready = self.layer.tracked().get(record).map_or(&evaluation.ready, |tracked| &tracked.damped);
-            let (published, unchecked) = (&evaluation.published, self.unchecked(record, &evaluation));
+            let (published, unchecked_decision) = (&evaluation.published, self.unchecked_decision(record, &evaluation));
             for (owner, coverage) in owners.iter().filter_map(|owner| coverages.get_key_value(*owner)) {
                 let policy = NamePolicy {
                     source: source.clone(),
@@ -130,7 +127,7 @@ impl ServedView<'_> {
                     is_level: matches!(coverage, Coverage::Level { .. }),
                     active: evaluation.routed_pools(published, coverage, ready, false),
                     healthy: evaluation.routed_pools(published, coverage, ready, true),
-                    candidates: evaluation.routed_pools(&unchecked, coverage, ready, true),
+                    candidates: evaluation.routed_pools(&unchecked_decision, coverage, ready, true),
                 };
                 policies.insert(owner.clone(), policy);
             }
@@ -138,15 +135,15 @@ impl ServedView<'_> {
         policies
     }
 
-    /// Returns the targets of a name's record that fail their check, that it has given up, or whose cluster is
+    /// Returns the targets of a name's record that fail their check, that it no longer has, or whose cluster is
     /// withdrawn or has no ready backend.
     #[doc(hidden)]
     pub fn failed_targets(&self, name: &OwnerName) -> BTreeSet<Target> {
         let mut failed = BTreeSet::new();
         let Some(record) = self.owner_of(name) else { return failed };
-        let (Some(workload), Some(computed)) =
-            (self.layer.model().workload(&record), self.layer.context().compute(&record, false))
-        else {
+        let (model, context) = (self.layer.model(), self.layer.context());
+        let loopback = context.evaluator().loopback();
+        let (Some(workload), Some(computed)) = (model.workload(&record), context.compute(&record, false)) else {
             return failed;
         };
         failed.extend(self.layers.target_history().former(&record, &computed));
@@ -158,14 +155,7 @@ impl ServedView<'_> {
                 (Choice::NoReadyEndpoint { .. }, Lookup::Found(export)) => {
                     let (cluster, offer) = (one.cluster.clone(), Offer::LoadBalancer(export.addresses));
                     let ready = [Candidate { cluster, standing: Standing::Counted, offer }];
-                    down.extend(
-                        choose_with(
-                            &ready,
-                            &self.layer.model().host_addresses,
-                            self.layer.context().evaluator().loopback(),
-                        )
-                        .contributions,
-                    );
+                    down.extend(choose_with(&ready, &model.host_addresses, loopback).contributions);
                 }
                 _ => {}
             }
@@ -177,7 +167,7 @@ impl ServedView<'_> {
         for one in traffic.pools.iter().flat_map(|pool| &pool.targets) {
             let addresses = one.addresses.iter().copied();
             let failing =
-                addresses.filter(|address| traffic.published_view.verdict(*address) == AddressVerdict::Failing);
+                addresses.filter(|address| traffic.published_health.verdict(*address) == AddressVerdict::Failing);
             let failing: Vec<_> = failing.map(Target::Address).collect();
             failed.extend((failing.len() == one.addresses.len()).then(|| one.target.clone()));
             failed.extend(failing);
@@ -190,7 +180,7 @@ impl ServedView<'_> {
     pub fn withdrawn_levels(&self, names: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let records: BTreeSet<RecordId> = names.iter().filter_map(|name| self.owner_of(name)).collect();
         let mut withdrawn = BTreeSet::new();
-        for (evaluation, coverages) in records.iter().filter_map(|record| self.covered(record)) {
+        for (evaluation, coverages) in records.iter().filter_map(|record| self.evaluate_with_coverage(record)) {
             let removed = evaluation.pools.iter().zip(&evaluation.published.pools).filter(|(_, decided)| {
                 matches!(decided.removal, Some(Removal::Failing | Removal::Pending | Removal::Drained(_)))
             });
@@ -209,7 +199,7 @@ impl ServedView<'_> {
         let records = self.traffic.drains().states().get(drain).map(DrainState::records).unwrap_or_default();
         let mut drained = DrainedNames::default();
         for (record, _) in &records {
-            let Some((evaluation, coverages)) = self.covered(record) else { continue };
+            let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
             let mut targets = evaluation.pools.iter().flat_map(|pool| &pool.targets);
             drained.has_host_names |= targets.any(|one| matches!(one.target, Target::HostName(_)));
             for name in coverages.into_keys().filter(|name| self.owner_of(name).is_none_or(|owner| owner == *record)) {
@@ -221,8 +211,8 @@ impl ServedView<'_> {
         drained
     }
 
-    /// Evaluates a record that has a policy or a drain, and returns the names at which its pools can be.
-    fn covered(&self, record: &RecordId) -> Option<(Box<Evaluation>, BTreeMap<OwnerName, Coverage>)> {
+    /// Evaluates a record that has a policy or a drain, and returns the names at which its pools can appear.
+    fn evaluate_with_coverage(&self, record: &RecordId) -> Option<(Box<Evaluation>, BTreeMap<OwnerName, Coverage>)> {
         self.layer.records().get(record)?.traffic.as_ref()?;
         let computed = self.layer.context().compute(record, false)?;
         let coverages = self.layer.context().coverage(computed.traffic.as_ref()?, &computed);
@@ -230,8 +220,8 @@ impl ServedView<'_> {
     }
 
     /// Decides as if every failing address passed. A drain that is blocked in the published decision stays blocked.
-    fn unchecked(&self, record: &RecordId, evaluation: &Evaluation) -> Decision {
-        let mut view = HealthView { addresses: evaluation.published_view.addresses.clone(), ..HealthView::default() };
+    fn unchecked_decision(&self, record: &RecordId, evaluation: &Evaluation) -> Decision {
+        let mut view = HealthView { addresses: evaluation.published_health.addresses.clone(), ..HealthView::default() };
         for verdict in view.addresses.values_mut().filter(|verdict| **verdict == AddressVerdict::Failing) {
             *verdict = AddressVerdict::Passing;
         }

@@ -31,7 +31,7 @@ pub use self::{
 use crate::{
     engine::Engine,
     inspect::Inspector,
-    layer::{Computed, Wanted},
+    layer::{ComputedRecord, WantedContent},
     options::EmptyLevels,
     traffic::{Coverage, DrainScope, Evaluation},
 };
@@ -42,7 +42,7 @@ pub struct Simulator(Engine);
 
 /// What happens to the pools, which decides how soon answers change.
 #[derive(Clone, Copy)]
-enum Cause<'a> {
+enum PoolEvent<'a> {
     /// They fail. Probes of a cluster take this long to make it unready.
     Failure(Duration),
     Drain(&'a Drain),
@@ -51,16 +51,16 @@ enum Cause<'a> {
 }
 
 /// The pools in the answers at a name for each family, each with whether it is healthy.
-type Answers = BTreeMap<(ClusterName, Family), bool>;
+type AnsweringPools = BTreeMap<(ClusterName, Family), bool>;
 
-/// By record and the name of the view.
-type AllAnswers = BTreeMap<(RecordId, Option<String>), RecordAnswers>;
+/// The answers of all records, by record and view name.
+type AnswersByRecord = BTreeMap<(RecordId, Option<String>), RecordAnswers>;
 
 /// The answers at the names of one record.
 #[derive(Debug, Default)]
 struct RecordAnswers {
-    names: BTreeMap<OwnerName, Answers>,
-    /// The members of the shared host that it leads.
+    names: BTreeMap<OwnerName, AnsweringPools>,
+    /// The records that share a host with this one, if it is their lead.
     members: Vec<RecordId>,
     ttl: Ttl,
     /// The pools whose addresses are all probed, each with the time that its check takes to fail.
@@ -75,7 +75,7 @@ impl Simulator {
         Self(engine.copy_for_simulation(None))
     }
 
-    /// The copy, in the state that [`Simulator::apply`] has left.
+    /// Returns the copied engine, with the changes that [`Simulator::apply`] has made.
     #[doc(hidden)]
     pub fn engine(&self) -> &Engine {
         &self.0
@@ -92,8 +92,8 @@ impl Simulator {
     ) -> Result<Simulation, UnknownLocation> {
         self.observe(&[]);
         let mut pools = Vec::new();
-        for engine in self.0.served() {
-            pools.extend(evaluations(&engine).flat_map(|(_, _, one)| self.with_health(one)));
+        for inspector in self.0.served() {
+            pools.extend(evaluations(&inspector).flat_map(|(_, _, one)| self.with_health(one)));
         }
         let failed = self.select(&pools, clusters, regions)?;
         let addresses = |is_wanted: &dyn Fn(&Pool, bool) -> bool| -> BTreeSet<IpAddr> {
@@ -121,8 +121,8 @@ impl Simulator {
         self.observe(&unready);
         self.set_failing(&addresses(&|pool, is_up| !is_up || failed.contains(&pool.name)));
         let is_lost =
-            |after: &Answers| !after.iter().any(|((pool, _), is_healthy)| *is_healthy && !failed.contains(pool));
-        Ok(self.compare(&before, &failed, Cause::Failure(until_unready), is_lost))
+            |after: &AnsweringPools| !after.iter().any(|((pool, _), is_healthy)| *is_healthy && !failed.contains(pool));
+        Ok(self.compare(&before, &failed, PoolEvent::Failure(until_unready), is_lost))
     }
 
     /// Completes a drain. It replaces any drain of the same name.
@@ -135,7 +135,7 @@ impl Simulator {
         inspect(&self.0);
         let before = self.answers();
         self.0.set_local_drain(name, Some(drain.clone()), None);
-        self.compare(&before, &[drain.cluster.clone()].into(), Cause::Drain(drain), Answers::is_empty)
+        self.compare(&before, &[drain.cluster.clone()].into(), PoolEvent::Drain(drain), AnsweringPools::is_empty)
     }
 
     /// Removes drains of a cluster.
@@ -156,15 +156,15 @@ impl Simulator {
         let before = self.answers();
         self.0.request_cordon(cluster, cordoned, None);
         if cordoned {
-            let is_lost = |after: &Answers| !after.values().any(|is_healthy| *is_healthy);
-            return self.compare(&before, &[cluster.clone()].into(), Cause::Action, is_lost);
+            let is_lost = |after: &AnsweringPools| !after.values().any(|is_healthy| *is_healthy);
+            return self.compare(&before, &[cluster.clone()].into(), PoolEvent::Action, is_lost);
         }
         self.compare_after_return(&before, cluster)
     }
 
     /// Lists the names whose pools have changed since a cluster has returned.
-    fn compare_after_return(&self, before: &AllAnswers, cluster: &ClusterName) -> Simulation {
-        let changed = self.compare(before, &BTreeSet::new(), Cause::Action, Answers::is_empty);
+    fn compare_after_return(&self, before: &AnswersByRecord, cluster: &ClusterName) -> Simulation {
+        let changed = self.compare(before, &BTreeSet::new(), PoolEvent::Action, AnsweringPools::is_empty);
         Simulation { pools: [cluster.clone()].into(), ..changed }
     }
 
@@ -192,13 +192,13 @@ impl Simulator {
         self.0.apply_probes(results, &BTreeSet::new(), None);
     }
 
-    /// Returns the pools of a record, each with whether it is up. Only a check vouches for an unready cluster.
+    /// Returns the pools of a record, each with whether it is up. An unready cluster is up only if it passes a check.
     fn with_health(&self, evaluation: Evaluation) -> impl Iterator<Item = (Pool, bool)> {
-        let Evaluation { pools, view, .. } = evaluation;
+        let Evaluation { pools, health, .. } = evaluation;
         pools.into_iter().map(move |pool| {
             let is_ready =
                 self.0.facts().clusters().states.get(&pool.name).is_none_or(|state| state.health == Health::Ready);
-            let passes = pool.addresses().into_iter().any(|address| view.verdict(address) == AddressVerdict::Passing);
+            let passes = pool.addresses().into_iter().any(|address| health.verdict(address) == AddressVerdict::Passing);
             (pool, is_ready || passes)
         })
     }
@@ -236,15 +236,15 @@ impl Simulator {
     }
 
     /// Returns this server's answers at every name that a record holds and has a pool for.
-    fn answers(&self) -> AllAnswers {
-        self.0.served().flat_map(|engine| self.answers_in(&engine)).collect()
+    fn answers(&self) -> AnswersByRecord {
+        self.0.served().flat_map(|inspector| self.answers_in(&inspector)).collect()
     }
 
-    fn answers_in(&self, engine: &Inspector<'_>) -> AllAnswers {
-        let (layer, mut all) = (engine.layer, BTreeMap::new());
-        for (key, computed, evaluation) in evaluations(engine) {
-            let mut names = engine.layer.context().coverage(&evaluation, &computed);
-            let aliases = computed.wanted.iter().filter(|(_, wanted)| matches!(wanted, Wanted::Prefix(_)));
+    fn answers_in(&self, inspector: &Inspector<'_>) -> AnswersByRecord {
+        let (layer, mut all) = (inspector.layer, BTreeMap::new());
+        for (key, computed, evaluation) in evaluations(inspector) {
+            let mut names = layer.context().coverage(&evaluation, &computed);
+            let aliases = computed.wanted.iter().filter(|(_, wanted)| matches!(wanted, WantedContent::Prefix(_)));
             names.extend(aliases.map(|(name, _)| (name.clone(), Coverage::Global)));
             let is_own = |name: &OwnerName| {
                 layer.winner(name).is_some_and(|winner| winner.claimant().key() == *key) && !layer.is_reserved(name)
@@ -260,9 +260,9 @@ impl Simulator {
                     _ => None,
                 }));
             }
-            let shared = engine.layer.model().shared_host_of(key).filter(|shared| shared.lead == *key);
+            let shared = layer.model().shared_host_of(key).filter(|shared| shared.lead == *key);
             record.members.extend(shared.into_iter().flat_map(|shared| shared.members.keys().cloned()));
-            all.insert((key.clone(), engine.view().map(|view| view.name.to_string())), record);
+            all.insert((key.clone(), inspector.view().map(|view| view.name.to_string())), record);
         }
         all
     }
@@ -294,13 +294,18 @@ impl Simulator {
         }
     }
 
-    fn answers_at(&self, evaluation: &Evaluation, names: &BTreeMap<OwnerName, Coverage>, at: &Coverage) -> Answers {
-        let mut answers = Answers::new();
+    fn answers_at(
+        &self,
+        evaluation: &Evaluation,
+        names: &BTreeMap<OwnerName, Coverage>,
+        at: &Coverage,
+    ) -> AnsweringPools {
+        let mut answers = AnsweringPools::new();
         for (_, decision) in &evaluation.stages {
             for family in &decision.families {
                 answers.extend(evaluation.family_at(decision, family, at).into_iter().map(|one| {
                     let pool = &evaluation.pools[one.index];
-                    let passes = |address: &IpAddr| evaluation.view.verdict(*address) == AddressVerdict::Passing;
+                    let passes = |address: &IpAddr| evaluation.health.verdict(*address) == AddressVerdict::Passing;
                     let is_up = pool.eligibility.choice == Choice::Ready || pool.addresses().iter().any(passes);
                     ((pool.name.clone(), family.family), is_up && !family.failed_open)
                 }));
@@ -319,18 +324,18 @@ impl Simulator {
     /// Lists the names whose pools have changed, or still include one of `pools`.
     fn compare(
         &self,
-        before: &AllAnswers,
+        before: &AnswersByRecord,
         pools: &BTreeSet<ClusterName>,
-        cause: Cause<'_>,
-        is_lost: impl Fn(&Answers) -> bool,
+        cause: PoolEvent<'_>,
+        is_lost: impl Fn(&AnsweringPools) -> bool,
     ) -> Simulation {
-        let scope = if let Cause::Drain(drain) = cause { Some(DrainScope::new(drain)) } else { None };
+        let scope = if let PoolEvent::Drain(drain) = cause { Some(DrainScope::new(drain)) } else { None };
         let is_covered = |key: &RecordId, members: &[RecordId]| {
             scope.as_ref().is_none_or(|scope| members.iter().chain([key]).any(|member| scope.covers(member)))
         };
         let is_host =
             |pool: &&ClusterName| self.0.facts().clusters().states.get(*pool).is_some_and(|state| state.fact().is_host);
-        let failed_host = pools.iter().find(is_host).filter(|_| matches!(cause, Cause::Failure(_))).cloned();
+        let failed_host = pools.iter().find(is_host).filter(|_| matches!(cause, PoolEvent::Failure(_))).cloned();
         // Linked servers notice that a site is silent.
         let failed_host = failed_host.filter(|_| !self.0.traffic().drains().are_shared());
         let (mut all, mut names) = (self.answers(), Vec::new());
@@ -357,18 +362,18 @@ impl Simulator {
             };
             let seconds = |ttl: Ttl| Duration::from_secs(ttl.into());
             let (detection, time) = match cause {
-                Cause::Failure(until_unready) => {
+                PoolEvent::Failure(until_unready) => {
                     let failed = pools_in(before).chain(pools_in(&after)).filter(|pool| pools.contains(*pool));
                     let slowest =
                         failed.map(|pool| self.detect(record, pool, until_unready, failed_host.is_none())).max();
                     let time = slowest.and_then(|(_, time)| time?.checked_add(seconds(record.ttl)));
                     (slowest.map(|(detection, _)| detection), time)
                 }
-                Cause::Drain(drain) => {
+                PoolEvent::Drain(drain) => {
                     let lowering = if longest_ttl > drain.ttl { longest_ttl } else { 0 };
                     (None, drain.over.checked_add(seconds(lowering) + seconds(record.ttl.min(drain.ttl))))
                 }
-                Cause::Action => (None, Some(seconds(record.ttl))),
+                PoolEvent::Action => (None, Some(seconds(record.ttl))),
             };
             let time = time.filter(|_| outcome == SimulatedOutcome::Moved);
             names.push(SimulatedName {
@@ -409,14 +414,14 @@ impl Simulator {
 }
 
 /// Computes every record.
-fn evaluations<'a>(engine: &Inspector<'a>) -> impl Iterator<Item = (&'a RecordId, Computed, Evaluation)> {
-    engine.layer.records().keys().filter_map(|key| {
-        let mut computed = engine.layer.context().compute(key, false)?;
-        let evaluation = engine.layer.context().take_evaluation(&mut computed);
+fn evaluations<'a>(inspector: &Inspector<'a>) -> impl Iterator<Item = (&'a RecordId, ComputedRecord, Evaluation)> {
+    inspector.layer.records().keys().filter_map(|key| {
+        let mut computed = inspector.layer.context().compute(key, false)?;
+        let evaluation = inspector.layer.context().take_evaluation(&mut computed);
         Some((key, computed, evaluation))
     })
 }
 
-fn pools_in(answers: &Answers) -> impl Iterator<Item = &ClusterName> {
+fn pools_in(answers: &AnsweringPools) -> impl Iterator<Item = &ClusterName> {
     answers.keys().map(|(pool, _)| pool)
 }

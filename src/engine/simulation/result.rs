@@ -160,8 +160,8 @@ impl Simulation {
             ),
             None => "nothing withdraws a failed external target".to_owned(),
         };
-        let by_status = "only the readiness of the cluster shows the failure, and a host-only server misses that if the \
-                         host fails too";
+        let by_status = "only the readiness of the cluster shows the failure, and a host-only server misses that if \
+                         the host fails too";
         let warning = |(detection, effect): (Detection, &str)| {
             let count = self.names.iter().filter(|name| name.detection == Some(detection)).count();
             let names = if count == 1 { "name" } else { "names" };

@@ -1,4 +1,5 @@
-//! Simulations for a running server. They copy only the records that can be affected, because the engine waits meanwhile.
+//! The scenarios that can be simulated. A running engine is blocked while it is copied, so only the records that a
+//! scenario can affect are copied.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -10,7 +11,7 @@ use super::{
 };
 use crate::{engine::Engine, inspect::Inspector, layer::Claimant, traffic::DrainScope};
 
-/// A change whose effect on names is wanted.
+/// A change to simulate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Scenario {
@@ -59,14 +60,14 @@ impl Simulator {
 }
 
 /// Returns the records that a scenario can affect, and those that they depend on.
-fn records_for(engine: Inspector<'_>, scenario: &Scenario) -> BTreeSet<RecordId> {
+fn records_for(inspector: Inspector<'_>, scenario: &Scenario) -> BTreeSet<RecordId> {
     // The progress of a drain depends on all its records.
-    let mut drains: Vec<&Drain> = engine.traffic.drains().specs().collect();
+    let mut drains: Vec<&Drain> = inspector.traffic.drains().specs().collect();
     let mut affected: BTreeSet<&str> = BTreeSet::new();
     match scenario {
         Scenario::Fail { clusters, regions } => {
             let regions: Vec<_> = regions.iter().map(|region| level_label(region)).collect();
-            let inside = engine.facts.cluster_states().filter(|(_, state)| regions.contains(&state.locality.region));
+            let inside = inspector.facts.cluster_states().filter(|(_, state)| regions.contains(&state.locality.region));
             affected.extend(inside.map(|(name, _)| &**name).chain(clusters.iter().map(String::as_str)));
         }
         Scenario::Drain(_, drain) => drains.push(drain),
@@ -76,15 +77,15 @@ fn records_for(engine: Inspector<'_>, scenario: &Scenario) -> BTreeSet<RecordId>
     drains.retain(|drain| !drain.namespaces.is_empty() || !drain.records.is_empty());
     let listed: BTreeSet<_> = drains
         .iter()
-        .flat_map(|drain| engine.traffic.records_in(engine.layer.records(), &DrainScope::new(drain)))
+        .flat_map(|drain| inspector.traffic.records_in(inspector.layer.records(), &DrainScope::new(drain)))
         .collect();
 
     let mut records = BTreeSet::new();
     // A record can supply a shared host in a view without doing so in the union.
-    let layers: Vec<_> = engine.each_view().chain([engine]).map(|one| one.layer).collect();
+    let layers: Vec<_> = inspector.each_view().chain([inspector]).map(|one| one.layer).collect();
     for (key, state) in layers.iter().flat_map(|layer| layer.records().iter()) {
         // Only the simulation knows the region of an external target.
-        let is_external = |pool| state.traffic.is_some() && !engine.facts.clusters().states.contains_key(pool);
+        let is_external = |pool| state.traffic.is_some() && !inspector.facts.clusters().states.contains_key(pool);
         if state.usage.pools.iter().any(|pool| affected.contains(&*pool.name) || is_external(&pool.name))
             || listed.contains(key)
         {

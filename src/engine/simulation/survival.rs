@@ -1,4 +1,4 @@
-//! What a simulated failure leaves of the linked sites.
+//! Which name servers and publishers of the linked sites survive a simulated failure.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -1,4 +1,4 @@
-//! The pools, views and decisions of one record.
+//! Evaluates one record: builds its pools, determines their health, and decides which of them answer.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,7 +23,7 @@ use mcdns_model::{
     },
 };
 
-use super::{Evaluator, names::Coverage, policies::Governing};
+use super::{Evaluator, names::Coverage, policies::GoverningPolicy};
 use crate::{
     adapters::{NameClaim, Names, Workload},
     facts::ClusterState,
@@ -33,7 +33,7 @@ use crate::{
 /// Traffic management of a record that has a policy, implies one, or is in a cluster that is being drained.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Evaluation {
-    /// The terms of its messages.
+    /// The vocabulary for messages about the record.
     pub(crate) terms: Terms,
     /// The TrafficPolicy that governs the record.
     pub(crate) source: Option<NamespacedName>,
@@ -43,18 +43,18 @@ pub(crate) struct Evaluation {
     pub(crate) check: Option<Arc<HealthCheck>>,
     /// The `retryInterval` of that check.
     pub(crate) retry_interval: Option<Duration>,
-    /// See [`Context::kept_failing`].
+    /// See [`Evaluator::kept_failing`].
     pub(crate) kept_failing: BTreeMap<IpAddr, Timestamp>,
     /// Clusters by name, then external targets.
     pub(crate) pools: Vec<Pool>,
     /// Filled in only if weights follow ready endpoints.
     pub(crate) ready: BTreeMap<ClusterName, ReadyEndpoints>,
-    /// This server's view.
-    pub(crate) view: HealthView,
+    /// This server's health verdicts and active tiers.
+    pub(crate) health: HealthView,
     /// This server's decisions with their shares of the answers, the most drained first. Never empty.
     pub(crate) stages: Vec<(u8, Decision)>,
-    /// The leader's view, which is this server's for a policy from a file.
-    pub(crate) published_view: HealthView,
+    /// The leader's verdicts and active tiers. For a policy from a file, they are this server's.
+    pub(crate) published_health: HealthView,
     /// The decision for the zone's content.
     pub(crate) published: Decision,
     /// What each drain would do if it were complete.
@@ -63,7 +63,7 @@ pub(crate) struct Evaluation {
     pub(crate) ttl_limit: Option<Ttl>,
     /// What the clients in some clusters get at the global name; empty with a TrafficPolicy.
     pub(crate) clients: BTreeMap<ClusterName, Self>,
-    /// Set in the values of `clients`, which have no view and no published decision.
+    /// Set in the values of `clients`, which have no verdicts and no published decision.
     pub(crate) client_policy: Option<Arc<ClientPolicy>>,
     /// The Services whose endpoints are counted for an ingress record.
     pub(crate) backends: BTreeSet<NamespacedName>,
@@ -87,7 +87,7 @@ impl Evaluation {
         Some(Probe { key: ProbeKey { address, check: self.check.clone()? }, retry_interval: self.retry_interval })
     }
 
-    /// Returns the longest time from the death of a backend to its verdict.
+    /// Returns the longest time that the check takes to detect a failed backend.
     pub(crate) fn detection_time(&self) -> Duration {
         let Some(check) = &self.check else { return Duration::ZERO };
         let retry = self.retry_interval.unwrap_or(check.interval);
@@ -116,8 +116,8 @@ impl Evaluation {
 
     /// Whether a tier other than the first is active. Tiers that have no pool in a view have not failed there.
     pub(crate) fn is_failed_over(&self) -> bool {
-        let mut active = self.view.all_tiers().filter_map(|tiers| tiers.active);
-        self.view.is_failed_over(&self.pools)
+        let mut active = self.health.all_tiers().filter_map(|tiers| tiers.active);
+        self.health.is_failed_over(&self.pools)
             && (!self.is_partial || active.any(|(_, last)| self.pools.iter().any(|pool| pool.tier < last)))
     }
 
@@ -165,7 +165,7 @@ impl Evaluator<'_> {
         }
         let falls_back = self.facts.options().empty_levels == EmptyLevels::Climb;
         let mut evaluation = Evaluation { terms: claim.rules.terms, falls_back, ..Evaluation::default() };
-        if let Some(Governing { name, policy, .. }) = &governing {
+        if let Some(GoverningPolicy { name, policy, .. }) = &governing {
             evaluation.retry_interval = policy.retry_interval;
             evaluation.check = policy.spec.health_check.as_ref().map(|check| with_default_host(check, claim.names));
             (evaluation.source, evaluation.policy) = (Some((*name).clone()), Arc::clone(&policy.spec));
@@ -186,7 +186,7 @@ impl Evaluator<'_> {
             && (workload.shared_host().is_some() || choices.any(|choice| choice == Choice::NotPlaced));
         evaluation.pools.retain(|pool| pool.eligibility.choice != Choice::NotPlaced);
 
-        // A standby must not answer only because the primary is unknown. It may if a known primary fails.
+        // A standby must not answer just because the primary has not been read. It may answer if a known primary fails.
         let unknown = self.best_unknown_rank(&policy).filter(|_| self.facts.may_lack_targets(&key));
         if unknown.is_some_and(|best| evaluation.pools.iter().all(|pool| (pool.tier, pool.weight == 0) > best)) {
             evaluation.pools.clear();
@@ -194,8 +194,8 @@ impl Evaluator<'_> {
 
         let published = governing.as_ref().and_then(|governing| governing.published);
         evaluation.kept_failing = self.kept_failing(&key, &evaluation);
-        evaluation.view = self.own_view(&key, &evaluation, published);
-        let failbacks = evaluation.view.all_tiers().flat_map(|tiers| tiers.recovering.values());
+        evaluation.health = self.own_health(&key, &evaluation, published);
+        let failbacks = evaluation.health.all_tiers().flat_map(|tiers| tiers.recovering.values());
         if let Some(end) = failbacks.chain(evaluation.kept_failing.values()).min().copied() {
             evaluation.note_deadline(end);
         }
@@ -205,36 +205,36 @@ impl Evaluator<'_> {
         let applied = |applies: &dyn Fn(Option<DrainPhase>, u8) -> bool| -> Vec<&Drain> {
             drains.iter().filter(|drain| applies(drain.phase(), drain.percent)).map(|drain| &*drain.spec).collect()
         };
-        let decide = |view: &HealthView, drains: &[&Drain]| {
-            let decision = Decision::new(pools, &policy, view, drains);
-            if unknown.is_some() { decision.without_failing_pools(view) } else { decision }
+        let decide = |health: &HealthView, drains: &[&Drain]| {
+            let decision = Decision::new(pools, &policy, health, drains);
+            if unknown.is_some() { decision.without_failing_pools(health) } else { decision }
         };
         let (mut below, mut by_stage) = (0, Vec::new());
         let limits: BTreeSet<u8> = drains.iter().map(|drain| drain.percent).chain([100]).collect();
         for limit in limits.into_iter().filter(|limit| *limit > 0) {
             let drains = applied(&|_, percent| percent >= limit);
-            evaluation.stages.push((limit - below, decide(&evaluation.view, &drains)));
+            evaluation.stages.push((limit - below, decide(&evaluation.health, &drains)));
             by_stage.push(drains);
             below = limit;
         }
         if !drains.is_empty() {
-            let effects = decide(&evaluation.view, &applied(&|_, _| true)).drains;
+            let effects = decide(&evaluation.health, &applied(&|_, _| true)).drains;
             evaluation.effects = drains.iter().map(|drain| drain.name.clone()).zip(effects).collect();
         }
         let is_running = |phase: Option<DrainPhase>| phase.is_some_and(|phase| phase != DrainPhase::Drained);
         evaluation.ttl_limit = drains.iter().filter(|one| is_running(one.phase())).map(|one| one.spec.ttl).min();
-        evaluation.view.active_pools = evaluation.answering(&Coverage::Global).into_iter().cloned().collect();
-        evaluation.published_view = match governing {
-            Some(Governing { has_status: true, .. }) if !self.traffic.is_simulated => {
+        evaluation.health.active_pools = evaluation.answering(&Coverage::Global).into_iter().cloned().collect();
+        evaluation.published_health = match governing {
+            Some(GoverningPolicy { has_status: true, .. }) if !self.traffic.is_simulated => {
                 published.cloned().unwrap_or_default()
             }
-            _ => evaluation.view.clone(),
+            _ => evaluation.health.clone(),
         };
         let withdrawn = applied(&|phase, _| phase.is_some_and(DrainPhase::is_withdrawn));
-        evaluation.published = decide(&evaluation.published_view, &withdrawn);
-        // The leader's view may be as old as an outage of the host.
-        if let Some(own) = self.overrule(&evaluation, || decide(&evaluation.view, &withdrawn)) {
-            (evaluation.published, evaluation.published_view) = (own, evaluation.view.clone());
+        evaluation.published = decide(&evaluation.published_health, &withdrawn);
+        // The leader's verdicts may be stale, because they are not updated while the host is down.
+        if let Some(own) = self.override_stale_decision(&evaluation, || decide(&evaluation.health, &withdrawn)) {
+            (evaluation.published, evaluation.published_health) = (own, evaluation.health.clone());
         }
         if is_implied && evaluation.source.is_none() {
             evaluation.clients = self.evaluate_clients(&key, &evaluation, &by_stage);
@@ -243,11 +243,11 @@ impl Evaluator<'_> {
     }
 
     /// Returns this server's decision if the published one prefers an address that fails here to one that passes.
-    fn overrule(&self, evaluation: &Evaluation, own: impl FnOnce() -> Decision) -> Option<Decision> {
-        evaluation.check.as_ref().filter(|_| evaluation.published_view != evaluation.view)?;
+    fn override_stale_decision(&self, evaluation: &Evaluation, own: impl FnOnce() -> Decision) -> Option<Decision> {
+        evaluation.check.as_ref().filter(|_| evaluation.published_health != evaluation.health)?;
         let has = |verdict, address: &IpAddr| {
             let result = evaluation.probe(*address).and_then(|probe| self.traffic.probes.result(&probe));
-            result.is_some() && evaluation.view.verdict(*address) == verdict
+            result.is_some() && evaluation.health.verdict(*address) == verdict
         };
         let addresses = |decision: &Decision| -> BTreeSet<IpAddr> {
             let pools = decision.families.iter().flat_map(FamilyDecision::pools);
@@ -297,7 +297,7 @@ impl Evaluator<'_> {
         }
     }
 
-    /// Returns when a check stops vouching for a cluster that is unready beyond its grace period.
+    /// Returns when an unready cluster is withdrawn even if its addresses pass the health check.
     fn expiry(&self, name: &ClusterName, state: &ClusterState, policy: &TrafficPolicy) -> Option<Timestamp> {
         policy.health_check.as_ref()?;
         let seen = *self.facts.clusters().first_unready.get(name)?;
@@ -336,8 +336,8 @@ impl Evaluator<'_> {
         let Some((tracked, now)) = self.layer.tracked.get(key).zip(self.facts.now()) else { return BTreeMap::new() };
         let mut kept = tracked.kept_failing.clone();
         if tracked.retry_interval != evaluation.retry_interval {
-            let failing = tracked.view.addresses.iter().filter(|(_, verdict)| **verdict == AddressVerdict::Failing);
-            // A second more, for the votes of peers.
+            let failing = tracked.health.addresses.iter().filter(|(_, verdict)| **verdict == AddressVerdict::Failing);
+            // Allow one more second for the votes of peers.
             let end = after(now, evaluation.detection_time().saturating_add(Duration::from_secs(1)));
             kept.extend(failing.map(|(address, _)| (*address, end)));
         }
@@ -348,11 +348,11 @@ impl Evaluator<'_> {
         kept
     }
 
-    /// Returns this server's view, continued from the previous one. Until an address has a result of its own, it
+    /// Computes this server's verdicts and active tiers from the previous ones. Until an address has a probe result, it
     /// keeps its previous verdict, or else takes the leader's.
-    fn own_view(&self, key: &RecordId, evaluation: &Evaluation, published: Option<&HealthView>) -> HealthView {
+    fn own_health(&self, key: &RecordId, evaluation: &Evaluation, published: Option<&HealthView>) -> HealthView {
         let tracked = self.layer.tracked.get(key).filter(|_| evaluation.source.is_some());
-        let previous = tracked.map(|tracked| &tracked.view).or(published).cloned().unwrap_or_default();
+        let previous = tracked.map(|tracked| &tracked.health).or(published).cloned().unwrap_or_default();
         let is_kept = |probe: &Probe| evaluation.kept_failing.contains_key(&probe.key.address);
         let verdict = |probe: &Probe| {
             if self.traffic.options.limits.refusal(probe.key.socket_address()).is_some() {
@@ -362,18 +362,35 @@ impl Evaluator<'_> {
                 return AddressVerdict::Failing;
             }
             let decided =
-                [Some(&previous), published].into_iter().flatten().map(|view| view.verdict(probe.key.address));
+                [Some(&previous), published].into_iter().flatten().map(|health| health.verdict(probe.key.address));
             let result = self.traffic.probes.result(probe).map(|result| result.verdict);
             let known = result.or_else(|| decided.into_iter().find(|verdict| verdict.is_decided()));
             known.unwrap_or_else(|| previous.verdict(probe.key.address))
         };
         let probes = evaluation.probes();
         let addresses = probes.iter().map(|probe| (probe.key.address, verdict(probe))).collect();
-        let mut view = HealthView { addresses, ..previous };
+        let mut health = HealthView { addresses, ..previous };
         let held_down = probes.iter().filter(|probe| self.traffic.probes.is_held_down(probe) || is_kept(probe));
-        view.lift_hold_downs(&evaluation.pools, &held_down.map(|probe| probe.key.address).collect::<Vec<_>>());
-        view.settle(&evaluation.pools, &evaluation.policy, self.facts.now());
-        view
+        health.lift_hold_downs(&evaluation.pools, &held_down.map(|probe| probe.key.address).collect::<Vec<_>>());
+        health.settle(&evaluation.pools, &evaluation.policy, self.facts.now());
+        health
+    }
+
+    /// Returns the best rank that an unknown pool of a workload may have: its tier, and whether its weight is 0.
+    fn best_unknown_rank(&self, policy: &TrafficPolicy) -> Option<(usize, bool)> {
+        let rank = |list: &UnknownList| {
+            let Some(name) = list.member() else { return Some((0, false)) };
+            let state = self.facts.clusters().states.get(name)?;
+            // Without a health check, a withdrawn cluster gets no traffic, so its unknown targets do not matter.
+            if state.standing == Standing::Withdrawn && policy.health_check.is_none() {
+                return None;
+            }
+            // Without Nodes the region may be unknown, and with it the tier.
+            let tier_in = |region| policy.failover.tier_of(name, Some(region), Some(&state.fact().labels));
+            let has_no_weight = policy.weights.as_ref().is_some_and(|weights| weights.of_cluster(name, None, 1) == 0);
+            Some((state.locality.region.as_deref().map_or(0, tier_in), has_no_weight))
+        };
+        self.facts.unknown_lists().filter_map(rank).min()
     }
 }
 
@@ -387,24 +404,5 @@ fn with_default_host(check: &Arc<HealthCheck>, names: Names<'_>) -> Arc<HealthCh
     match hosts.next().filter(|_| check.host.is_none() && check.protocol != Protocol::Tcp) {
         Some(host) => Arc::new(HealthCheck { host: Some(host.to_string()), ..HealthCheck::clone(check) }),
         None => check.clone(),
-    }
-}
-
-impl Evaluator<'_> {
-    /// Returns the best rank that an unknown pool of a workload may have: its tier, and whether its weight is 0.
-    fn best_unknown_rank(&self, policy: &TrafficPolicy) -> Option<(usize, bool)> {
-        let rank = |list: &UnknownList| {
-            let Some(name) = list.member() else { return Some((0, false)) };
-            let state = self.facts.clusters().states.get(name)?;
-            // Without a check that vouches for it, a withdrawn cluster gets no traffic, whatever it has.
-            if state.standing == Standing::Withdrawn && policy.health_check.is_none() {
-                return None;
-            }
-            // Without Nodes the region may be unknown, and with it the tier.
-            let tier_in = |region| policy.failover.tier_of(name, Some(region), Some(&state.fact().labels));
-            let has_no_weight = policy.weights.as_ref().is_some_and(|weights| weights.of_cluster(name, None, 1) == 0);
-            Some((state.locality.region.as_deref().map_or(0, tier_in), has_no_weight))
-        };
-        self.facts.unknown_lists().filter_map(rank).min()
     }
 }

@@ -106,7 +106,7 @@ impl Evaluation {
             }
         }
         let stage = |((percent, general), drains): (&(u8, Decision), &Vec<&Drain>)| {
-            let own = Decision::new(&pools, &policy, &self.view, drains);
+            let own = Decision::new(&pools, &policy, &self.health, drains);
             // A drain must move these clients too, even if their policy allows no other pool.
             let mut effects = own.drains.iter().zip(&general.drains);
             let is_blocked = effects.any(|effects| {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use mcdns_model::{EndpointFamily, ObjectKey, RecordId, RecordKind, ResourceKind, Timestamp};
 
-use super::{Traffic, track::Tracked};
+use super::{Traffic, track::TrackedHealth};
 use crate::{facts::Facts, store::Touched};
 
 impl Traffic {
@@ -25,7 +25,7 @@ impl Traffic {
         self.changes.policies.extend(self.policies.of(key).cloned());
     }
 
-    /// Adds the records that the changed resources, the touched Services and the time concern.
+    /// Adds to `touched` the records that are affected by changed resources, touched Services or expired deadlines.
     pub(crate) fn touch(&mut self, facts: &Facts, touched: &mut BTreeSet<Touched>, is_set_back: bool) {
         let (mut records, mut policies, mut may_start_drains) = (BTreeSet::new(), BTreeSet::new(), false);
         for key in std::mem::take(&mut self.changed) {
@@ -86,8 +86,8 @@ impl Traffic {
     pub(crate) fn shift(&mut self, millis: i64) -> Vec<Touched> {
         self.drains.shift(millis);
         let layers = self.views.iter_mut().map(|(_, layer)| layer).chain([&mut self.union]);
-        for Tracked { view, kept_failing, .. } in layers.flat_map(|layer| layer.tracked.values_mut()) {
-            let tiers = view.ipv6.as_deref_mut().into_iter().chain([&mut view.tiers]);
+        for TrackedHealth { health, kept_failing, .. } in layers.flat_map(|layer| layer.tracked.values_mut()) {
+            let tiers = health.ipv6.as_deref_mut().into_iter().chain([&mut health.tiers]);
             for end in tiers.flat_map(|tiers| tiers.recovering.values_mut()).chain(kept_failing.values_mut()) {
                 end.0 = end.0.saturating_add(millis);
             }

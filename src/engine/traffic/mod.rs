@@ -43,9 +43,9 @@ pub use self::{
 pub(crate) use self::{
     drains::{DrainInputs, DrainScope, DrainState, RecordEffect},
     evaluate::Evaluation,
-    names::{Coverage, unite},
-    shares::{is_down, is_present, size},
-    track::{RecordHealthState, RecordTraffic, Tracked},
+    names::{Coverage, merge_addresses},
+    shares::{count_as_f64, is_down, is_present},
+    track::{RecordHealthState, RecordTraffic, TrackedHealth},
 };
 use self::{
     drains::{DrainMemory, Drains},
@@ -59,32 +59,32 @@ use crate::{facts::Facts, store::ViewedModel};
 pub struct TrafficOptions {
     /// Where probes may go, and whether loopback addresses are published.
     pub limits: ProbeLimits,
-    /// Whether drains wait for [`Engine::confirm_checkpoint`].
+    /// Whether drains wait for [`crate::Engine::confirm_checkpoint`].
     pub awaits_publishers: bool,
 }
 
-/// What has changed since [`Engine::take_traffic_update`] was last called.
+/// What has changed since [`crate::Engine::take_traffic_update`] was last called.
 #[derive(Debug, Default)]
 pub struct TrafficChanges {
     /// Probes to start (true) and to stop (false).
     pub probes: BTreeMap<Probe, bool>,
-    /// Policies whose [`Engine::report_policy`] may differ.
+    /// Policies whose [`crate::Inspector::report_policy`] may differ.
     pub policies: BTreeSet<NamespacedName>,
-    /// Drains whose [`Engine::report_drain`] may differ.
+    /// Drains whose [`crate::Inspector::report_drain`] may differ.
     pub drains: BTreeSet<Arc<str>>,
-    /// The latest change of active tiers of each record, in this server's view.
+    /// The latest change of each record's active tiers, according to this server's verdicts.
     pub events: BTreeMap<RecordId, TrafficEvent>,
     /// Whether the networks or the location of a member may differ.
     pub networks: bool,
-    /// Whether [`Engine::traffic_memory`] may differ.
+    /// Whether [`Traffic::memory`] may differ.
     pub memory: bool,
 }
 
-/// What must survive a restart beside the objects.
+/// The health verdicts and local drains that are saved across a restart.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TrafficMemory {
-    /// The views that differ in effect from knowing nothing.
+    /// The health of the records that would be answered differently without it.
     views: Vec<(RecordId, HealthView)>,
     drains: DrainMemory,
     /// Like `views`, for each of `serve.views`.
@@ -127,8 +127,8 @@ type LayeredRecord = (RecordId, LayerId);
 /// The part of [`Traffic`] that differs by layer.
 #[derive(Debug, Default)]
 struct TrafficLayer {
-    /// By record with a policy. Unlike the records' states, these survive a full recomputation.
-    tracked: BTreeMap<RecordId, Tracked>,
+    /// The health of each record with a policy. Unlike the records' states, it survives a full recomputation.
+    tracked: BTreeMap<RecordId, TrackedHealth>,
     /// The ingress records whose weights follow the endpoints of a Service.
     backend_users: BTreeMap<NamespacedName, BTreeSet<RecordId>>,
     /// When records must be computed again.
@@ -148,12 +148,12 @@ pub(crate) struct Evaluator<'a> {
 
 impl TrafficLayer {
     fn recover(&mut self, saved: &[(RecordId, HealthView)]) {
-        self.tracked = saved.iter().cloned().map(|(key, view)| (key, Tracked::of(view))).collect();
+        self.tracked = saved.iter().cloned().map(|(key, health)| (key, TrackedHealth::of(health))).collect();
     }
 
-    fn notable(&self) -> Vec<(RecordId, HealthView)> {
-        let notable = self.tracked.iter().filter(|(_, tracked)| tracked.is_notable);
-        notable.map(|(key, tracked)| (key.clone(), tracked.view.clone())).collect()
+    fn health_to_persist(&self) -> Vec<(RecordId, HealthView)> {
+        let health_to_persist = self.tracked.iter().filter(|(_, tracked)| tracked.must_persist);
+        health_to_persist.map(|(key, tracked)| (key.clone(), tracked.health.clone())).collect()
     }
 }
 
@@ -193,7 +193,7 @@ impl Traffic {
     }
 
     /// Returns the last evaluation of each record that has a policy.
-    pub(crate) fn tracked(&self, layer: LayerId) -> &BTreeMap<RecordId, Tracked> {
+    pub(crate) fn tracked(&self, layer: LayerId) -> &BTreeMap<RecordId, TrackedHealth> {
         &self.layer(layer).tracked
     }
 
@@ -205,10 +205,10 @@ impl Traffic {
         std::mem::take(&mut self.changes)
     }
 
-    /// Returns what to pass to [`Engine::remember_traffic`] after a restart.
+    /// Returns what to pass to [`crate::Engine::remember_traffic`] after a restart.
     pub fn memory(&self) -> TrafficMemory {
-        let layers = self.views.iter().map(|(name, layer)| (name.clone(), layer.notable())).collect();
-        TrafficMemory { views: self.union.notable(), drains: self.drains.memory.clone(), layers }
+        let layers = self.views.iter().map(|(name, layer)| (name.clone(), layer.health_to_persist())).collect();
+        TrafficMemory { views: self.union.health_to_persist(), drains: self.drains.memory.clone(), layers }
     }
 
     pub(crate) fn recover(&mut self, memory: TrafficMemory) {

@@ -1,4 +1,4 @@
-//! What the decisions about a record put at each of its names.
+//! Turns the decisions about a record into the answers at each of its names.
 
 use std::{
     borrow::Cow,
@@ -22,11 +22,11 @@ use crate::wire::{address_rrsets, alias_rrset};
 /// Which pools belong at a name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Coverage {
-    /// All, at a global name.
+    /// All pools, at a global name.
     Global,
-    /// All, at this host of an ingress record.
+    /// All pools, at this host of an ingress record.
     Host(String),
-    /// Those in a region, or in one of its availability zones.
+    /// The pools in a region, or in one of its availability zones.
     Level {
         region: Box<str>,
         availability_zone: Option<Box<str>>,
@@ -37,7 +37,7 @@ pub(crate) enum Coverage {
 
 /// The addresses of one family in one pool, at one name.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Placed<'a> {
+pub(crate) struct PoolAtName<'a> {
     /// The index of the pool.
     pub(crate) index: usize,
     /// At least 1.
@@ -61,7 +61,7 @@ impl Coverage {
 
 impl Evaluation {
     /// Returns the pools that answer at a name, once for each family.
-    pub(crate) fn pools_at<'a>(&self, decision: &'a Decision, coverage: &Coverage) -> Vec<Placed<'a>> {
+    pub(crate) fn pools_at<'a>(&self, decision: &'a Decision, coverage: &Coverage) -> Vec<PoolAtName<'a>> {
         decision.families.iter().flat_map(|family| self.family_at(decision, family, coverage)).collect()
     }
 
@@ -71,12 +71,12 @@ impl Evaluation {
         decision: &Decision,
         family: &'a FamilyDecision,
         coverage: &Coverage,
-    ) -> Vec<Placed<'a>> {
-        self.left_at(family, &self.source_of(decision, family, coverage))
+    ) -> Vec<PoolAtName<'a>> {
+        self.remaining_at(family, &self.source_of(decision, family, coverage))
     }
 
-    /// Returns the level whose pools answer for a family at a name. A CNAME cannot stand beside addresses, so a level
-    /// that has lost only one family takes the addresses of that from the nearest level above.
+    /// Returns the level whose pools answer for an address family at a name. A CNAME cannot coexist with addresses, so
+    /// a level that has lost only one family copies that family's addresses from the nearest level above.
     pub(crate) fn source_of<'a>(
         &self,
         decision: &Decision,
@@ -84,37 +84,37 @@ impl Evaluation {
         coverage: &'a Coverage,
     ) -> Cow<'a, Coverage> {
         let Coverage::Level { region, above, .. } = coverage else { return Cow::Borrowed(coverage) };
-        let is_left = |family: &FamilyDecision, at: &Coverage| {
+        let has_remaining = |family: &FamilyDecision, at: &Coverage| {
             family.pools().any(|(index, decided)| decided.is_in_levels() && at.includes(&self.pools[index]))
         };
         let is_lost = self.falls_back
-            && decision.families.iter().any(|other| other.family != family.family && is_left(other, coverage))
-            && !is_left(family, coverage)
+            && decision.families.iter().any(|other| other.family != family.family && has_remaining(other, coverage))
+            && !has_remaining(family, coverage)
             && self.pools.iter().any(|pool| coverage.includes(pool) && family.family.is_in(pool));
         if !is_lost {
             return Cow::Borrowed(coverage);
         }
         let regional = Coverage::Level { region: region.clone(), availability_zone: None, above: above.clone() };
-        Cow::Owned(if is_left(family, &regional) { regional } else { Coverage::Global })
+        Cow::Owned(if has_remaining(family, &regional) { regional } else { Coverage::Global })
     }
 
-    /// Returns the pools that are located at a name and left for a family. Weight 0 is used only if nothing else is
-    /// left, and then counts as 1.
-    pub(crate) fn left_at<'a>(&self, family: &'a FamilyDecision, coverage: &Coverage) -> Vec<Placed<'a>> {
+    /// Returns the pools that are located at a name and remain usable for a family. Pools of weight 0 are used only if
+    /// no other remains, and then get weight 1.
+    pub(crate) fn remaining_at<'a>(&self, family: &'a FamilyDecision, coverage: &Coverage) -> Vec<PoolAtName<'a>> {
         let is_level = matches!(coverage, Coverage::Level { .. });
-        let left = family.pools().filter(|(index, decided)| {
+        let remaining = family.pools().filter(|(index, decided)| {
             coverage.includes(&self.pools[*index]) && if is_level { decided.is_in_levels() } else { decided.is_live() }
         });
-        let weigh = |(index, decided)| Placed {
+        let weigh = |(index, decided)| PoolAtName {
             index,
             weight: self.merged_weight(decided, index, coverage, &self.ready),
             decided,
         };
-        let mut left: Vec<_> = left.map(weigh).collect();
-        if left.iter().any(|one| one.weight > 0) {
-            left.retain(|one| one.weight > 0);
+        let mut remaining: Vec<_> = remaining.map(weigh).collect();
+        if remaining.iter().any(|one| one.weight > 0) {
+            remaining.retain(|one| one.weight > 0);
         }
-        left.into_iter().map(|one| Placed { weight: one.weight.max(1), ..one }).collect()
+        remaining.into_iter().map(|one| PoolAtName { weight: one.weight.max(1), ..one }).collect()
     }
 
     /// Returns a pool and those that were drained to it, as far as they are located at a name.
@@ -150,24 +150,26 @@ impl Evaluation {
 
     /// Returns the pools in any of this server's answers at a name.
     pub(crate) fn answering(&self, coverage: &Coverage) -> BTreeSet<&ClusterName> {
-        let left = self.stages.iter().flat_map(|(_, decision)| self.pools_at(decision, coverage));
-        left.map(|one| &self.pools[one.index].name).collect()
+        let remaining = self.stages.iter().flat_map(|(_, decision)| self.pools_at(decision, coverage));
+        remaining.map(|one| &self.pools[one.index].name).collect()
     }
 
     /// Returns the targets in the zone's content at a name, sorted.
     pub(crate) fn published_targets(&self, coverage: &Coverage) -> Vec<ClusterTarget> {
-        let left = unite(self.pools_at(&self.published, coverage).into_iter().map(|one| (one.index, one.decided)));
-        let targets: BTreeSet<_> = left.iter().flat_map(|(index, kept)| self.kept_targets(kept, *index)).collect();
+        let remaining =
+            merge_addresses(self.pools_at(&self.published, coverage).into_iter().map(|one| (one.index, one.decided)));
+        let targets: BTreeSet<_> = remaining.iter().flat_map(|(index, kept)| self.kept_targets(kept, *index)).collect();
         targets.into_iter().collect()
     }
 
     /// Returns this server's answers at a name; `None` if the zone's content answers.
     pub(crate) fn steered(&self, coverage: &Coverage, ttl: Ttl, is_published: bool) -> Option<SteeredName> {
         let stage = |(percent, decision): &(u8, Decision)| {
-            let left = self.pools_at(decision, coverage).into_iter();
-            let left =
-                unite(left.map(|Placed { index, weight, decided }| ((index, weight, &decided.replaces), decided)));
-            let pools = left.into_iter().map(|((index, weight, replaces), addresses)| AnswerPool {
+            let remaining = self.pools_at(decision, coverage).into_iter();
+            let remaining = merge_addresses(
+                remaining.map(|PoolAtName { index, weight, decided }| ((index, weight, &decided.replaces), decided)),
+            );
+            let pools = remaining.into_iter().map(|((index, weight, replaces), addresses)| AnswerPool {
                 name: self.pools[index].name.clone(),
                 locations: [index].iter().chain(replaces).map(|index| self.pools[*index].location.clone()).collect(),
                 weight,
@@ -203,8 +205,9 @@ impl Evaluation {
     }
 }
 
-/// Unites the addresses of the entries with the same key, so that a pool whose families fare alike is listed once.
-pub(crate) fn unite<'a, Key: Ord>(
+/// Merges the addresses of entries with the same key, so that a pool is listed once if both families have the same
+/// result.
+pub(crate) fn merge_addresses<'a, Key: Ord>(
     entries: impl IntoIterator<Item = (Key, &'a PoolDecision)>,
 ) -> BTreeMap<Key, BTreeSet<IpAddr>> {
     let mut united = BTreeMap::<Key, BTreeSet<IpAddr>>::new();

@@ -14,24 +14,24 @@ use super::{Evaluator, Traffic};
 use crate::{facts::Facts, small::SmallSet};
 
 /// Sorts the oldest policy first, and one without a creation time last.
-type Rank = (bool, Option<Timestamp>, NamespacedName);
+type PolicyRank = (bool, Option<Timestamp>, NamespacedName);
 
 /// The policies by [`Policy::records`], whether or not those exist.
 #[derive(Debug, Default)]
 pub(super) struct Policies {
-    by_record: BTreeMap<RecordId, SmallSet<Rank>>,
-    indexed: BTreeMap<NamespacedName, (Rank, Arc<Policy>)>,
-    /// See [`Engine::set_reported_status`].
+    by_record: BTreeMap<RecordId, SmallSet<PolicyRank>>,
+    indexed: BTreeMap<NamespacedName, (PolicyRank, Arc<Policy>)>,
+    /// See [`crate::Engine::set_reported_status`].
     reported: BTreeMap<NamespacedName, PolicyStatus>,
 }
 
 /// The policy that governs a record.
-pub(super) struct Governing<'a> {
+pub(super) struct GoverningPolicy<'a> {
     pub(super) name: &'a NamespacedName,
     pub(super) policy: &'a Policy,
     /// False for a file, and for an object at another site until the site's report has its status.
     pub(super) has_status: bool,
-    /// The leader's view of the record.
+    /// The record's health, as the leader has published it.
     pub(super) published: Option<&'a HealthView>,
 }
 
@@ -78,7 +78,7 @@ impl Traffic {
             self.changes.policies.insert(name);
         }
         for (record, winner) in &winners {
-            // The other policies of a record only name the one that governs it.
+            // The statuses of the losing policies name the governing one, so they change only when it does.
             if self.governing_policy(record) != winner.as_ref() {
                 self.changes.policies.extend(self.policies.of(record).cloned());
             }
@@ -108,7 +108,7 @@ impl Traffic {
 }
 
 impl<'a> Evaluator<'a> {
-    pub(super) fn governing(&self, record: &RecordId) -> Option<Governing<'a>> {
+    pub(super) fn governing(&self, record: &RecordId) -> Option<GoverningPolicy<'a>> {
         let name = self.traffic.policies.of(record).next()?;
         let (object, policy) = self.facts.policy_with_object(name)?;
         let status = match self.model.resource(ResourceKind::PolicyStatus, &Scope::Host, name) {
@@ -124,9 +124,9 @@ impl<'a> Evaluator<'a> {
             let index = sorted.or_else(|| records.iter().position(|one| one.record == *record));
             index.map(|index| &records[index].view)
         });
-        // An older CRD drops the views. The union's tiers are then only the starting point of this server's own.
+        // An older CRD drops `status.views`. This server then decides itself, starting from the tiers of the union.
         let lacks_view =
             status.zip(self.model.view.as_ref()).is_some_and(|(all, view)| !all.views.contains_key(&view.name));
-        Some(Governing { name, policy, has_status: has_status && !lacks_view, published })
+        Some(GoverningPolicy { name, policy, has_status: has_status && !lacks_view, published })
     }
 }

@@ -1,4 +1,4 @@
-//! Which probes are wanted, and their results.
+//! Tracks which probes the records need, and their results.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,8 +66,8 @@ impl Traffic {
         self.probes.probes.iter().map(|(key, probe)| (key, probe.result.as_ref()))
     }
 
-    /// Applies the results of probes. Those of probes that are not wanted are ignored. `held_down` has those among
-    /// them that fail only because they have flapped. Returns the records to evaluate again, and the reason.
+    /// Stores the results of probes, and ignores those that no record uses. `held_down` has the probes that fail only
+    /// because they have flapped. Returns the records to evaluate again, and the reason.
     pub(crate) fn apply_probes(
         &mut self,
         results: Vec<(Probe, ProbeResult)>,

@@ -1,7 +1,8 @@
 //! How the traffic of a name is divided among its pools, for overviews.
 //!
-//! A share is computed, not measured. If an answer has one pool, it follows the weights. Otherwise it follows the number
-//! of addresses, because clients pick among those. With one pool per answer, both address families count equally.
+//! A share is computed, not measured. If an answer has one pool, it follows the weights. Otherwise it follows the
+//! number of addresses, because clients pick among those. With one pool per answer, both address families count
+//! equally.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +14,11 @@ use mcdns_model::{
 
 use super::{
     evaluate::Evaluation,
-    names::{Coverage, Placed},
+    names::{Coverage, PoolAtName},
 };
 
 /// A pool that may get traffic at a name.
-struct Candidate<'a> {
+struct ShareCandidate<'a> {
     index: usize,
     /// The pools that were drained to it.
     replaces: &'a [usize],
@@ -31,8 +32,8 @@ impl Evaluation {
         let mut shares = vec![0.0; self.pools.len()];
         for (percent, decision) in &self.stages {
             let families = decision.families.iter().map(|family| {
-                let left = self.family_at(decision, family, coverage).into_iter();
-                let candidates = left.map(|Placed { index, weight, decided }| Candidate {
+                let remaining = self.family_at(decision, family, coverage).into_iter();
+                let candidates = remaining.map(|PoolAtName { index, weight, decided }| ShareCandidate {
                     index,
                     replaces: &decided.replaces,
                     weight,
@@ -54,16 +55,16 @@ impl Evaluation {
     }
 
     /// Returns the pools that would answer for a family if all were healthy, and none cordoned or drained.
-    fn preferred(&self, family: Family, coverage: &Coverage) -> Vec<Candidate<'_>> {
+    fn preferred(&self, family: Family, coverage: &Coverage) -> Vec<ShareCandidate<'_>> {
         let is_allowed = |pool: &Pool| self.client_policy.as_ref().is_none_or(|policy| policy.allows(&pool.name));
         let located = self.pools.iter().enumerate().filter(|(_, pool)| family.may_be_in(pool));
         let located = located.filter(|(_, pool)| coverage.includes(pool) && is_present(pool) && is_allowed(pool));
-        let mut tiers = BTreeMap::<usize, Vec<Candidate<'_>>>::new();
+        let mut tiers = BTreeMap::<usize, Vec<ShareCandidate<'_>>>::new();
         for (index, pool) in located {
             let tier = if matches!(coverage, Coverage::Level { .. }) { 0 } else { pool.tier };
             let weight = self.weight(pool, coverage.host(), &self.ready);
             let addresses = pool.addresses().into_iter().filter(|address| family.contains(*address)).count();
-            tiers.entry(tier).or_default().push(Candidate { index, replaces: &[], weight, addresses });
+            tiers.entry(tier).or_default().push(ShareCandidate { index, replaces: &[], weight, addresses });
         }
         let mut first = tiers.into_values().next().unwrap_or_default();
         if first.iter().any(|candidate| candidate.weight > 0) {
@@ -76,7 +77,7 @@ impl Evaluation {
     fn divide<'a>(
         &self,
         percent: f64,
-        families: impl Iterator<Item = Vec<Candidate<'a>>>,
+        families: impl Iterator<Item = Vec<ShareCandidate<'a>>>,
         coverage: &Coverage,
         client: Option<&Position<'_>>,
         shares: &mut [f64],
@@ -84,7 +85,7 @@ impl Evaluation {
         let client = client.filter(|_| self.policy.proximity && !matches!(coverage, Coverage::Level { .. }));
         let mut families: Vec<_> = families.filter(|candidates| !candidates.is_empty()).collect();
         if let Some(client) = client {
-            let proximity = |candidate: &Candidate<'_>| {
+            let proximity = |candidate: &ShareCandidate<'_>| {
                 let pools = candidate.replaces.iter().chain([&candidate.index]);
                 client.proximity(&pools.map(|index| Site::of(&self.pools[*index].location)).collect::<Vec<_>>())
             };
@@ -95,9 +96,11 @@ impl Evaluation {
         }
         let one_pool = self.policy.picks_one_pool();
         let groups = if one_pool { families } else { vec![families.into_iter().flatten().collect()] };
-        let part = |one: &Candidate<'_>| if one_pool { f64::from(one.weight) } else { size(one.addresses) }.max(1.0);
+        let part = |one: &ShareCandidate<'_>| {
+            if one_pool { f64::from(one.weight) } else { count_as_f64(one.addresses) }.max(1.0)
+        };
         for candidates in &groups {
-            let total = candidates.iter().map(part).sum::<f64>() * size(groups.len());
+            let total = candidates.iter().map(part).sum::<f64>() * count_as_f64(groups.len());
             for candidate in candidates {
                 shares[candidate.index] += percent * part(candidate) / total;
             }
@@ -115,6 +118,6 @@ pub(crate) fn is_present(pool: &Pool) -> bool {
     !pool.targets.is_empty() || is_down(pool.eligibility.choice)
 }
 
-pub(crate) fn size(addresses: usize) -> f64 {
+pub(crate) fn count_as_f64(addresses: usize) -> f64 {
     f64::from(u32::try_from(addresses).unwrap_or(u32::MAX))
 }

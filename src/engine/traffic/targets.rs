@@ -12,7 +12,8 @@ use super::Evaluator;
 use crate::{adapters::Workload, facts::ClusterState, store::Lookup};
 
 impl<'a> Evaluator<'a> {
-    /// Chooses the targets among the exports of a workload.
+    /// Chooses the targets among the exports of a workload. With `all`, the result also lists clusters that have no
+    /// export.
     pub(crate) fn choose_targets(&self, workload: Workload<'_>, all: bool) -> Chosen {
         let placement = workload.placement();
         let (pools, mut clusters) = (self.reported_pools(workload), workload.clusters());

@@ -1,4 +1,4 @@
-//! What is kept from one computation of a record to the next.
+//! The traffic state that is kept between evaluations of a record, and the events and findings that follow from it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,28 +30,28 @@ pub(crate) struct RecordTraffic {
     /// The regions that proximity may choose among.
     pub(crate) proximity_regions: BTreeSet<Box<str>>,
     policy: Option<NamespacedName>,
-    /// Set with a policy, until [`Traffic::enter`] takes it.
-    tracked: Option<Box<Tracked>>,
+    /// Set with a policy, until [`Traffic::register`] takes it.
+    tracked: Option<Box<TrackedHealth>>,
     probes: Vec<Probe>,
     effects: Vec<(Arc<str>, RecordEffect)>,
     pub(crate) backends: BTreeSet<NamespacedName>,
     deadline: Option<Timestamp>,
 }
 
-/// What the next computation of a record with a policy continues from.
+/// The last health of a record with a policy. The next evaluation starts from it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Tracked {
-    pub(crate) view: HealthView,
-    /// As in the [`Evaluation`] that gave the view.
+pub(crate) struct TrackedHealth {
+    pub(crate) health: HealthView,
+    /// The `retryInterval` of the check when `health` was computed.
     pub(super) retry_interval: Option<Duration>,
     pub(super) kept_failing: BTreeMap<IpAddr, Timestamp>,
     pub(super) failed_open: bool,
     /// Set if only one family has failed open.
     pub(crate) failed_family: Option<Family>,
     failed_over: bool,
-    /// Whether a server that knew nothing would answer differently.
-    pub(super) is_notable: bool,
-    /// The ready endpoints that publishers and the status have.
+    /// Whether a server that restarted without this state would answer differently.
+    pub(super) must_persist: bool,
+    /// The counts of ready endpoints for publishers and the status. They ignore changes below [`DAMPING_PERCENT`].
     pub(crate) damped: BTreeMap<ClusterName, ReadyEndpoints>,
 }
 
@@ -88,13 +88,13 @@ pub(crate) enum RecordHealthState {
     Healthy,
 }
 
-impl Tracked {
-    pub(super) fn of(view: HealthView) -> Self {
-        Self { view, is_notable: true, ..Self::default() }
+impl TrackedHealth {
+    pub(super) fn of(health: HealthView) -> Self {
+        Self { health, must_persist: true, ..Self::default() }
     }
 
     /// Returns the worst state that applies.
-    pub(crate) fn health(&self) -> RecordHealthState {
+    pub(crate) fn state(&self) -> RecordHealthState {
         if self.failed_open {
             RecordHealthState::FailedOpen
         } else if self.failed_over {
@@ -107,14 +107,14 @@ impl Tracked {
     }
 
     pub(crate) fn failing_addresses(&self) -> usize {
-        self.view.addresses.values().filter(|verdict| **verdict == AddressVerdict::Failing).count()
+        self.health.addresses.values().filter(|verdict| **verdict == AddressVerdict::Failing).count()
     }
 
     fn event_since(&self, before: &Self) -> Option<TrafficEventKind> {
         if self.failed_open != before.failed_open {
             return Some(if self.failed_open { TrafficEventKind::FailOpen } else { TrafficEventKind::Recovered });
         }
-        let tiers = |family| self.view.tiers_of(family).active.zip(before.view.tiers_of(family).active);
+        let tiers = |family| self.health.tiers_of(family).active.zip(before.health.tiers_of(family).active);
         let (now, before) = Family::ALL.into_iter().filter_map(tiers).find(|(now, before)| now != before)?;
         Some(if now > before { TrafficEventKind::Failover } else { TrafficEventKind::Failback })
     }
@@ -137,17 +137,23 @@ impl Evaluation {
         self.ready.keys().eq(other.keys()) && hosts.chain([None]).collect::<BTreeSet<_>>().into_iter().all(is_close)
     }
 
-    fn is_notable(&self) -> bool {
+    fn must_persist(&self) -> bool {
         let is_stale = |choice| matches!(choice, Choice::Withdrawn | Choice::KeptAllDown);
-        self.view.addresses.values().any(|one| matches!(one, AddressVerdict::Failing | AddressVerdict::Pending))
-            || self.view.all_tiers().any(|tiers| !tiers.failed.is_empty() || !tiers.recovering.is_empty())
+        self.health.addresses.values().any(|one| matches!(one, AddressVerdict::Failing | AddressVerdict::Pending))
+            || self.health.all_tiers().any(|tiers| !tiers.failed.is_empty() || !tiers.recovering.is_empty())
             || self.check.is_some() && self.pools.iter().any(|pool| is_stale(pool.eligibility.choice))
+    }
+
+    /// The regions of the pools that have addresses, including standbys; none without proximity.
+    fn proximity_regions(&self) -> BTreeSet<Box<str>> {
+        let pools = self.pools.iter().filter(|pool| self.policy.proximity && !pool.targets.is_empty());
+        pools.filter_map(|pool| pool.location.region.clone()).collect()
     }
 }
 
 impl Traffic {
-    /// Removes what a record had registered.
-    pub(crate) fn withdraw(&mut self, id: LayerId, key: &RecordId, state: &RecordTraffic) {
+    /// Removes the probes, drain effects, backends and deadline of a record from the indexes.
+    pub(crate) fn unregister(&mut self, id: LayerId, key: &RecordId, state: &RecordTraffic) {
         let user = (key.clone(), id);
         state.probes.iter().for_each(|probe| self.probes.remove(probe, &user));
         state.effects.iter().for_each(|(drain, _)| self.drains.set_effect(drain, &user, None));
@@ -169,7 +175,7 @@ impl Traffic {
     }
 
     /// Registers the new state of a record, or that it has none.
-    pub(crate) fn enter(&mut self, id: LayerId, key: &RecordId, state: Option<&mut RecordTraffic>) {
+    pub(crate) fn register(&mut self, id: LayerId, key: &RecordId, state: Option<&mut RecordTraffic>) {
         let Some(state) = state else { return self.track(id, key, None) };
         self.track(id, key, state.policy.as_ref().zip(state.tracked.take().as_deref()));
         let user = (key.clone(), id);
@@ -182,22 +188,24 @@ impl Traffic {
         self.layer_mut(id).stale_names.extend(state.steered.keys().cloned());
     }
 
-    fn track(&mut self, id: LayerId, key: &RecordId, now: Option<(&NamespacedName, &Tracked)>) {
+    fn track(&mut self, id: LayerId, key: &RecordId, now: Option<(&NamespacedName, &TrackedHealth)>) {
         let before = match now {
             Some((_, tracked)) => self.layer_mut(id).tracked.insert(key.clone(), tracked.clone()),
             None => self.layer_mut(id).tracked.remove(key),
         };
-        let notable = |tracked: &Tracked| tracked.is_notable.then(|| tracked.view.clone());
-        self.changes.memory |= before.as_ref().and_then(notable) != now.and_then(|(_, tracked)| notable(tracked));
+        let health_to_persist = |tracked: &TrackedHealth| tracked.must_persist.then(|| tracked.health.clone());
+        self.changes.memory |=
+            before.as_ref().and_then(health_to_persist) != now.and_then(|(_, tracked)| health_to_persist(tracked));
         let Some((policy, tracked)) = now else { return };
         self.changes.policies.insert(policy.clone());
         if let Some(kind) = before.and_then(|before| tracked.event_since(&before)) {
-            let event = TrafficEvent { policy: policy.clone(), kind, active_pools: tracked.view.active_pools.clone() };
+            let event =
+                TrafficEvent { policy: policy.clone(), kind, active_pools: tracked.health.active_pools.clone() };
             self.changes.events.insert(key.clone(), event);
         }
     }
 
-    /// Forgets the views of records that are gone.
+    /// Forgets the health of records that no longer exist.
     pub(crate) fn retain(&mut self, id: LayerId, exists: impl Fn(&RecordId) -> bool) {
         let before = self.tracked(id).len();
         self.layer_mut(id).tracked.retain(|key, _| exists(key));
@@ -228,14 +236,14 @@ impl Evaluator<'_> {
         }
         let damped =
             self.layer.tracked.get(key).map(|tracked| &tracked.damped).filter(|damped| evaluation.is_close_to(damped));
-        let tracked = Tracked {
-            view: evaluation.view.clone(),
+        let tracked = TrackedHealth {
+            health: evaluation.health.clone(),
             retry_interval: evaluation.retry_interval,
             kept_failing: evaluation.kept_failing.clone(),
             failed_open: evaluation.own().failed_open(),
             failed_family: evaluation.own().only_failed_family(),
             failed_over: evaluation.is_failed_over(),
-            is_notable: evaluation.is_notable(),
+            must_persist: evaluation.must_persist(),
             damped: damped.unwrap_or(&evaluation.ready).clone(),
         };
         RecordTraffic {
@@ -251,7 +259,7 @@ impl Evaluator<'_> {
         }
     }
 
-    /// Returns the findings about a record's probes, in this server's view.
+    /// Returns the findings about a record's probes, according to this server's verdicts.
     pub(crate) fn probe_findings(&self, evaluation: &Evaluation) -> Vec<Diagnostic> {
         let Some(check) = &evaluation.check else { return Vec::new() };
         let mut findings = Vec::new();
@@ -259,7 +267,7 @@ impl Evaluator<'_> {
             for probe in pool.addresses().into_iter().filter_map(|address| evaluation.probe(address)) {
                 let result = self.traffic.probes.result(&probe).filter(|one| one.verdict != AddressVerdict::Passing);
                 let reason = result.map(|result| format!(": {}", result.reason));
-                let (cause, what, help) = match (evaluation.view.verdict(probe.key.address), &reason) {
+                let (cause, what, help) = match (evaluation.health.verdict(probe.key.address), &reason) {
                     (AddressVerdict::Failing, _) => {
                         (Reason::CheckFailing, "fails its health check", "it returns once it passes again")
                     }
@@ -295,12 +303,4 @@ fn failing_check_help(check: &HealthCheck) -> String {
          host, which spec.healthCheck.host sets",
         check.host.as_deref().unwrap_or("the address")
     )
-}
-
-impl Evaluation {
-    /// The regions of the pools that have addresses, including standbys; none without proximity.
-    fn proximity_regions(&self) -> BTreeSet<Box<str>> {
-        let pools = self.pools.iter().filter(|pool| self.policy.proximity && !pool.targets.is_empty());
-        pools.filter_map(|pool| pool.location.region.clone()).collect()
-    }
 }

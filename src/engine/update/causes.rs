@@ -19,26 +19,26 @@ pub struct Causes {
 #[derive(Debug)]
 pub(crate) struct Event {
     pub(crate) key: ObjectKey,
-    /// The object that lists the cluster, if `key` is of one without a KubeFedCluster.
+    /// The inventory object that lists the cluster, if `key` identifies a cluster without a KubeFedCluster.
     entry: Option<ObjectKey>,
     pub(crate) is_gone: bool,
     cause: Arc<str>,
 }
 
 impl Causes {
-    /// The changes that these clusters caused.
+    /// Attributes all changes to the first of these clusters.
     pub(crate) fn of_clusters(clusters: &[ClusterName]) -> Self {
         let others = clusters.first().map(of_cluster).unwrap_or_default();
         Self { others, ..Self::default() }
     }
 
-    /// Changes that all have this cause.
+    /// Attributes all changes to one cause.
     pub(crate) fn all(cause: &str) -> Self {
         Self { others: cause.into(), ..Self::default() }
     }
 
-    /// The cause that a loss of this name counts for; see [`ChangedNames::names`](super::ChangedNames::names). Empty levels
-    /// have that of the name above.
+    /// Returns the cause under which publishers count a deletion of this name; see
+    /// [`ChangedNames::names`](crate::ChangedNames::names). Empty levels have the cause of the name above.
     pub(crate) fn of(&self, name: &OwnerName) -> Arc<str> {
         match self.names.get(name) {
             Some(event) => event.cause.clone(),
@@ -47,8 +47,7 @@ impl Causes {
         }
     }
 
-    /// What happened to the record that has this name, or to an object that it depends on, as text for people; none if
-    /// nothing did.
+    /// Describes the change to the record that owns this name, or to an object that it depends on, if there was one.
     pub fn event(&self, name: &OwnerName) -> Option<String> {
         self.names.get(name).map(ToString::to_string)
     }
@@ -82,7 +81,7 @@ fn entry(key: &ObjectKey, object: Option<&Object>) -> Option<ObjectKey> {
 pub(crate) fn cause(key: &ObjectKey) -> Arc<str> {
     match &key.scope {
         Scope::Member(cluster) => of_cluster(cluster),
-        // A cluster that becomes unready is a cause of its own; what people change in the host is another.
+        // A cluster that becomes unready counts separately from edits to other objects in the host cluster.
         Scope::Host if key.kind == ResourceKind::Cluster => of_cluster(&key.name),
         Scope::Host => "objects of the host".into(),
         Scope::World => "addresses of host names".into(),

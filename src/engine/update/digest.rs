@@ -1,4 +1,4 @@
-//! A digest of what a zone holds, which tells after a restart whether anything changed.
+//! Digests of zone content, which show whether a zone has changed across a restart.
 //!
 //! Each entry is hashed by itself and the hashes are added up, so that a change costs one subtraction and one
 //! addition, whatever the size of the zone. The hash is FNV-1a with 128 bits: it must be the same in every
@@ -33,7 +33,7 @@ impl ZoneDigests {
                 *sum = sum.wrapping_add(difference.wrapping_mul(factor));
             }
         }
-        // The names of a removed zone are among the changes, so that its sum must go last.
+        // The changes include the names of a removed zone, so its sum must be removed after they are applied.
         for apex in &update.patch.removed_zones {
             self.entries.remove(apex);
         }
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn the_way_there_does_not_matter() {
+    fn digest_depends_only_on_the_final_content() {
         let straight = digest(&[change("a.test", None, Some(1)), change("b.test", None, Some(2))]);
         let detour = digest(&[
             change("b.test", None, Some(9)),
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_left_of_a_zone_that_went_with_its_names() {
+    fn removing_a_zone_removes_its_digest() {
         let mut digests = ZoneDigests::default();
         digests.record(&Update { changes: vec![change("a.test", None, Some(1))], ..Update::default() });
         let mut update = Update { changes: vec![change("a.test", Some(1), None)], ..Update::default() };

@@ -18,23 +18,23 @@ pub use self::{
 /// The result of applying observations.
 #[derive(Debug, Default)]
 pub struct Update {
-    /// What changes in the answers; already applied to [`Engine::snapshot`](super::Engine::snapshot).
+    /// What changes in the answers; already applied to [`ServedView::snapshot`](crate::ServedView::snapshot).
     pub patch: Patch,
-    /// The observations that were applied: those given, without deletions that are held, with those that were released.
+    /// The observations that were applied: the input, minus held deletions, plus released ones.
     pub accepted: Vec<Observation>,
     /// Each name that changed, with what it held before; in canonical order.
     pub changes: Vec<NameChange>,
-    /// Parts of the patch that the snapshot refused, which would be a bug in this module; the names concerned stay as
+    /// Parts of the patch that the snapshot refused, which would be a bug in the engine; the names concerned stay as
     /// they were.
     pub refused: Vec<PatchError>,
-    /// True if the names of [`Engine::host_names`](super::Engine::host_names) have changed.
+    /// True if the names of [`Inspector::host_names`](crate::Inspector::host_names) have changed.
     pub host_names_changed: bool,
     /// Request to this replica that caused the update, if it was not an observation.
     pub asked: Option<String>,
     /// Records that were recomputed or compete with one that was: their status and RRsets may differ now.
     pub records: BTreeSet<RecordId>,
-    /// Names that may have changed for publishers in more than their RRsets: they were not settled before, or have
-    /// routing properties.
+    /// Names that publishers must check even if their RRsets are unchanged, because they were unsettled or have routing
+    /// properties.
     pub resettled: BTreeSet<OwnerName>,
     /// Objects whose entries in the report may have changed.
     pub exporters: BTreeSet<ObjectKey>,
@@ -51,13 +51,13 @@ pub struct Update {
 /// The change of one name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NameChange {
-    /// Zone.
+    /// The apex of the zone.
     pub apex: OwnerName,
-    /// Name.
+    /// The owner name.
     pub owner: OwnerName,
-    /// Before; none if there was no entry.
+    /// The previous entry, if there was one.
     pub before: Option<Entry>,
-    /// After; none if there is no entry.
+    /// The new entry, if there is one.
     pub after: Option<Entry>,
 }
 
@@ -72,12 +72,12 @@ impl Update {
         let objects: Option<BTreeSet<&ObjectKey>> =
             self.all_changes().map(|change| self.causes.object(&change.owner)).collect();
         let objects = objects.filter(|objects| !objects.is_empty());
-        // Objects that changed no name are left out, unless some names have no object of their own to speak of.
+        // Omits objects that changed no name, unless some change cannot be attributed to an object.
         let counts = |key: &ObjectKey| {
             key.kind != ResourceKind::Member && objects.as_ref().is_none_or(|objects| objects.contains(key))
         };
-        let spoken: Vec<&Observation> = self.accepted.iter().filter(|observation| counts(&observation.key)).collect();
-        match &spoken[..] {
+        let relevant: Vec<&Observation> = self.accepted.iter().filter(|observation| counts(&observation.key)).collect();
+        match &relevant[..] {
             [] => self.asked.clone().unwrap_or_else(|| "time passed".to_owned()),
             [one] => Event::of(one).to_string(),
             [first, others @ ..] => format!("{}, and {} more", Event::of(first), others.len()),

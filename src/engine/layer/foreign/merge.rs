@@ -9,34 +9,34 @@ use mcdns_dns::{RecordType, Rrset};
 use mcdns_model::{Routing, endpoint::Entry, traffic::AnswerPool};
 
 use super::{
-    Declaration,
+    DeclaredEntry,
     weighted::{self, is_weighted, weight},
 };
-use crate::layer::compose::{Holder, Slot};
+use crate::layer::compose::{Slot, SlotOwner};
 
 /// The result for one name.
 #[derive(Debug, Default)]
-pub(super) struct Merged<'a> {
+pub(super) struct MergedEntries<'a> {
     /// The entries that lost no conflict.
-    pub(super) accepted: Vec<&'a Declaration>,
+    pub(super) accepted: Vec<&'a DeclaredEntry>,
     /// The content of the zone.
     pub(super) served: Vec<Rrset>,
-    /// The weighted sets, of which a query gets one instead of that content.
+    /// The weighted sets. If there are any, a query gets one of them instead of `served`.
     pub(super) pools: Vec<AnswerPool>,
     /// The entries that are not served exactly as written.
-    pub(super) notes: Vec<(&'a Declaration, Note<'a>)>,
+    pub(super) notes: Vec<(&'a DeclaredEntry, EntryNote<'a>)>,
 }
 
-/// What happens to an entry.
+/// Why an entry is not served exactly as written.
 #[derive(Debug)]
-pub(super) enum Note<'a> {
+pub(super) enum EntryNote<'a> {
     /// Something with precedence over DNSEndpoints occupies its slot.
-    Taken(Holder<'a>),
+    Taken(SlotOwner<'a>),
     /// It contradicts an earlier entry, for this reason.
-    Overridden(&'a Declaration, &'static str),
+    Overridden(&'a DeclaredEntry, &'static str),
     /// It is served with the TTL of this entry.
-    OtherTtl(&'a Declaration),
-    /// Together with others it makes this RRset, which no message can carry.
+    OtherTtl(&'a DeclaredEntry),
+    /// The merged RRset, with this type and number of records, does not fit into a DNS message.
     TooLarge(RecordType, usize),
     /// This property keeps it out of the answer while there are other entries.
     Standby(&'static str),
@@ -50,27 +50,27 @@ pub(super) enum Note<'a> {
 /// `fits` into a message.
 pub(super) fn merge<'a>(
     fits: impl Fn(&Rrset) -> bool,
-    entries: impl Iterator<Item = &'a Declaration>,
-    taken: &[(Slot, Holder<'a>)],
-) -> Merged<'a> {
-    let mut merged = Merged::default();
-    let mut sets: BTreeMap<(RecordType, &str), &Declaration> = BTreeMap::new();
-    let mut slots: BTreeMap<Slot, Vec<&Declaration>> = BTreeMap::new();
+    entries: impl Iterator<Item = &'a DeclaredEntry>,
+    taken: &[(Slot, SlotOwner<'a>)],
+) -> MergedEntries<'a> {
+    let mut merged = MergedEntries::default();
+    let mut sets: BTreeMap<(RecordType, &str), &DeclaredEntry> = BTreeMap::new();
+    let mut slots: BTreeMap<Slot, Vec<&DeclaredEntry>> = BTreeMap::new();
     for declared in entries {
         let (entry, slot) = (&declared.entry, super::slot_of(&declared.entry));
         let is_cname_alias = entry.is_alias && entry.written_type == RecordType::CNAME;
         let set = (if is_cname_alias { RecordType::A } else { entry.written_type }, &*entry.routing.set_identifier);
         let mut taken = taken.iter().filter(|(_, holder)| !holder.yields_to(&declared.object.name.namespace));
-        let taken = taken.find(|(other, _)| other.excludes(slot)).map(|(_, holder)| Note::Taken(*holder));
+        let taken = taken.find(|(other, _)| other.excludes(slot)).map(|(_, holder)| EntryNote::Taken(*holder));
         let beside_cname = || {
             let first = merged
                 .accepted
                 .first()
                 .filter(|first| (super::slot_of(&first.entry) == Slot::Name) != (slot == Slot::Name));
-            Some(Note::Overridden(first?, "a CNAME cannot coexist with other data"))
+            Some(EntryNote::Overridden(first?, "a CNAME cannot coexist with other data"))
         };
         let contradicted =
-            || sets.get(&set).and_then(|first| Some(Note::Overridden(first, contradiction(first, declared)?)));
+            || sets.get(&set).and_then(|first| Some(EntryNote::Overridden(first, contradiction(first, declared)?)));
         if let Some(note) = taken.or_else(beside_cname).or_else(contradicted) {
             merged.notes.push((declared, note));
             continue;
@@ -87,7 +87,7 @@ pub(super) fn merge<'a>(
 }
 
 /// Why two entries of one set cannot be merged.
-fn contradiction(first: &Declaration, later: &Declaration) -> Option<&'static str> {
+fn contradiction(first: &DeclaredEntry, later: &DeclaredEntry) -> Option<&'static str> {
     let (one, other) = (&first.entry, &later.entry);
     if one.is_alias != other.is_alias {
         Some("an alias cannot be combined with addresses")
@@ -102,16 +102,16 @@ fn contradiction(first: &Declaration, later: &Declaration) -> Option<&'static st
     }
 }
 
-impl<'a> Merged<'a> {
+impl<'a> MergedEntries<'a> {
     /// Chooses what the built-in server answers for one slot. `is_shared` says that the name has other data.
-    fn serve(&mut self, fits: impl Fn(&Rrset) -> bool, mut entries: Vec<&'a Declaration>, is_shared: bool) {
+    fn serve(&mut self, fits: impl Fn(&Rrset) -> bool, mut entries: Vec<&'a DeclaredEntry>, is_shared: bool) {
         if entries.iter().any(|declared| standby(&declared.entry).is_none()) {
-            self.leave_out(&mut entries, |entry| standby(entry).map(Note::Standby));
+            self.leave_out(&mut entries, |entry| standby(entry).map(EntryNote::Standby));
         }
         let is_cname = |entry: &Entry| entry.rrset.record_type == RecordType::CNAME;
         if is_shared || !entries.iter().all(|declared| is_cname(&declared.entry)) {
             let why = "it answers an alias with a CNAME, which cannot be at the apex or beside other data";
-            self.leave_out(&mut entries, |entry| is_cname(entry).then_some(Note::NotServed(why)));
+            self.leave_out(&mut entries, |entry| is_cname(entry).then_some(EntryNote::NotServed(why)));
         } else if let Some(heaviest) = entries.iter().copied().rev().max_by_key(|declared| weight(&declared.entry)) {
             if is_weighted(&entries) {
                 self.pools.extend(weighted::pools(&entries));
@@ -123,9 +123,9 @@ impl<'a> Merged<'a> {
             }
             let why = "it answers with one CNAME, unless each has a setIdentifier and an aws/weight";
             let differs = |entry: &Entry| entry.rrset.data() != heaviest.entry.rrset.data();
-            self.leave_out(&mut entries, |entry| differs(entry).then_some(Note::NotServed(why)));
+            self.leave_out(&mut entries, |entry| differs(entry).then_some(EntryNote::NotServed(why)));
         }
-        let mut types: BTreeMap<RecordType, Vec<&Declaration>> = BTreeMap::new();
+        let mut types: BTreeMap<RecordType, Vec<&DeclaredEntry>> = BTreeMap::new();
         for declared in entries {
             types.entry(declared.entry.rrset.record_type).or_default().push(declared);
         }
@@ -141,25 +141,26 @@ impl<'a> Merged<'a> {
                 self.served.push(rrset);
             } else {
                 let count = rrset.data().len();
-                self.notes.extend(entries.into_iter().map(|declared| (declared, Note::TooLarge(record_type, count))));
+                self.notes
+                    .extend(entries.into_iter().map(|declared| (declared, EntryNote::TooLarge(record_type, count))));
             }
         }
     }
 
-    fn note_ignored(&mut self, entries: &[&'a Declaration], follows_weights: bool) {
+    fn note_ignored(&mut self, entries: &[&'a DeclaredEntry], follows_weights: bool) {
         for declared in entries {
             let ignored = ignored_properties(&declared.entry, follows_weights);
-            self.notes.extend((!ignored.is_empty()).then_some((*declared, Note::Ignored(ignored))));
+            self.notes.extend((!ignored.is_empty()).then_some((*declared, EntryNote::Ignored(ignored))));
         }
     }
 
-    fn note_other_ttls(&mut self, entries: &[&'a Declaration]) {
+    fn note_other_ttls(&mut self, entries: &[&'a DeclaredEntry]) {
         let differing = entries.iter().filter(|declared| declared.entry.rrset.ttl != entries[0].entry.rrset.ttl);
-        self.notes.extend(differing.map(|declared| (*declared, Note::OtherTtl(entries[0]))));
+        self.notes.extend(differing.map(|declared| (*declared, EntryNote::OtherTtl(entries[0]))));
     }
 
     /// Removes the entries for which there is a note.
-    fn leave_out(&mut self, entries: &mut Vec<&'a Declaration>, note: impl Fn(&Entry) -> Option<Note<'a>>) {
+    fn leave_out(&mut self, entries: &mut Vec<&'a DeclaredEntry>, note: impl Fn(&Entry) -> Option<EntryNote<'a>>) {
         entries.retain(|declared| note(&declared.entry).map(|note| self.notes.push((declared, note))).is_none());
     }
 }

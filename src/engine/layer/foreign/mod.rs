@@ -1,4 +1,4 @@
-//! Foreign RRsets, which others want published: DNSEndpoints that mcdns did not write.
+//! Foreign DNSEndpoints: those that mcdns did not write.
 //!
 //! Each object is read and admitted on its own and indexed by name. The entries of a name are merged when the name is
 //! composed, so a batch of objects that share a name merges it once.
@@ -19,26 +19,26 @@ use mcdns_model::{
 };
 use mcdns_plan::RoutedSet;
 
-use self::merge::Merged;
+use self::merge::MergedEntries;
 use super::{Context, LayerReader, compose::Slot, compute::Refusal};
 use crate::wire::NameMap;
 
 /// The admitted entries of all DNSEndpoints.
 #[derive(Debug, Default)]
-pub(crate) struct Foreign {
-    objects: BTreeMap<EndpointId, Indexed>,
+pub(crate) struct ForeignEndpoints {
+    objects: BTreeMap<EndpointId, IndexedEndpoint>,
     /// In order of precedence. Most names have one entry, for which a tree would waste a node.
-    by_name: NameMap<Vec<Declaration>>,
-    /// Names with entries, by the global name whose level they would be.
-    beneath: NameMap<BTreeSet<OwnerName>>,
+    by_name: NameMap<Vec<DeclaredEntry>>,
+    /// The names that have the form of a level name, by the global name of that level.
+    level_names: NameMap<BTreeSet<OwnerName>>,
 }
 
 /// Orders DNSEndpoints by precedence: oldest first.
-type Rank<'a> = (Timestamp, &'a EndpointId);
+type EndpointRank<'a> = (Timestamp, &'a EndpointId);
 
-/// What is kept of one DNSEndpoint beside its entries.
+/// The age, names and findings of one DNSEndpoint.
 #[derive(Debug)]
-struct Indexed {
+struct IndexedEndpoint {
     created: Timestamp,
     names: Box<[OwnerName]>,
     /// Findings that do not depend on other objects, each with the name of its entry if that is valid.
@@ -47,7 +47,7 @@ struct Indexed {
 
 /// An entry and where it is written.
 #[derive(Debug)]
-struct Declaration {
+struct DeclaredEntry {
     object: EndpointId,
     created: Timestamp,
     /// Position in `spec.endpoints`.
@@ -55,17 +55,13 @@ struct Declaration {
     entry: Box<Entry>,
 }
 
-fn slot_of(entry: &Entry) -> Slot {
-    if entry.is_alias { Slot::Addresses } else { Slot::of(entry.rrset.record_type) }
-}
-
-impl Declaration {
-    fn rank(&self) -> Rank<'_> {
+impl DeclaredEntry {
+    fn rank(&self) -> EndpointRank<'_> {
         (self.created, &self.object)
     }
 }
 
-impl Foreign {
+impl ForeignEndpoints {
     /// Reads the DNSEndpoint `key` again. Adds the names that it had or has to `names`, and those that had routed
     /// entries to `routed`.
     pub(super) fn update(
@@ -89,7 +85,7 @@ impl Foreign {
         }
     }
 
-    fn remove(&mut self, context: Context<'_>, name: &OwnerName, rank: Rank<'_>) -> Vec<Declaration> {
+    fn remove(&mut self, context: Context<'_>, name: &OwnerName, rank: EndpointRank<'_>) -> Vec<DeclaredEntry> {
         let Some(all) = self.by_name.get_mut(name) else { return Vec::new() };
         let own = all.partition_point(|declared| declared.rank() < rank)
             ..all.partition_point(|declared| declared.rank() <= rank);
@@ -97,8 +93,8 @@ impl Foreign {
         if all.is_empty() {
             self.by_name.remove(name);
             for global in context.globals_above(name) {
-                if self.beneath.get_mut(&global).is_some_and(|names| names.remove(name) && names.is_empty()) {
-                    self.beneath.remove(&global);
+                if self.level_names.get_mut(&global).is_some_and(|names| names.remove(name) && names.is_empty()) {
+                    self.level_names.remove(&global);
                 }
             }
         }
@@ -108,7 +104,7 @@ impl Foreign {
     /// Adds an object that is not in the index, and returns its names.
     pub(super) fn insert(&mut self, context: Context<'_>, key: &EndpointId, object: &Object) -> &[OwnerName] {
         let created = object.created.unwrap_or(Timestamp(i64::MAX));
-        let mut indexed = Indexed { created, names: Box::default(), findings: Vec::new() };
+        let mut indexed = IndexedEndpoint { created, names: Box::default(), findings: Vec::new() };
         let entries = match &object.resource {
             Resource::DnsEndpoint(entries) if context.model.admits(object.views.as_ref()) => &entries[..],
             _ => &[],
@@ -131,11 +127,11 @@ impl Foreign {
             admitted.iter().map(|(_, (name, _))| name).collect::<BTreeSet<_>>().into_iter().cloned().collect();
         for (index, (name, entry)) in admitted {
             for global in context.globals_above(&name) {
-                self.beneath.entry(global).or_default().insert(name.clone());
+                self.level_names.entry(global).or_default().insert(name.clone());
             }
             let entries = self.by_name.entry(name).or_insert_with(|| Vec::with_capacity(1));
             let position = entries.partition_point(|declared| declared.rank() <= (created, key));
-            entries.insert(position, Declaration { object: key.clone(), created, index, entry: Box::new(entry) });
+            entries.insert(position, DeclaredEntry { object: key.clone(), created, index, entry: Box::new(entry) });
         }
         &self.objects.entry(key.clone()).or_insert(indexed).names
     }
@@ -161,23 +157,23 @@ impl Foreign {
     }
 
     /// Names with entries that would be levels of this global name.
-    pub(super) fn beneath(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
-        self.beneath.get(global).into_iter().flatten()
+    pub(super) fn level_names(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
+        self.level_names.get(global).into_iter().flatten()
     }
 
-    /// True if publishers may get more for the name than its RRsets.
+    /// Whether an entry at the name has routing that plain RRsets cannot express.
     pub(super) fn is_routed(&self, name: &OwnerName) -> bool {
         self.entries(name).any(|declared| declared.entry.is_routed())
     }
 
-    fn entries(&self, name: &OwnerName) -> impl Iterator<Item = &Declaration> + use<'_> {
+    fn entries(&self, name: &OwnerName) -> impl Iterator<Item = &DeclaredEntry> + use<'_> {
         self.by_name.get(name).into_iter().flatten()
     }
 }
 
 impl Context<'_> {
-    /// True for what may be an ownership record of external-dns, about which its user can change nothing.
-    fn is_webhook_text(&self, key: &EndpointId, entry: &Entry) -> bool {
+    /// Whether the entry may be a TXT ownership record of external-dns. Users cannot fix findings about those.
+    fn is_webhook_txt(&self, key: &EndpointId, entry: &Entry) -> bool {
         entry.written_type == RecordType::TXT && key.is_from_webhook(&self.facts.options().system_namespace)
     }
 
@@ -205,7 +201,7 @@ impl Context<'_> {
             .extend(warnings.into_iter().map(|warning| warning.diagnostic(Reason::DoubtfulEntry, Severity::Warning)));
         let zone = self.zones.zone_of(&owner).map(|index| &self.zones.list[index]);
         // external-dns puts the ownership record of an apex beside the zone, at `a-example.com`.
-        let is_ownership = zone.is_none() && self.is_webhook_text(key, &entry);
+        let is_ownership = zone.is_none() && self.is_webhook_txt(key, &entry);
         findings.extend(self.zones.advice(&owner).filter(|_| !is_ownership));
         if let Some(why) = zone?.forbids(&owner, slot_of(&entry) == Slot::Name) {
             findings.push(Diagnostic::new(Reason::NameNotAllowed, format!("{owner} is omitted: {why}")));
@@ -227,7 +223,7 @@ impl<'a> LayerReader<'a> {
         weighted::steered(merged.pools, merged.served)
     }
 
-    fn merge_foreign(self, name: &OwnerName) -> Merged<'a> {
+    fn merge_foreign(self, name: &OwnerName) -> MergedEntries<'a> {
         if self.layer.foreign.by_name.contains_key(name) {
             merge::merge(
                 |rrset| self.context.zones.fits(name, rrset),
@@ -235,7 +231,7 @@ impl<'a> LayerReader<'a> {
                 &self.taken(name),
             )
         } else {
-            Merged::default()
+            MergedEntries::default()
         }
     }
 
@@ -255,4 +251,8 @@ impl<'a> LayerReader<'a> {
         };
         entries().filter(|entry| routed.contains(&entry.written_type)).map(set).collect()
     }
+}
+
+fn slot_of(entry: &Entry) -> Slot {
+    if entry.is_alias { Slot::Addresses } else { Slot::of(entry.rrset.record_type) }
 }

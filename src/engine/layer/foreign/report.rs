@@ -8,13 +8,13 @@ use mcdns_model::{
     check::{Diagnostic, FindingCode, Reason, Severity, mistakes, shorten},
 };
 
-use super::{Declaration, merge::Note};
+use super::{DeclaredEntry, merge::EntryNote};
 use crate::layer::LayerReader;
 
-/// The most lines that [`Engine::endpoint_hints`] returns.
+/// The most lines that [`LayerReader::endpoint_hints`] returns.
 const MAX_HINTS: usize = 10;
 
-/// Several DNSEndpoints.
+/// A set of DNSEndpoints that displays as a list of limited length.
 pub(crate) struct EndpointList<'a>(BTreeSet<&'a EndpointId>);
 
 impl EndpointList<'_> {
@@ -61,24 +61,21 @@ impl LayerReader<'_> {
 
     /// Returns a copy of a finding for each entry at a name.
     pub(crate) fn at_entries(&self, name: &OwnerName, finding: &Diagnostic) -> Vec<Diagnostic> {
-        let objects = self
-            .layer
-            .foreign
-            .entries(name)
-            .filter_map(|one| Some((one, self.context.model.foreign.get(&one.object)?)));
+        let entries = self.layer.foreign.entries(name);
+        let objects = entries.filter_map(|one| Some((one, self.context.model.foreign.get(&one.object)?)));
         objects.map(|(one, object)| locate(finding.clone(), &one.object, object, one.index)).collect()
     }
 
     fn merge_findings(&self, name: &OwnerName) -> Vec<Diagnostic> {
         let notes = self.merge_foreign(name).notes.into_iter();
-        let located = |(declared, note): (&Declaration, Note<'_>)| {
+        let located = |(declared, note): (&DeclaredEntry, EntryNote<'_>)| {
             let object = self.context.model.foreign.get(&declared.object)?;
             Some(locate(describe(name, declared, note), &declared.object, object, declared.index))
         };
         // An ownership record repeats the properties of the record that it marks.
-        let is_repeated = |(declared, note): &(&Declaration, Note<'_>)| {
-            matches!(note, Note::Standby(_) | Note::Ignored(_))
-                && self.context.is_webhook_text(&declared.object, &declared.entry)
+        let is_repeated = |(declared, note): &(&DeclaredEntry, EntryNote<'_>)| {
+            matches!(note, EntryNote::Standby(_) | EntryNote::Ignored(_))
+                && self.context.is_webhook_txt(&declared.object, &declared.entry)
         };
         notes.filter(|one| !is_repeated(one)).filter_map(located).collect()
     }
@@ -89,7 +86,7 @@ pub(super) fn locate(finding: Diagnostic, key: &EndpointId, object: &Object, ind
     finding.field(format!("spec.endpoints[{index}]")).at_origin(object.origin.as_ref()).with_subject(key.key())
 }
 
-fn describe(name: &OwnerName, declared: &Declaration, note: Note<'_>) -> Diagnostic {
+fn describe(name: &OwnerName, declared: &DeclaredEntry, note: EntryNote<'_>) -> Diagnostic {
     let set = match declared.entry.routing.set_identifier.as_str() {
         "" => format!("{name} {}", declared.entry.written_type),
         identifier => format!("{name} {} (set `{}`)", declared.entry.written_type, shorten(identifier)),
@@ -97,37 +94,40 @@ fn describe(name: &OwnerName, declared: &Declaration, note: Note<'_>) -> Diagnos
     let finding = |reason: Reason, severity, message: String| Diagnostic::new(reason, message).with_severity(severity);
     let for_publishers = "Route 53 and webhook publishers get the entry as it is written";
     match note {
-        Note::Taken(holder) if holder.is_absent() => {
+        EntryNote::Taken(holder) if holder.is_absent() => {
             Diagnostic::new(holder.reason(), format!("{set} conflicts with {holder}"))
                 .help("confine that object to its own views with the annotation mcdns.io/view")
         }
-        Note::Taken(holder) => Diagnostic::new(holder.reason(), format!("{set} conflicts with {holder}"))
-            .help("static records come first, then records, then DNSEndpoints; A and AAAA have one owner, and a CNAME excludes other types"),
-        Note::Overridden(first, why) if first.object == declared.object => {
+        EntryNote::Taken(holder) => Diagnostic::new(holder.reason(), format!("{set} conflicts with {holder}")).help(
+            "static records come first, then records, then DNSEndpoints; A and AAAA have one owner, \
+             and a CNAME excludes other types",
+        ),
+        EntryNote::Overridden(first, why) if first.object == declared.object => {
             let message = format!("{set} is overridden by spec.endpoints[{}]: {why}", first.index);
             Diagnostic::new(Reason::DuplicateEntry, message).help("remove one of the two entries")
         }
-        Note::Overridden(first, why) => {
+        EntryNote::Overridden(first, why) => {
             let message = format!("{set} is overridden by {}: {why}", first.object.key());
-            Diagnostic::new(Reason::NameClaimed, message).help("the oldest DNSEndpoint wins; make both identical, or remove one")
+            Diagnostic::new(Reason::NameClaimed, message)
+                .help("the oldest DNSEndpoint wins; make both identical, or remove one")
         }
-        Note::OtherTtl(first) => {
+        EntryNote::OtherTtl(first) => {
             let (own, used) = (declared.entry.rrset.ttl, first.entry.rrset.ttl);
             Diagnostic::new(FindingCode::ZoneTtl, format!("{set} has TTL {own}, but is served with TTL {used}"))
                 .help("give all entries with this name and type the same recordTTL")
         }
-        Note::TooLarge(record_type, count) => {
+        EntryNote::TooLarge(record_type, count) => {
             mistakes::too_large(name, record_type, count).diagnostic(Reason::EntryTooLarge, Severity::Error)
         }
-        Note::Standby(why) => {
+        EntryNote::Standby(why) => {
             let message = format!("the built-in server leaves out {set}, because its {why}");
             finding(Reason::StandbyEntry, Severity::Info, message).help(for_publishers)
         }
-        Note::NotServed(why) => {
+        EntryNote::NotServed(why) => {
             let message = format!("the built-in server does not serve {set}: {why}");
             finding(Reason::UnsupportedRouting, Severity::Warning, message).help(for_publishers)
         }
-        Note::Ignored(properties) => {
+        EntryNote::Ignored(properties) => {
             let message = format!("the built-in server ignores {} of {set}", shorten(&properties.join(", ")));
             finding(Reason::UnsupportedRouting, Severity::Warning, message).help(for_publishers)
         }

@@ -9,14 +9,14 @@ use mcdns_model::{
     traffic::{AnswerPool, Selection, Stage, SteeredName},
 };
 
-use super::Declaration;
+use super::DeclaredEntry;
 
 pub(super) fn weight(entry: &Entry) -> Option<u64> {
     entry.routing.properties.get(Routing::WEIGHT)?.parse().ok()
 }
 
 /// Whether these entries, which have one type, are two or more weighted sets that an answer picks one of.
-pub(super) fn is_weighted(entries: &[&Declaration]) -> bool {
+pub(super) fn is_weighted(entries: &[&DeclaredEntry]) -> bool {
     let is_set = |entry: &Entry| {
         matches!(entry.rrset.record_type, RecordType::A | RecordType::AAAA | RecordType::CNAME)
             && !entry.routing.set_identifier.is_empty()
@@ -27,7 +27,7 @@ pub(super) fn is_weighted(entries: &[&Declaration]) -> bool {
 }
 
 /// Returns a pool for each set among weighted entries of one type. All have the TTL of the first entry.
-pub(super) fn pools(entries: &[&Declaration]) -> Vec<AnswerPool> {
+pub(super) fn pools(entries: &[&DeclaredEntry]) -> Vec<AnswerPool> {
     let mut sets: BTreeMap<&str, Vec<&Entry>> = BTreeMap::new();
     for declared in entries {
         sets.entry(&declared.entry.routing.set_identifier).or_default().push(&declared.entry);

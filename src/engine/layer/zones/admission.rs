@@ -64,7 +64,7 @@ impl Zones {
     }
 
     /// Gives each zone its [`Admission`].
-    pub(super) fn restrict(&mut self) {
+    pub(super) fn assign_admission(&mut self) {
         // Parents sort before their children.
         for index in 0..self.list.len() {
             let zone = &self.list[index];

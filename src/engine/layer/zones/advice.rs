@@ -5,11 +5,11 @@ use mcdns_model::check::{Diagnostic, FindingCode, Reason, Severity, mistakes, ne
 
 use super::Zones;
 
-/// With more zones or Domains than this, no similar one is searched for, which would cost their number per finding.
+/// With more zones or Domains than this, findings suggest no correction, because each search takes linear time.
 const SEARCH_LIMIT: usize = 100;
 
-/// The most typing errors in the apex of a name for which a zone is suggested.
-const TYPING_ERRORS: usize = 2;
+/// The maximum edit distance between a mistyped apex and the zone that is suggested for it.
+const MAX_EDIT_DISTANCE: usize = 2;
 
 impl Zones {
     /// A warning if queries for `name` will not be answered here, or if it is probably not the intended name.
@@ -48,7 +48,7 @@ impl Zones {
             Some((errors, zone.apex.prepend_wire(name.strip_suffix(&written)?).ok()?))
         });
         match (corrections.min(), &self.list[..]) {
-            (Some((errors, intended)), _) if errors <= TYPING_ERRORS => Some(intended),
+            (Some((errors, intended)), _) if errors <= MAX_EDIT_DISTANCE => Some(intended),
             (_, [zone]) if name.label_count() == 1 => match name.labels().next()? {
                 b"@" => Some(zone.apex.clone()),
                 label => zone.apex.child(label).ok(),

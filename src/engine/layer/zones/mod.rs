@@ -1,7 +1,7 @@
 //! The zones of the federation, their name servers, and which zone a name is in.
 //!
-//! A Domain is a zone, and so is a zone of the settings. One below another is a child, and the parent holds
-//! its delegation with glue. Several Domains of one `domain` make one zone; the oldest names its servers.
+//! Zones come from Domains and from the settings. If one zone is below another, the parent gets a delegation with glue.
+//! Domains with the same `domain` share one zone, and the oldest sets its name servers.
 
 mod admission;
 mod advice;
@@ -32,7 +32,7 @@ use crate::{
     wire::{NameMap, WireKey, address_rrsets},
 };
 
-/// A Domain that counts.
+/// A valid Domain in the system namespace.
 #[derive(Debug, Clone)]
 pub(crate) struct DomainInfo {
     pub(crate) apex: OwnerName,
@@ -55,11 +55,11 @@ pub(crate) struct ZoneInfo {
     pub(crate) static_zone: Option<Arc<StaticZone>>,
     /// What the zone itself holds: NS at the apex, addresses of its name servers, delegations with glue.
     pub(crate) generated: BTreeMap<OwnerName, Vec<Rrset>>,
-    /// Addresses of a name server that has the name of the apex; a host there takes their place.
+    /// The addresses of a name server whose name is the apex. Any other addresses at the apex replace them.
     pub(crate) apex_addresses: Vec<Rrset>,
     /// Names in the zone that no record may have: those of name servers with addresses, and the generated one.
     server_names: BTreeSet<OwnerName>,
-    /// Name servers inside the zone without configured addresses: they have those of this program.
+    /// Name servers inside the zone without configured addresses. They get the addresses that mcdns advertises.
     advertised: BTreeSet<OwnerName>,
     /// True if level names of this zone's Domains can fall into a child zone, or are ambiguous: then each level is an
     /// entry of its own instead of an implied one.
@@ -113,11 +113,11 @@ impl Zones {
             if let [first, others @ ..] = &here[..] {
                 findings.extend(others.iter().map(|other| shared_apex(first, other, &model, options)));
             }
-            let set = settings.get(&apex).copied();
-            match set.filter(|set| is_presigned(set)) {
-                Some(set) => list.push(presigned_zone(set, !here.is_empty(), options, &mut findings)),
-                None if local == Some(&apex) => list.push(zone(apex, here, set, options, &SiteServers::default())),
-                None => list.push(zone(apex, here, set, options, &model.reported.remote.servers)),
+            let config = settings.get(&apex).copied();
+            match config.filter(|config| is_presigned(config)) {
+                Some(config) => list.push(presigned_zone(config, !here.is_empty(), options, &mut findings)),
+                None if local == Some(&apex) => list.push(zone(apex, here, config, options, &SiteServers::default())),
+                None => list.push(zone(apex, here, config, options, &model.reported.remote.servers)),
             }
         }
         for zone in list.iter_mut().filter(|zone| model.view.is_some() && !zone.is_presigned) {
@@ -129,8 +129,8 @@ impl Zones {
             *server_uses.entry(server.name.clone()).or_default() += 1;
         }
         let mut zones = Self { list, by_apex, server_uses, domains, levels: levels.clone(), signed, findings };
-        zones.restrict();
-        zones.settle_servers();
+        zones.assign_admission();
+        zones.align_server_addresses();
         zones.delegate();
         zones.expand_where_needed(levels);
         zones
@@ -168,7 +168,7 @@ impl Zones {
         self.by_apex.get(apex).map(|&index| &self.list[index])
     }
 
-    /// Why the zone `apex` itself needs this name; none if it does not.
+    /// Returns the role of a name that the zone `apex` generates for a name server or a delegation.
     pub(crate) fn infrastructure(&self, apex: &OwnerName, name: &OwnerName) -> Option<Infrastructure> {
         let zone = self.by_apex(apex).filter(|zone| name != apex && zone.generated.contains_key(name))?;
         if zone.static_zone.as_ref().is_some_and(|static_zone| static_zone.names.contains_key(name)) {
@@ -196,7 +196,7 @@ impl Zones {
     }
 
     /// A zone's server may have a name in a child zone. Both zones then hold its addresses, which must be the same.
-    fn settle_servers(&mut self) {
+    fn align_server_addresses(&mut self) {
         for index in 0..self.list.len() {
             for position in 0..self.list[index].name_servers.len() {
                 let NameServer { name, addresses } = self.list[index].name_servers[position].clone();
@@ -235,7 +235,7 @@ impl Zones {
                 .filter(|server| server.name.is_at_or_below(&apex) && !taken(&server.name))
                 .map(|server| (server.name.clone(), address_rrsets(&server.addresses, INFRASTRUCTURE_TTL)))
                 .collect();
-            // The addresses of a server of the parent's own may be there already.
+            // The name may already have the addresses of one of the parent's name servers.
             add(parent.generated.entry(apex).or_default(), name_server_rrset(&servers));
             for (name, rrsets) in glue.into_iter().filter(|(_, rrsets)| !rrsets.is_empty()) {
                 let here = parent.generated.entry(name).or_default();
@@ -246,8 +246,9 @@ impl Zones {
         }
     }
 
-    /// Level labels stand between `svc` and the apex, so names of a zone reach a child zone only through a child whose
-    /// last label above the apex is `svc` or a region; and a level label `svc` is ambiguous.
+    /// Sets [`ZoneInfo::expanded`]. Level labels are between `svc` and the apex, so a level name can fall into a child
+    /// zone only if the child's label next to the parent's apex is `svc` or a region. A region or availability zone
+    /// called `svc` makes level names ambiguous.
     fn expand_where_needed(&mut self, levels: &Levels) {
         let ambiguous = levels.regions.iter().any(|(region, availability_zones)| {
             &**region == "svc" || availability_zones.iter().any(|label| &**label == "svc")
@@ -359,18 +360,18 @@ impl ZoneInfo {
 fn zone(
     apex: OwnerName,
     domains: Vec<DomainInfo>,
-    set: Option<&ZoneOptions>,
+    config: Option<&ZoneOptions>,
     options: &Options,
     sites: &SiteServers,
 ) -> ZoneInfo {
     let first = sites.first.as_ref().unwrap_or(&options.advertise);
-    let has_configured_servers = set.is_some_and(|zone| !zone.name_servers.is_empty());
-    let static_zone = set.and_then(|zone| zone.static_zone.clone());
+    let has_configured_servers = config.is_some_and(|zone| !zone.name_servers.is_empty());
+    let static_zone = config.and_then(|zone| zone.static_zone.clone());
     let static_servers = static_zone.as_deref().map_or_else(Vec::new, |static_zone| servers_of(static_zone, &apex));
     // What a master file says about its servers stays as it is, even if an address is missing.
-    let as_written = !static_servers.is_empty() && set.is_none_or(|zone| zone.name_servers.is_empty());
+    let as_written = !static_servers.is_empty() && config.is_none_or(|zone| zone.name_servers.is_empty());
     let mut advertised = BTreeSet::new();
-    let name_servers = match (set.map(|zone| &zone.name_servers[..]), domains.first()) {
+    let name_servers = match (config.map(|zone| &zone.name_servers[..]), domains.first()) {
         (Some(servers @ [_, ..]), _) => servers.to_vec(),
         _ if !static_servers.is_empty() => static_servers,
         (_, Some(DomainInfo { name_server: Some(server), .. })) => vec![server.clone()],
@@ -385,8 +386,9 @@ fn zone(
         .map(|server| {
             // A server name inside the zone without an address would make the zone unreachable.
             let known = static_zone.as_ref().is_some_and(|zone| zone.names.contains_key(&server.name));
-            let orphan = !as_written && server.addresses.is_empty() && server.name.is_at_or_below(&apex) && !known;
-            if !orphan {
+            let lacks_address =
+                !as_written && server.addresses.is_empty() && server.name.is_at_or_below(&apex) && !known;
+            if !lacks_address {
                 return server;
             }
             advertised.insert(server.name.clone());
@@ -406,7 +408,7 @@ fn zone(
         Some(static_zone) => static_zone.soa.clone(),
         None => default_soa(&apex, primary),
     };
-    let soa = set.map_or(&SoaOptions::default(), |zone| &zone.soa).over(base);
+    let soa = config.map_or(&SoaOptions::default(), |zone| &zone.soa).over(base);
     let mut zone = ZoneInfo {
         apex,
         domains,
@@ -440,14 +442,19 @@ fn is_presigned(zone: &ZoneOptions) -> bool {
 }
 
 /// The zone of a signed master file. Domains and settings would invalidate its signatures, so they are ignored.
-fn presigned_zone(set: &ZoneOptions, has_domain: bool, options: &Options, findings: &mut Vec<Diagnostic>) -> ZoneInfo {
-    let apex = set.apex.clone();
-    if has_domain || !set.name_servers.is_empty() || set.soa != SoaOptions::default() {
+fn presigned_zone(
+    config: &ZoneOptions,
+    has_domain: bool,
+    options: &Options,
+    findings: &mut Vec<Diagnostic>,
+) -> ZoneInfo {
+    let apex = config.apex.clone();
+    if has_domain || !config.name_servers.is_empty() || config.soa != SoaOptions::default() {
         let message = format!("the master file of {apex} is signed, so its Domain, nameServers and soa are ignored");
         let help = "use the unsigned file with dnssec.enabled, which signs generated names too";
         findings.push(Diagnostic::new(FindingCode::ZoneSigned, message).help(help));
     }
-    let file = ZoneOptions { static_zone: set.static_zone.clone(), ..ZoneOptions::new(apex.clone()) };
+    let file = ZoneOptions { static_zone: config.static_zone.clone(), ..ZoneOptions::new(apex.clone()) };
     ZoneInfo { is_presigned: true, ..zone(apex, Vec::new(), Some(&file), options, &SiteServers::default()) }
 }
 
@@ -466,7 +473,7 @@ fn default_server(apex: &OwnerName, addresses: Vec<IpAddr>) -> NameServer {
     NameServer { name: apex.child(b"ns1").unwrap_or_else(|_| apex.clone()), addresses }
 }
 
-/// The name servers that static records give, with the addresses that they give.
+/// Returns the name servers of a master file, with their addresses from that file.
 fn servers_of(static_zone: &StaticZone, apex: &OwnerName) -> Vec<NameServer> {
     let at_apex = static_zone.names.get(apex).map_or(&[][..], Vec::as_slice);
     let targets = at_apex.iter().filter(|rrset| rrset.record_type == RecordType::NS).flat_map(Rrset::data);

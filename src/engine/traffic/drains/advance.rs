@@ -65,7 +65,7 @@ impl Traffic {
                 self.changes.memory = true;
             }
             if state.as_ref().is_none_or(|state| state.status.is_some()) {
-                drains.early_steps.remove(&name);
+                drains.clock_steps_before_start.remove(&name);
             }
             drains.states.extend(state.map(|state| (name.clone(), state)));
             self.changes.drains.insert(name);
@@ -127,7 +127,7 @@ impl Traffic {
         } else if let Some(mut status) = stored_status(&state, &key, facts.model()) {
             state.written = Some(status.clone());
             let drains = &self.drains;
-            if let Some((millis, now)) = drains.early_steps.get(&state.name).zip(facts.now())
+            if let Some((millis, now)) = drains.clock_steps_before_start.get(&state.name).zip(facts.now())
                 && clock::predates_step(status.start, drains.latest_start, *millis, now)
             {
                 clock::shift(&mut status, *millis);

@@ -10,7 +10,7 @@ use mcdns_model::{
 };
 
 /// Clocks may differ by this many milliseconds before a schedule is shifted for it.
-const TOLERANCE: i64 = 1000;
+const TOLERANCE_MILLIS: i64 = 1000;
 
 pub(super) fn shift(status: &mut DrainStatus, millis: i64) {
     let DrainStatus { move_start, move_end, ttl_expiry, answer_expiry, .. } = status;
@@ -19,48 +19,56 @@ pub(super) fn shift(status: &mut DrainStatus, millis: i64) {
     }
 }
 
-/// Returns a stored status in this server's time. `previous` has the last stored status, and that one in this server's
-/// time.
+/// Converts a stored status to this server's clock. `previous` has the last stored status and its conversion.
 pub(super) fn localize(
     stored: &DrainStatus,
     previous: Option<(&DrainStatus, &DrainStatus)>,
     now: Option<Timestamp>,
 ) -> DrainStatus {
     let millis = match previous.filter(|(old, _)| old.start == stored.start) {
-        Some((old, local)) => between(old.move_start, local.move_start).saturating_sub(shift_by_writer(old, stored)),
-        // A clock that is behind the stored progress must not give traffic back.
-        None => reached(stored).zip(now).map(|(at, now)| between(at, now)).filter(|by| *by < -TOLERANCE).unwrap_or(0),
+        Some((old, local)) => {
+            millis_between(old.move_start, local.move_start).saturating_sub(shift_by_writer(old, stored))
+        }
+        // If this clock is behind the stored progress, shift the schedule so that traffic does not move back.
+        None => reached(stored)
+            .zip(now)
+            .map(|(at, now)| millis_between(at, now))
+            .filter(|by| *by < -TOLERANCE_MILLIS)
+            .unwrap_or(0),
     };
     let mut status = stored.clone();
     shift(&mut status, millis);
     status
 }
 
-/// Whether a first schedule that arrives at `now` was written by the clock as it was before a step. After a step back,
-/// a `start` just after that of the `latest` drain only keeps their order.
+/// Whether a drain's first schedule, which arrives at `now`, was written before the clock stepped by `millis`. After a
+/// step back, a `start` just after that of the `latest` drain is no evidence: it was chosen to keep their order.
 pub(super) fn predates_step(start: Timestamp, latest: Option<Timestamp>, millis: i64, now: Timestamp) -> bool {
-    let age = between(start, now);
-    age.abs_diff(millis) < age.unsigned_abs() && (millis > 0 || latest.is_none_or(|latest| between(latest, start) > 1))
+    let age = millis_between(start, now);
+    age.abs_diff(millis) < age.unsigned_abs()
+        && (millis > 0 || latest.is_none_or(|latest| millis_between(latest, start) > 1))
 }
 
-/// The end of a pause also changes `move_start`, but not `ttl_expiry`.
+/// Returns the milliseconds by which the writer has shifted the schedule. It prefers `ttl_expiry`, because the end of a
+/// pause also changes `move_start`.
 fn shift_by_writer(old: &DrainStatus, new: &DrainStatus) -> i64 {
     let has_resumed = old.phase == DrainPhase::Paused && new.phase != DrainPhase::Paused;
     let is_comparable = old.observed_generation == new.observed_generation && old.phase != DrainPhase::Drained;
     match old.ttl_expiry.zip(new.ttl_expiry).filter(|_| is_comparable && old.move_start != new.move_start) {
-        Some((old, new)) => between(old, new),
+        Some((old, new)) => millis_between(old, new),
         None if has_resumed || new.percent < old.percent && new.phase == DrainPhase::Moving => 0,
-        None => between(old.move_start, new.move_start),
+        None => millis_between(old.move_start, new.move_start),
     }
 }
 
-/// Returns the time that had passed when the status of a running drain was stored.
+/// Returns the time in the schedule that corresponds to the stored progress of a running drain.
 fn reached(status: &DrainStatus) -> Option<Timestamp> {
-    let left = between(status.move_start, status.move_end) / 100 * i64::from(100_u8.saturating_sub(status.percent));
+    let left =
+        millis_between(status.move_start, status.move_end) / 100 * i64::from(100_u8.saturating_sub(status.percent));
     let is_running = matches!(status.phase, DrainPhase::Moving | DrainPhase::Waiting);
     is_running.then_some(Timestamp(status.move_end.0.saturating_sub(left)))
 }
 
-fn between(from: Timestamp, to: Timestamp) -> i64 {
+fn millis_between(from: Timestamp, to: Timestamp) -> i64 {
     to.0.saturating_sub(from.0)
 }

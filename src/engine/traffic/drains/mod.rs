@@ -20,7 +20,7 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use self::scope::Selector;
+use self::scope::RecordSelector;
 pub use self::sites::{AppliedDrain, SharedDrain};
 pub(crate) use self::{advance::DrainInputs, scope::DrainScope};
 use super::{LayeredRecord, Traffic};
@@ -31,11 +31,11 @@ use crate::store::ViewedModel;
 pub(crate) struct Drains {
     states: BTreeMap<Arc<str>, DrainState>,
     /// The drains that have each selector in their scope.
-    by_selector: BTreeMap<Selector, BTreeSet<Arc<str>>>,
-    /// What the effects that were set since the last review had been.
+    by_selector: BTreeMap<RecordSelector, BTreeSet<Arc<str>>>,
+    /// The previous value of each effect that was set since the last review.
     previous_effects: BTreeMap<(Arc<str>, LayeredRecord), Option<RecordEffect>>,
     /// The milliseconds by which the clock has stepped while a drain had no status.
-    early_steps: BTreeMap<Arc<str>, i64>,
+    clock_steps_before_start: BTreeMap<Arc<str>, i64>,
     /// When the last drain started.
     latest_start: Option<Timestamp>,
     /// Drains to examine before the update is complete.
@@ -46,11 +46,11 @@ pub(crate) struct Drains {
     revision: u64,
 }
 
-/// What is kept of local drains.
+/// The state of local drains that is saved across a restart.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct DrainMemory {
-    /// Those from the admin port. They override a Drain of the same name.
+    /// Drains requested at the admin port. They override a Drain of the same name.
     requested: BTreeMap<Arc<str>, Arc<Drain>>,
     /// Each status, with the spec that it follows from.
     statuses: BTreeMap<Arc<str>, (Arc<Drain>, DrainStatus)>,
@@ -83,7 +83,7 @@ pub(crate) struct RecordEffect {
     effect: DrainEffect,
     /// The TTL without any drain.
     ttl: Ttl,
-    /// The global name or the hosts, if they keep the cluster.
+    /// The global name or the hosts, if the drain cannot move them off the cluster.
     blocked: Vec<String>,
 }
 
@@ -113,7 +113,7 @@ impl DrainState {
         self.object.as_ref().is_none_or(|object| object.origin.is_some())
     }
 
-    /// Everything that records depend on.
+    /// Returns the part of the state that records depend on.
     fn applied(&self) -> (Arc<Drain>, Option<(Timestamp, DrainPhase)>, u8) {
         (self.spec.clone(), self.status.as_ref().map(|status| (status.start, status.phase)), self.percent)
     }
@@ -147,7 +147,7 @@ impl DrainState {
         Some(DrainCheckpoint { name: self.name.clone(), status, shared_spec })
     }
 
-    /// Puts a status in force. A confirmation holds for one phase of one generation.
+    /// Sets the status. A confirmation is valid for one phase of one generation, so it is dropped if either changes.
     fn set_status(&mut self, status: Option<DrainStatus>) {
         let identity = |status: &DrainStatus| (status.start, status.observed_generation, status.phase);
         if self.status.as_ref().map(identity) != status.as_ref().map(identity) {
@@ -178,14 +178,15 @@ impl Drains {
             return Vec::new();
         }
         let names: BTreeSet<_> =
-            Selector::matching(record).iter().filter_map(|one| self.by_selector.get(one)).flatten().collect();
+            RecordSelector::matching(record).iter().filter_map(|one| self.by_selector.get(one)).flatten().collect();
         let states = names.into_iter().filter_map(|name| self.states.get(name));
         let mut drains: Vec<_> = states.filter(|state| state.scope.allows_namespace_of(record)).collect();
         drains.sort_by_key(|state| state.status.as_ref().map_or(Timestamp(i64::MAX), |status| status.start));
         drains
     }
 
-    /// Like [`Drains::covering`]. The lead of a shared host also has the drains of the other members.
+    /// Like [`Drains::covering`], but the lead record of a shared host also gets the drains of the records that share
+    /// it.
     pub(crate) fn applying(&self, record: &RecordId, model: ViewedModel<'_>) -> Vec<&DrainState> {
         let Some(shared) = model.shared_host_of(record).filter(|shared| shared.lead == *record) else {
             return self.covering(record);
@@ -233,7 +234,7 @@ impl Drains {
             if let Some(status) = &mut state.status {
                 clock::shift(status, millis);
             } else {
-                let sum = self.early_steps.entry(state.name.clone()).or_default();
+                let sum = self.clock_steps_before_start.entry(state.name.clone()).or_default();
                 *sum = sum.saturating_add(millis);
             }
             if let Some((_, at)) = &mut state.confirmation {
@@ -243,7 +244,7 @@ impl Drains {
         self.unreviewed.extend(self.states.keys().cloned());
     }
 
-    /// A record has appeared or gone, so an entry may have gained or lost its match.
+    /// Queues the drains that cover a created or deleted record for review: an entry may have gained or lost its match.
     pub(super) fn review_covering(&mut self, record: &RecordId) {
         let names: Vec<_> = self.covering(record).into_iter().map(|state| state.name.clone()).collect();
         self.unreviewed.extend(names);
@@ -257,7 +258,7 @@ impl Drains {
         self.unreviewed.insert(name);
     }
 
-    /// What keeps a drain from starting may have gone.
+    /// Queues the drains that have not started for review, because they may be able to start now.
     pub(super) fn review_unstarted(&mut self) {
         self.unreviewed.extend(self.states.values().filter(|state| state.status.is_none()).map(|one| one.name.clone()));
     }
@@ -289,12 +290,12 @@ impl Traffic {
         self.drains.reload(name.clone());
     }
 
-    /// Returns the drains that wait until the publishers hold the zones' current content.
+    /// Returns the drains that wait until the publishers have written the zones' current content.
     pub fn drain_checkpoints(&self) -> impl Iterator<Item = DrainCheckpoint> {
         self.drains.states.values().filter_map(DrainState::checkpoint)
     }
 
-    /// Notes that the publishers hold the content of a checkpoint. One that is out of date is ignored.
+    /// Records that the publishers have written the content of a checkpoint. An outdated checkpoint is ignored.
     pub(crate) fn confirm_checkpoint(
         &mut self,
         checkpoint: &DrainCheckpoint,

@@ -24,7 +24,7 @@ impl<T> RecordIds for BTreeMap<RecordId, T> {
 
 /// Selects records. A field that is `None` matches all.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Selector {
+pub(super) struct RecordSelector {
     name: Option<Arc<str>>,
     namespace: Option<Arc<str>>,
     kind: Option<WorkloadKind>,
@@ -35,10 +35,10 @@ pub(super) struct Selector {
 pub(crate) struct DrainScope {
     namespaces: BTreeSet<Arc<str>>,
     /// Every covered record matches one of these.
-    pub(super) selectors: BTreeSet<Selector>,
+    pub(super) selectors: BTreeSet<RecordSelector>,
 }
 
-impl Selector {
+impl RecordSelector {
     /// Parses an entry of `spec.records`.
     fn of_entry(entry: &str) -> Self {
         let (kind, namespace, name) = Drain::split_entry(entry);
@@ -71,15 +71,16 @@ impl Selector {
 impl DrainScope {
     pub(crate) fn new(drain: &Drain) -> Self {
         let selectors = match (&drain.records[..], &drain.namespaces[..]) {
-            ([], []) => [Selector::default()].into(),
-            ([], namespaces) => namespaces.iter().map(Selector::of_namespace).collect(),
-            (records, _) => records.iter().map(|entry| Selector::of_entry(entry)).collect(),
+            ([], []) => [RecordSelector::default()].into(),
+            ([], namespaces) => namespaces.iter().map(RecordSelector::of_namespace).collect(),
+            (records, _) => records.iter().map(|entry| RecordSelector::of_entry(entry)).collect(),
         };
         Self { namespaces: drain.namespaces.iter().cloned().collect(), selectors }
     }
 
     pub(crate) fn covers(&self, record: &RecordId) -> bool {
-        self.allows_namespace_of(record) && Selector::matching(record).iter().any(|one| self.selectors.contains(one))
+        self.allows_namespace_of(record)
+            && RecordSelector::matching(record).iter().any(|one| self.selectors.contains(one))
     }
 
     pub(super) fn allows_namespace_of(&self, record: &RecordId) -> bool {
@@ -91,7 +92,7 @@ impl Traffic {
     /// Returns the existing records that a drain covers; one that several entries name is repeated.
     pub(crate) fn records_in<'a>(&'a self, all: &'a dyn RecordIds, scope: &DrainScope) -> Vec<&'a RecordId> {
         let mut records = Vec::new();
-        for Selector { name, namespace, kind } in &scope.selectors {
+        for RecordSelector { name, namespace, kind } in &scope.selectors {
             // Records sort by whether they have hosts, and then by namespace.
             let first = |shape, namespace| RecordId::object(shape, NamespacedName::new(namespace, ""));
             let second_half = first(RecordKind::Service, "");
@@ -126,8 +127,8 @@ impl Traffic {
             return Vec::new();
         }
         let scope = DrainScope::new(drain);
-        let namespaces = drain.namespaces.iter().map(|one| ("spec.namespaces", one, Selector::of_namespace(one)));
-        let records = drain.records.iter().map(|one| ("spec.records", one, Selector::of_entry(one)));
+        let namespaces = drain.namespaces.iter().map(|one| ("spec.namespaces", one, RecordSelector::of_namespace(one)));
+        let records = drain.records.iter().map(|one| ("spec.records", one, RecordSelector::of_entry(one)));
         let entries: Vec<_> = namespaces.chain(records).collect();
         let mut unmatched: BTreeSet<_> = entries.iter().map(|(.., selector)| selector).collect();
         let unread = inputs
@@ -136,7 +137,7 @@ impl Traffic {
             .map(|one| RecordId::of_workload(&one, None))
             .filter(|key| scope.covers(key));
         for key in self.records_in(inputs.records, &scope).into_iter().cloned().chain(unread) {
-            for selector in Selector::matching(&key) {
+            for selector in RecordSelector::matching(&key) {
                 unmatched.remove(&selector);
             }
             if unmatched.is_empty() {

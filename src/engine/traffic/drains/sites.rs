@@ -18,7 +18,7 @@ pub struct SharedDrain {
     pub schedule: Option<(Arc<Drain>, DrainStatus)>,
     /// The sites and publishers that have not confirmed it.
     pub awaited: Vec<String>,
-    /// The servers that it does not wait for. They may be cut off rather than down.
+    /// The silent servers, which the drain does not wait for. They may be partitioned rather than down.
     pub silent: Vec<Arc<str>>,
 }
 
@@ -36,7 +36,8 @@ pub struct AppliedDrain<'a> {
 }
 
 impl SharedDrain {
-    /// Returns the status to follow. One that was `written` to the host counts if it started first, as before a link.
+    /// Returns the status to follow. The status `written` to this host wins if it started first, for example before the
+    /// sites were linked.
     pub(super) fn status(&self, state: &DrainState, written: Option<&DrainStatus>) -> Option<DrainStatus> {
         let shared = self.schedule.as_ref().map(|(spec, status)| {
             state.spec.edited(status.observed_generation + i64::from(*spec != state.spec), status)
@@ -73,7 +74,7 @@ impl Traffic {
         !drains.unreviewed.is_empty()
     }
 
-    /// Rises whenever a drain, or what it does to a record, may have changed.
+    /// Returns a number that increases whenever a drain, or its effect on a record, may have changed.
     pub fn drains_revision(&self) -> u64 {
         self.drains.revision
     }
