@@ -176,6 +176,8 @@ impl SiteEntries {
                     .entries
                     .extend(std::mem::take(&mut self.in_effect).into_iter().map(|(key, entry)| (key, Some(entry))));
             }
+            // A deadline that stayed due would make the server run steps without a pause.
+            self.hold.until = self.hold.until.map(|until| if until <= now { return_deadline(now) } else { until });
             return changes;
         };
         let checksums = || report_checksums(site, report.losses.sudden_at);

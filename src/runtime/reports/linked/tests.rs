@@ -302,6 +302,21 @@ fn a_hold_expires_a_minute_after_the_last_entry_returns() {
 }
 
 #[test]
+fn a_hold_waits_for_the_report_of_a_site_that_was_linked_again() {
+    let (mut world, _) = with_many_services();
+    world.sites[AGENT].lists = Lists::default();
+    world.restart(AGENT, |_| false);
+    world.wait(1);
+    world.join(AGENT, "factory", "rebuilt", 13);
+    world.assert_addresses(SERVERS, &[1, 2, 13]);
+    world.links.get_mut("factory").unwrap().epoch += 1;
+    world.send(OHIO, SiteEvent::Links(world.links.clone()));
+    // The fixture asserts that every step settles.
+    world.wait(61);
+    assert!(serves(&mut world, "s0")[0]);
+}
+
+#[test]
 fn a_loss_that_its_own_site_has_released_is_not_held_again() {
     let (mut world, many) = with_many_services();
     world.observe(AGENT, deleted(many));
