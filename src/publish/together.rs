@@ -116,7 +116,7 @@ impl EngineSource {
     fn ask<T>(&self, ask: impl FnOnce(&ServedView<'_>) -> T) -> Option<T> {
         let (mut ask, mut answer) = (Some(ask), None);
         (self.engine)(&mut |engine| {
-            answer = ask.take().zip(engine.in_view(self.view.as_deref())).map(|(ask, view)| ask(&view))
+            answer = ask.take().zip(engine.in_view(self.view.as_deref())).map(|(ask, view)| ask(&view));
         });
         answer
     }

@@ -363,11 +363,11 @@ impl Sites {
                 (Key::Fact(key), Some(Statement::Fact(statement))) => self.facts.receive(site, key, Some(statement)),
                 (Key::Fact(key), None) => self.facts.receive(site, key, None),
                 (Key::Config(key), Some(Statement::Config(statement))) => {
-                    self.receive_config(site, key, Some(statement))
+                    self.receive_config(site, key, Some(statement));
                 }
                 (Key::Config(key), None) => self.receive_config(site, key, None),
                 (Key::Operation(key), Some(Statement::Operation(statement))) => {
-                    self.operations.receive(site, key, Some(statement))
+                    self.operations.receive(site, key, Some(statement));
                 }
                 (Key::Operation(key), None) => self.operations.receive(site, key, None),
                 // This site reads its own dynamic records from the host, so it ignores them in its report.

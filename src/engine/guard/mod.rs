@@ -340,3 +340,27 @@ fn status_kind(record: ResourceKind) -> Option<ResourceKind> {
         _ => None,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use mcdns_model::{InventoryReport, Observation, Resource};
+
+    use super::*;
+    use crate::{Options, layer::Layers};
+
+    #[test]
+    fn a_step_that_leaves_a_hold_unchanged_does_not_copy_its_keys() {
+        let (mut guard, mut facts) = (Guard::default(), Facts::new(Options::default()));
+        let mut step = |batch: Vec<Observation>| {
+            let mut accepted = guard.filter(&batch, &InventoryReport::default(), &facts, &Layers::default());
+            facts.store(&mut accepted, |_, _| {});
+            guard.memory().held.into_values().next().map(|hold| hold.keys)
+        };
+        let key = |index: u8| ObjectKey::host(ENDPOINTS, "shop", &index.to_string());
+        let created = |index| Observation::new(key(index), Resource::DnsEndpoint([].into()));
+        step((0..20).map(created).collect());
+        let held = step((0..20).map(|index| Observation { key: key(index), object: None }).collect()).unwrap();
+        assert_eq!(held.len(), 20);
+        assert!(Arc::ptr_eq(&held, &step(vec![created(20)]).unwrap()));
+    }
+}

@@ -29,7 +29,7 @@ impl Inspector<'_> {
                 }
             }
         }
-        for (host, shared) in self.layer.model().shared_hosts.iter() {
+        for (host, shared) in self.layer.model().shared_hosts {
             let (lead, name) = (&shared.lead, OwnerName::parse_host(host, true).ok());
             let is_partial = shared.members.get(lead).is_some_and(|unused| !unused.is_empty());
             if let Some(name) = name.filter(|name| is_partial && self.owner_of(name).as_ref() == Some(lead)) {

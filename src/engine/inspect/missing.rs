@@ -45,7 +45,7 @@ impl Inspector<'_> {
         let text = name.to_string();
         let label = |index| name.labels().nth(index).map(String::from_utf8_lossy).unwrap_or_default();
         let (first, second) = (label(0), label(1));
-        for (key, state) in self.layer.records().iter() {
+        for (key, state) in self.layer.records() {
             // Names with the same first label or the same namespace: the rest may be mistyped.
             let same_name = *key.name.name == *first;
             let same_namespace = *key.name.namespace == *second && self.name_template(key).is_some();

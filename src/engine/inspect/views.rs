@@ -59,7 +59,7 @@ impl Inspector<'_> {
             let help = format!("compare its addresses and its annotation {VIEW_ANNOTATION} with serve.views");
             Diagnostic::new(Reason::NotInAnyView, message).with_severity(Severity::Warning).help(help)
         };
-        for (key, state) in self.layer.records().iter() {
+        for (key, state) in self.layer.records() {
             if state.has_address() && !inspectors.iter().any(|inspector| inspector.layer.is_present(key)) {
                 let origin = self.facts.record_object(key).and_then(|object| object.origin.as_ref());
                 findings.push(hidden("no view has any of its addresses".into()).at_origin(origin).with_subject(key));

@@ -333,7 +333,7 @@ fn the_ttl_of_resolved_host_names_limits_the_records() {
 fn a_level_that_no_cluster_has_is_explained_by_the_cluster_without_a_region() {
     let federation =
         Federation::of("c1 us/us1: 10.20.30.1; c2 -/-: 10.20.30.2").service_record(ServiceRecordFact::default());
-    let name = format!("{}.eu.example.com", PREFIX).parse().expect("a name");
+    let name = format!("{PREFIX}.eu.example.com").parse().expect("a name");
     let hints = federation.engine.inspect().explain(&name).hints;
     assert!(hints.iter().any(|hint| hint.starts_with("cluster c2: region")), "{hints:?}");
 }
@@ -343,7 +343,7 @@ fn a_level_that_is_left_out_is_explained_by_the_setting() {
     let mut federation = Federation::with(Options { empty_levels: EmptyLevels::Omit, ..Options::default() });
     federation.load(base_objects("c1 us/us1: 10.20.30.1; c2 eu/eu1: -"));
     let federation = federation.service_record(ServiceRecordFact::default());
-    let name = format!("{}.eu.example.com", PREFIX).parse().expect("a name");
+    let name = format!("{PREFIX}.eu.example.com").parse().expect("a name");
     let record = federation.engine.inspect().explain(&name).record.expect("the name is a level of the record");
     assert!(record.holds.ends_with("emptyLevels: omit leaves it out"), "{}", record.holds);
 }

@@ -39,7 +39,7 @@ impl<'a> Evaluator<'a> {
                 None => Offer::LoadBalancer(export.addresses),
             }
         });
-        choose_in_view(&candidates, &self.model.host_addresses, self.loopback(), self.model.view.as_deref())
+        choose_in_view(&candidates, &self.model.host_addresses, self.loopback(), self.model.view)
     }
 
     /// The candidates among `clusters`, or among all; clusters that the host does not know are skipped.

@@ -111,7 +111,7 @@ impl ReportCopies {
             match result {
                 Ok((accepted, new)) => (self.accepted, version, has_valid_copy) = (accepted, Some(new), true),
                 Err(reason) => {
-                    failure = failure.or_else(|| Some((*sequence, format!("{reason} (the copy at {server})"))))
+                    failure = failure.or_else(|| Some((*sequence, format!("{reason} (the copy at {server})"))));
                 }
             }
         }
