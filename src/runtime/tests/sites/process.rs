@@ -45,6 +45,7 @@ pub(super) struct Process {
     pub(super) is_host_only: bool,
     /// The state directory has the member.
     is_saved: bool,
+    discovers: bool,
     collector: Collector,
     link_memory: LinkMemory,
     /// The servers that reject the token.
@@ -65,7 +66,7 @@ pub(super) struct Process {
     /// What the watches have delivered; the copies by server and author.
     links: Option<Links>,
     objects: BTreeMap<ObjectKey, Arc<Object>>,
-    /// The objects of the host in the state directory, until the first list shows which of them are gone.
+    /// The objects in the state directory, until the first list shows which of them are gone.
     saved_keys: Vec<ObjectKey>,
     holds: SharedHolds,
     copies: BTreeMap<(usize, usize), Objects>,
@@ -96,11 +97,12 @@ impl Process {
         let report = report.inspect(|saved| collector.note_own_report(&saved.report)).map(Change::Report);
         let sources = [SourceKind::Labels].into();
         let saved_keys = state.iter().flat_map(|(_, saved)| &saved.objects).map(|(key, _)| key.clone());
-        let saved_keys = saved_keys.filter(|key| key.scope == Scope::Host).collect();
-        let Values { join, copies } = world.values[site];
+        let saved_keys = saved_keys.collect();
+        let Values { join, discovers, copies } = world.values[site];
+        let discovery = DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() };
         let setup = Setup {
             options: Some(Options::default()),
-            discovery: DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() },
+            discovery: if discovers { discovery } else { DiscoveryOptions::default() },
             site: SiteOptions { name: SITES[site].into(), role: role(site), join, copies, ..SiteOptions::default() },
             events: vec![event(report.into_iter().collect(), false, true)],
             state,
@@ -120,6 +122,7 @@ impl Process {
             store,
             is_host_only: false,
             is_saved,
+            discovers,
             collector,
             link_memory,
             rejecting: BTreeSet::new(),
@@ -193,9 +196,12 @@ impl Process {
         let mut objects = world.objects(self.site);
         let (host, cluster) = (&world.hosts[self.site].objects, cluster_key(self.site));
         let (has_member, mut inventory) = (host.contains_key(&cluster), InventoryReport::default());
-        objects.retain(|one| one.key.scope == Scope::Host || has_member && reads(one.key.kind));
+        let watches = |kind: ResourceKind| has_member && (self.discovers || !kind.is_discovered());
+        objects.retain(|one| one.key.scope == Scope::Host || watches(one.key.kind) && reads(one.key.kind));
         self.objects.retain(|key, _| key.scope == Scope::Host || has_member);
-        let is_gone = |key: &ObjectKey| key.scope == Scope::Host && !host.contains_key(key);
+        let is_gone = |key: &ObjectKey| {
+            key.scope == Scope::Host && !host.contains_key(key) || key.kind.is_discovered() && !self.discovers
+        };
         let gone = self.objects.extract_if(.., |key, _| is_gone(key)).map(|(key, _)| key);
         let gone: Vec<_> = gone.chain(self.saved_keys.drain(..).filter(is_gone)).collect();
         inventory.unwatched.extend(gone.contains(&cluster).then_some(cluster.name));
@@ -207,8 +213,10 @@ impl Process {
             let unreadable = if is_known { ListState::Stale } else { ListState::Unread };
             (list, if reads(kind) { ListState::Current } else { unreadable })
         });
-        self.lists =
-            Lists { states: states.into_iter().filter(|_| has_member).collect(), is_host_only: self.is_host_only };
+        self.lists = Lists {
+            states: states.into_iter().filter(|(list, _)| watches(list.kind)).collect(),
+            is_host_only: self.is_host_only,
+        };
         let objects = (!objects.is_empty()).then(|| Change::Objects(objects, Some(inventory)));
         [Change::Lists(self.lists.clone())].into_iter().chain(objects).collect()
     }

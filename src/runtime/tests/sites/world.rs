@@ -33,6 +33,8 @@ pub(super) const RECORDS: [(&str, &str); 2] = [("shop", "api"), ("blog", "news")
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Values {
     pub(super) join: bool,
+    /// `domain.name` is set, so labelled Services are read.
+    pub(super) discovers: bool,
     pub(super) copies: CopyMode,
 }
 
@@ -86,7 +88,7 @@ pub(super) struct World {
     pub(super) moves: [u8; 4],
     pub(super) elapsed: Duration,
     pub(super) has_views: bool,
-    /// Every member also has the Services of [`RECORDS`], without a label.
+    /// Every member also has the Services of [`RECORDS`], without a label, and an Ingress for each.
     pub(super) has_records: bool,
     /// A running site whose backends fail their health checks.
     pub(super) failing: Option<usize>,
@@ -99,7 +101,11 @@ pub(super) fn apex() -> OwnerName {
     OwnerName::parse("example.com").unwrap()
 }
 
+/// The global name of a Service. A host name stands for itself.
 pub(super) fn name_of(service: &str) -> OwnerName {
+    if service.contains('.') {
+        return OwnerName::parse(service).unwrap();
+    }
     let namespace = RECORDS.iter().find(|(_, name)| *name == service).map_or("shop", |(namespace, _)| namespace);
     OwnerName::parse(&format!("{service}.{namespace}.galactic.svc.example.com")).unwrap()
 }
@@ -158,7 +164,7 @@ impl World {
         let mut this = Self { has_views, ..Self::default() };
         for site in 0..SITES.len() {
             this.add_cluster(site);
-            this.values[site].join = site != 0;
+            this.values[site] = Values { join: site != 0, discovers: true, ..Values::default() };
         }
         for site in 0..AGENT {
             let domain = Resource::Domain(DomainFact { domain: apex().to_string(), ..DomainFact::default() }.into());
@@ -230,6 +236,7 @@ impl World {
             let slice =
                 EndpointsFact { service: name.into(), endpoints: [Endpoint { address: None, ready: true }].into() };
             let key = |kind| ObjectKey::member(&member, kind, namespace, name);
+            all.push(Observation::new(key(ResourceKind::Ingress), service.clone()));
             all.push(Observation::new(key(ResourceKind::Service), service));
             all.push(Observation::new(key(ResourceKind::EndpointSlice), Resource::Endpoints(slice)));
         }

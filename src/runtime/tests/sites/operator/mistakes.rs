@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use mcdns_model::{
-    DomainFact, DomainRules, NamespaceRule, ObjectKey, RecordId, Resource, ResourceKind, ServiceRecordFact,
+    DomainFact, DomainRules, IngressRecordFact, NamespaceRule, ObjectKey, RecordId, Resource, ResourceKind,
+    ServiceRecordFact,
     discovery::SYSTEM_NAMESPACE,
     traffic::{Policy, TrafficPolicy},
 };
@@ -33,7 +34,7 @@ pub(super) enum Mistake {
     ApplyOldDomain,
     /// Applies a policy from before it had a health check.
     ApplyOldPolicy,
-    /// Upgrades without the values file, which also removes the chart's Domain.
+    /// Upgrades without the values file, which also removes the chart's Domain and turns discovery off.
     UseDefaultValues,
     /// Installs the original values and objects in an empty host.
     Rebuild,
@@ -85,6 +86,14 @@ pub(super) fn apply_manifests(world: &mut World, site: usize) {
     }
 }
 
+/// Makes host names the majority, because rules do not restrict service names. Returns one of them.
+pub(super) fn add_hosts(world: &mut World, site: usize) -> &'static str {
+    let hosts = (0..30).map(|number| format!("h{number}.www.example.com")).collect();
+    let key = ObjectKey { kind: ResourceKind::IngressRecord, ..record_key(0) };
+    world.put(site, key, Resource::IngressRecord(IngressRecordFact { hosts, ttl: 0 }));
+    "h0.www.example.com"
+}
+
 /// Makes the site's copy of the Domain or of a policy the newest, without changing an answer.
 pub(super) fn edit_harmlessly(world: &mut World, site: usize, kind: ResourceKind) {
     if kind == ResourceKind::Domain {
@@ -113,7 +122,7 @@ impl Mistake {
                     namespace: namespace.into(),
                     names: [name.to_owned()].into(),
                 };
-                let namespace_rules = Some(vec![rule("blog", "*.example.com"), rule("shop", "*.scv.example.com")]);
+                let namespace_rules = Some(vec![rule("blog", "*.example.com"), rule("shop", "*.wwww.example.com")]);
                 let rules = DomainRules { namespace_rules, ..DomainRules::default() };
                 world.put(site, rules_key(), Resource::DomainRules(rules.into()));
                 // The rules are part of the Domain, so its generation increases.
@@ -161,6 +170,10 @@ impl Mistake {
                     answer.retain(|address| site_of(*address) != site);
                 }
                 return answers;
+            }
+            Self::UseDefaultValues => {
+                answers.get_mut("web").unwrap().remove(&world.address(site));
+                (&[SITES[site]], &[])
             }
             Self::MisspellDomainRef => (&["api"], &[]),
             Self::ApplyOldDomain => (&["news"], &[]),

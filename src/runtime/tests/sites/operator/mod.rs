@@ -18,11 +18,11 @@ use std::{
     time::Duration,
 };
 
-use mcdns_model::{ResourceKind, site::CopyMode};
-use mistakes::{Mistake, apply_manifests, edit_harmlessly, manifests};
+use mcdns_model::{ResourceKind, check::Reason, site::CopyMode};
+use mistakes::{Mistake, add_hosts, apply_manifests, edit_harmlessly, manifests};
 
 use super::{
-    Federation, ROUND, seeds,
+    Federation, ROUND, Step, seeds,
     world::{AGENT, RECORDS, SITES, Values, World, apex, services},
 };
 
@@ -70,12 +70,13 @@ impl Case {
     }
 
     fn values(self) -> Values {
-        Values { join: true, copies: self.copies }
+        Values { join: true, discovers: true, copies: self.copies }
     }
 
     /// Whether the effect of the mistake applies at a server.
     fn reaches(self, server: usize) -> bool {
-        let is_only_copy = self.is_sole || self.mistake == Mistake::DeleteAll(ResourceKind::Cluster);
+        let is_only_copy = self.is_sole
+            || matches!(self.mistake, Mistake::DeleteAll(ResourceKind::Cluster) | Mistake::UseDefaultValues);
         server == self.site || self.copies == CopyMode::Newest || is_only_copy
     }
 
@@ -102,6 +103,8 @@ struct Run {
     right: Answers,
     /// See [`Mistake::effect`].
     changed: Answers,
+    /// Hides findings, to show that the assertion needs them.
+    hidden: Option<Reason>,
 }
 
 impl Run {
@@ -120,9 +123,12 @@ impl Run {
             Some(site) => (service, [world.address(site)].into()),
             None => (service, (0..AGENT).map(|site| world.address(site)).collect()),
         };
-        let right: Answers = services().chain(RECORDS.map(|(_, name)| name)).map(answer).collect();
+        let mut right: Answers = services().chain(RECORDS.map(|(_, name)| name)).map(answer).collect();
+        if case.mistake == Mistake::MisspellRules {
+            right.insert(add_hosts(&mut world, case.site), (0..SITES.len()).map(|site| world.address(site)).collect());
+        }
         let changed = case.mistake.effect(right.clone(), &world, case.site, case.is_sole);
-        let mut this = Self { case, sites: Federation::stopped(world), right, changed };
+        let mut this = Self { case, sites: Federation::stopped(world), right, changed, hidden: None };
         (0..AGENT).for_each(|server| this.restart(server));
         this.sites.start(AGENT, false);
         this.sites.wait(2 * SPREAD);
@@ -161,6 +167,9 @@ impl Run {
         self.wait("while the mistake lasts", TAKEOVER);
         self.check_result("answers", true);
         self.check_findings();
+        if matches!(mistake, Mistake::MisspellZone | Mistake::MisspellNamespaces | Mistake::MisspellRules) {
+            assert!(self.is_held(), "answers: the edit is not held");
+        }
         if mistake == Mistake::ExpireTokens {
             assert_eq!(self.sites.query(site, "newer"), None, "answers: a name that other sites may have is denied");
         }
@@ -244,7 +253,7 @@ impl Run {
 
     fn findings(&self) -> BTreeSet<String> {
         let all = (0..AGENT).flat_map(|server| self.sites.state(server).diagnostics());
-        all.map(|finding| finding.to_string()).collect()
+        all.filter(|finding| Some(finding.reason) != self.hidden).map(|finding| finding.to_string()).collect()
     }
 
     fn is_held(&self) -> bool {
@@ -323,4 +332,25 @@ fn expired_tokens() {
 fn mistakes_with_the_only_copy() {
     let mistakes = [Mistake::DeleteAll(ResourceKind::Domain), Mistake::MisspellZone, Mistake::DeleteRecord];
     run_all(mistakes.map(|mistake| Case { site: 1, is_sole: true, ..Case::new(mistake, CopyMode::Own, 0) }));
+}
+
+#[test]
+#[should_panic(expected = "findings: no Site paris")]
+fn a_missing_finding_fails_the_simulation() {
+    let run = Run::new(Case::new(Mistake::DeleteSite(1), CopyMode::Own, 0));
+    Run { hidden: Some(Reason::SiteDeleted), ..run }.make_mistake();
+}
+
+/// With `newest`, applying an unchanged copy does not undo the edit of a site that has since been lost.
+#[test]
+fn only_own_copies_recover_without_the_site_of_the_mistake() {
+    for copies in [CopyMode::Newest, CopyMode::Own] {
+        let mut run = Run::new(Case::new(Mistake::ApplyOldDomain, copies, 0));
+        run.case.mistake.make(&mut run.sites.world, 0);
+        run.wait("after the mistake", SPREAD);
+        run.sites.apply(Step::Lose(0));
+        run.case.mistake.undo(&mut run.sites.world, 1);
+        run.sites.wait(SPREAD);
+        assert_eq!(run.sites.query(1, "news").unwrap().is_empty(), copies == CopyMode::Newest);
+    }
 }
