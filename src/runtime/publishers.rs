@@ -3,7 +3,6 @@
 mod delegations;
 mod drains;
 mod lease;
-pub(crate) mod lease_check;
 mod limitations;
 
 use std::{

@@ -7,7 +7,6 @@ mod exchange;
 mod keeper;
 mod keys;
 mod marker;
-mod omitted;
 mod parent;
 mod peers;
 mod signer;
@@ -37,7 +36,6 @@ use thiserror::Error;
 use tokio::sync::Notify;
 
 pub use keys::Phase;
-pub(crate) use omitted::OmittedSigning;
 pub use status::{DnssecStatus, KeyStatus, RolloverStatus};
 
 use crate::{

@@ -10,7 +10,6 @@ mod cordon;
 mod daemon;
 mod dashboard;
 mod delegation;
-mod deleted_sites;
 mod demo;
 mod dns_client;
 mod dnssec;

@@ -2,7 +2,8 @@
 
 use mcdns_dns::Serial;
 use mcdns_model::{
-    NamespacedName, ResourceKind,
+    NamespacedName, ObjectKey, ResourceKind,
+    discovery::SYSTEM_NAMESPACE,
     site::{SiteHeader, StatementKey, config::Key},
     traffic::AddressVerdict,
 };
@@ -13,12 +14,16 @@ use mcdns_runtime::{
 };
 use mcdns_sites::SiteEvent;
 
-use super::{Federation, SETTLE, SITES, Step, apex, policy_key, replica, world::domain_key};
+use super::{Federation, SETTLE, SITES, Step, apex, policy_key, replica};
 
 const OHIO: usize = 0;
 const PARIS: usize = 1;
 const TOKYO: usize = 2;
 const NEW_POD: Step = Step::Start { site: TOKYO, has_state: false };
+
+fn domain_key() -> ObjectKey {
+    ObjectKey::host(ResourceKind::Domain, SYSTEM_NAMESPACE, "galactic")
+}
 
 impl Federation {
     pub(super) fn state(&self, site: usize) -> &State {
