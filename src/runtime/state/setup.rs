@@ -44,7 +44,7 @@ pub struct Setup {
     pub events: Vec<SourceEvent>,
     /// Needed if two sources can report the same object.
     pub overlay: Option<Overlay>,
-    /// Replicas agree on serials through a leader, and an [`Input::Role`] will follow.
+    /// Replicas agree on serials through a leader, and an [`Input::Role`](super::Input::Role) will follow.
     pub replicated: bool,
     /// An empty federation is a mistake, and gets a finding.
     pub expects_objects: bool,
