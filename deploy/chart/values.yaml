@@ -58,8 +58,11 @@ site:
   name: ""
   # -- `server`, or `agent`, which only reports its clusters and opens no port.
   role: server
-  # -- Create no key, publish nothing and stay unready until `mcdns link`. Set it for every server but the first.
+  # -- Create no key, publish nothing and stay unready until `mcdns link`. Set it for every server that you link.
   join: false
+  # -- Which copy of an object applies when sites differ: `newest` if you edit at one site, or `own` if you apply the
+  # same objects at every site.
+  copies: newest
 
 karmada:
   # -- Secret in the release namespace whose `kubeconfig` key points to the Karmada API server. Enables that source.

@@ -142,8 +142,8 @@ impl ClusterStatus {
 
 pub(crate) async fn overview(admin: &Admin, view: Option<&str>) -> Result<Overview> {
     let index = admin.index().await?;
-    let ((mut clusters, drains, leader), sites) =
-        admin.view(|state| (read_clusters(state), SiteSummary::all(state.sites()))).await?;
+    let ((mut clusters, drains, leader), sites, copies) =
+        admin.view(|state| (read_clusters(state), SiteSummary::all(state.sites()), of_copies(state))).await?;
     let shown = index.in_view(view)?;
     let (mut pools, view) = (shown.totals.pools.clone(), shown.name().map(str::to_owned));
     // Like a cluster, an external target is also listed where it has no share.
@@ -169,7 +169,7 @@ pub(crate) async fn overview(admin: &Admin, view: Option<&str>) -> Result<Overvi
     }
     let readiness = readiness::of(admin);
     let mut attention = of_server(admin, &readiness);
-    attention.extend(of_sites(&sites));
+    attention.extend(of_sites(&sites).into_iter().chain(copies));
     attention.extend(index.views.iter().flat_map(of_names));
     attention.extend(of_clusters(&clusters, &drains).into_iter().chain(of_findings(&index)));
     attention.sort_by_key(|one| one.severity);
@@ -258,6 +258,15 @@ fn of_sites(sites: &[SiteSummary]) -> Vec<Attention> {
     let problems = sites.iter().filter_map(SiteSummary::problem);
     let problems = problems.map(|(_, message)| attention(Severity::Warning, message, "/#sites"));
     shortened(problems, "sites have no current report", "/#sites")
+}
+
+fn of_copies(state: &State) -> Vec<Attention> {
+    let findings = state.sites().config.findings().into_iter().filter_map(|finding| {
+        let key = finding.key()?;
+        let message = format!("{} {}: {}", key.kind.as_str(), key.namespaced_name(), finding.summary());
+        Some(attention(finding.severity, message, "/ui/findings"))
+    });
+    shortened(findings, "copies of objects need attention", "/ui/findings")
 }
 
 fn of_names(index: &ViewIndex) -> impl Iterator<Item = Attention> {

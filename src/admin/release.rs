@@ -115,7 +115,12 @@ async fn release_objects(admin: &Admin, checksum: String) -> Result<String> {
         // The entries of another site's report go in a later update.
         let entries: usize = commit.updates[1..].iter().map(|one| one.exporters.len()).sum();
         let names: usize = commit.updates.iter().map(|one| one.changes.len()).sum();
-        let objects = if update.accepted.is_empty() { entries } else { update.accepted.len() };
+        // A held version of a Domain is one object, whose release recomputes all records.
+        let objects = if update.accepted.is_empty() {
+            entries.max(usize::from(update.all_records))
+        } else {
+            update.accepted.len()
+        };
         tracing::warn!(checksum, objects, names, "hold released at the admin port");
         Ok(format!("released {}: {} changed", plural(objects, "object"), plural(names, "name")))
     });

@@ -26,6 +26,11 @@ pub fn collect_sites(sites: &[SiteSummary], now: Timestamp, families: &mut Famil
             "A site's objects that a newer copy supersedes",
             site.superseded.len() as u64,
         );
+        gauge(
+            "mcdns_site_config_diverged",
+            "A site's objects that apply there although another site has a newer copy",
+            site.diverged.len() as u64,
+        );
         if let Some(age) = site.report_age(now) {
             gauge("mcdns_site_report_age_seconds", "Age of a site's last report; an idle site writes none", age);
         }

@@ -41,6 +41,9 @@ pub struct SiteSummary {
     pub last_report: Option<Timestamp>,
     /// Why its newest report is refused.
     pub refusal: Option<String>,
+    /// Whether its reports are missing while it rejects the local site's token.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub token_rejected: bool,
     /// The clusters in its report.
     pub clusters: Vec<String>,
     /// The namespaces that an agent is limited to.
@@ -51,6 +54,9 @@ pub struct SiteSummary {
     pub differences: Vec<String>,
     /// Its configuration objects that a newer copy supersedes.
     pub superseded: Vec<String>,
+    /// Its configuration objects that differ from a newer copy, and apply there because of `site.copies: own`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub diverged: Vec<String>,
     /// The zones that it writes.
     pub publishes: Vec<SitePublisher>,
     /// The zones for which it has a publisher, but which it does not write.
@@ -104,6 +110,7 @@ impl SiteSummary {
         for (name, peer) in roster.peers() {
             all.push(Self {
                 refusal: peer.refusal.clone(),
+                token_rejected: peer.needs_tokens(),
                 namespaces: peer.link.namespaces.as_ref().map(|names| names.iter().map(ToString::to_string).collect()),
                 unmatched: peer.unmatched_limits(),
                 differences: roster.differences(peer).map(str::to_owned).collect(),
@@ -112,8 +119,9 @@ impl SiteSummary {
         }
         all.sort_by_cached_key(|site| (!site.is_server(), site.name.clone()));
         for (key, conflict) in sites.config.conflicts() {
-            if let Some(loser) = all.iter_mut().find(|site| site.name == *conflict.site) {
-                loser.superseded.push(format!("{} {}", key.kind.as_str(), key.namespaced_name()));
+            if let Some(site) = all.iter_mut().find(|site| site.name == *conflict.site) {
+                let objects = if conflict.is_superseded() { &mut site.superseded } else { &mut site.diverged };
+                objects.push(format!("{} {}", key.kind.as_str(), key.namespaced_name()));
             }
         }
         all
@@ -164,6 +172,7 @@ impl SiteSummary {
     pub fn problem(&self) -> Option<(&'static str, String)> {
         let stale = "its last report stays in force";
         let (state, what) = match (self.contact, &self.refusal) {
+            _ if self.token_rejected => ("Token rejected", "rejects this site's token; run `mcdns link`".to_owned()),
             (SiteContact::Silent, _) if self.sequence.is_some() => ("Silent", format!("is silent; {stale}")),
             (_, Some(why)) => ("Refused", format!("has sent a report that is refused: {why}")),
             _ if self.sequence.is_none() => ("No report", "has no report here yet".to_owned()),
@@ -198,7 +207,7 @@ impl SiteSummary {
             format!("{}{}", list(self.clusters.clone()), namespaces.unwrap_or_default()),
             list(age.into_iter().collect()),
             list(self.publishes.iter().map(|one| format!("{} to {}", one.zone, one.publisher)).collect()),
-            list(settings.chain(unmatched).chain(self.superseded.iter().cloned()).collect()),
+            list(settings.chain(unmatched).chain(self.superseded.iter().chain(&self.diverged).cloned()).collect()),
         ]
     }
 }

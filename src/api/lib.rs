@@ -38,3 +38,10 @@ pub use federation::{
 pub use meta::{Condition, List, LoadBalancerIngress, LoadBalancerStatus, Metadata, OwnerReference};
 pub use standing::{FIELD_MANAGER, Kept, Standing, StandingChange, StandingCondition, StandingKey, StandingKind};
 pub use token::MemberToken;
+
+/// The annotations that stop Argo CD and Flux from deleting an object.
+#[doc(hidden)]
+pub const NO_PRUNE: [(&str, &str); 2] = [
+    ("argocd.argoproj.io/sync-options", "Prune=false,Delete=false"),
+    ("kustomize.toolkit.fluxcd.io/prune", "disabled"),
+];

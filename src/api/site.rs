@@ -14,6 +14,8 @@ pub const PLURAL: &str = "sites";
 pub const HEARTBEAT_LEASE: &str = "mcdns-heartbeat";
 /// Annotation of a server's own Site: the links that were ended there, as `name=epoch` with commas, newest first.
 pub const UNLINKED_ANNOTATION: &str = "mcdns.io/unlinked";
+/// Annotation of the Site of the first server, which has the name `ns1`. Its value is `true`.
+pub const FIRST_SERVER_ANNOTATION: &str = "mcdns.io/first-server";
 /// The most shards in the report of a server.
 pub const SERVER_SHARDS: usize = 128;
 /// The most shards in the report of an agent.

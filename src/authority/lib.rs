@@ -31,6 +31,7 @@ use thiserror::Error;
 pub use dnssec::{DnssecStatus, KeyStatus, Phase, RolloverError, RolloverStatus, SignedZone};
 pub use update::DynamicZone;
 
+use dnssec::OmittedSigning;
 use sites::SiteViews;
 use store::{Document, Store, StoreError};
 
@@ -90,6 +91,9 @@ impl Authority {
         let state = setup.state.as_ref().map(|(state, _)| Arc::clone(state));
         let (this, mut tasks) =
             Self::open_zones(settings, host, runtime, state.as_ref(), host.and(Some(&mut views)), setup)?;
+        if let Some(host) = host.filter(|_| !settings.kubernetes.host_only.value) {
+            tasks.push(Box::pin(OmittedSigning::open(settings, host, setup).run(runtime.clone())));
+        }
         if let Some(host) = host.filter(|_| !views.is_empty()) {
             components.subscribers.push(Box::new(views));
             for zone in this.signed.values() {

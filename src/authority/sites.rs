@@ -9,7 +9,7 @@ use mcdns_model::site::{
 };
 use mcdns_runtime::{
     State,
-    internal::{Commit, Subscriber},
+    internal::{Commit, Gap, Subscriber},
 };
 use mcdns_sites::{
     Roster,
@@ -28,6 +28,8 @@ pub(crate) enum Membership {
     Unknown,
     /// It has `site.join`, and is not linked.
     Joining,
+    /// It is not linked, and has found the publishing lease of linked sites. Only keys are affected.
+    Excluded,
     Coordinator,
     /// It is linked, and this other site is the coordinator.
     Follower(Option<SiteName>),
@@ -55,7 +57,7 @@ pub(crate) struct SiteView {
 #[derive(Default)]
 pub(crate) struct SiteViews {
     views: Vec<(Document, OwnerName, watch::Sender<SiteView>)>,
-    last: Option<(Membership, bool, bool)>,
+    last: Option<([Membership; 2], bool, bool)>,
 }
 
 impl Membership {
@@ -69,6 +71,15 @@ impl Membership {
         }
     }
 
+    /// For keys, a site counts as alone only once it has looked for a publishing lease and found none.
+    fn for_keys(state: &State) -> Self {
+        match Self::of(&state.sites().roster) {
+            Self::Alone if state.has_gap(&Gap::Lease { is_found: true }) => Self::Excluded,
+            Self::Alone if state.has_gap(&Gap::Lease { is_found: false }) => Self::Unknown,
+            other => other,
+        }
+    }
+
     pub(crate) fn is_linked(&self) -> bool {
         matches!(self, Self::Coordinator | Self::Follower(_))
     }
@@ -79,6 +90,7 @@ impl Membership {
             Self::Alone | Self::Coordinator => return Ok(()),
             Self::Unknown => "the Site objects have not been read yet".to_owned(),
             Self::Joining => "this site has site.join, and is not linked yet".to_owned(),
+            Self::Excluded => "linked sites have a publishing lease, but this site is not linked".to_owned(),
             Self::Follower(Some(site)) => format!("only the coordinator, site {site}, {does}"),
             Self::Follower(None) => format!("only the coordinator {does}, and there is none"),
         })
@@ -102,10 +114,14 @@ impl Subscriber for SiteViews {
         let (roster, records) = (&state.sites().roster, &state.sites().records);
         let leads = roster.is_server() && state.role().leads && !state.is_paused();
         let (membership, has_read_links) = (Membership::of(roster), state.has_read_links());
-        if self.last.replace((membership.clone(), leads, has_read_links)) == self.last && !commit.sites {
+        let for_keys = Membership::for_keys(state);
+        if self.last.replace(([membership.clone(), for_keys.clone()], leads, has_read_links)) == self.last
+            && !commit.sites
+        {
             return;
         }
         for (document, apex, sender) in &self.views {
+            let membership = if *document == Document::Keys { &for_keys } else { &membership };
             let mut view = SiteView { membership: membership.clone(), leads, has_read_links, ..SiteView::default() };
             match document {
                 _ if !roster.is_server() => {}

@@ -306,7 +306,7 @@ impl Store {
                 api: Api::namespaced_with(client.clone(), namespace, &document.resource()),
                 name: name.clone(),
             },
-            markers: NamedObject { api: Api::namespaced(client.clone(), namespace), name: format!("{prefix}-zones") },
+            markers: markers_in(client, settings),
         });
         Self {
             apex: apex.clone(),
@@ -659,6 +659,12 @@ impl fmt::Debug for Store {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
+}
+
+/// The `ConfigMap` with the markers of all zones.
+pub(crate) fn markers_in(host: &kube::Client, settings: &Settings) -> NamedObject<ConfigMap> {
+    let api = Api::namespaced(host.clone(), &settings.system_namespace.value);
+    NamedObject { api, name: format!("{}-zones", settings.kubernetes.lease_name.value) }
 }
 
 /// Waits for a random moment, so that two writers do not keep colliding.

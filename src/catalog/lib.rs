@@ -166,6 +166,10 @@ impl Catalog {
                 next.zones().map(Zone::apex).filter(|apex| engine.inspect().static_serial(apex).is_some()).cloned(),
             );
         }
+        if !removed.is_empty() {
+            // When a held edit is released, the Domain's serial passes from the removed zone to its new one.
+            zones.extend(next.zones().map(Zone::apex).filter(|apex| self.lacks_generation(engine, apex)).cloned());
+        }
         if lag {
             zones.extend(next.zones().map(Zone::apex).cloned());
             let is_changed = |apex: &&OwnerName| self.any_snapshot(engine, |served, next| differs(served, next, apex));

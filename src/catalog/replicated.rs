@@ -138,6 +138,10 @@ impl Catalog {
         self.replication.domain_of(engine, apex).is_some()
     }
 
+    pub(crate) fn lacks_generation(&self, engine: &Engine, apex: &OwnerName) -> bool {
+        self.is_replicated(engine, apex) && self.replication.generations.serial(apex).is_none()
+    }
+
     pub(crate) fn forget_generations(&mut self, apex: &OwnerName) {
         if self.replication.enabled {
             self.replication.generations.forget(apex);

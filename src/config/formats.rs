@@ -15,7 +15,7 @@ use mcdns_engine::{EmptyLevels, StatusEntries};
 use mcdns_model::{
     LabelOperator,
     discovery::{KarmadaMembers, SourceKind},
-    site::SiteRole,
+    site::{CopyMode, SiteRole},
     view::AddressRange,
 };
 use mcdns_plan::{ManagerId, Policy};
@@ -160,6 +160,7 @@ choices! {
         ("proxy", KarmadaMembers::Proxy), ("none", KarmadaMembers::None),
     ];
     Role: SiteRole = [("server", SiteRole::Server), ("agent", SiteRole::Agent)];
+    Copies: CopyMode = [("newest", CopyMode::Newest), ("own", CopyMode::Own)];
     Authenticated: bool = [("actions", false), ("all", true)];
     SigningAlgorithm: KeyType = [KeyType::EcdsaP256, KeyType::Ed25519].map(|algorithm| (algorithm.as_str(), algorithm));
     Emptying: bool = [("hold", false), ("allow", true)];

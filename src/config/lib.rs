@@ -59,7 +59,7 @@ mod tests_units;
 mod tests_zones;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ffi::OsString,
     fmt::{self, Write as _},
     fs,
@@ -162,6 +162,8 @@ pub struct Settings {
     pub updates: BTreeMap<OwnerName, Vec<Grant>>,
     /// `serve.zones[].dnssec`, for the zones that are signed online.
     pub signing: BTreeMap<OwnerName, DnssecSettings>,
+    /// The zones with an explicit `dnssec.enabled: false`.
+    pub signing_disabled: BTreeSet<OwnerName>,
     /// `memberSelector`: which objects in member clusters count, by their labels.
     pub member_selector: Setting<LabelSelector>,
     /// `emptyLevels`.
@@ -485,7 +487,7 @@ impl Settings {
         keep!(self, running, document => history);
         keep!(self, running, document.log => log_format = format);
         keep!(self.tracing, running.tracing, document.tracing => endpoint, ca, sample);
-        keep!(self.site, running.site, document.site => name, role, join);
+        keep!(self.site, running.site, document.site => name, role, join, copies);
         let (path, ids) =
             ("sources.nacos", std::mem::replace(&mut self.site.nacos_ids, running.site.nacos_ids.clone()));
         if ids != running.site.nacos_ids && changed.iter().all(|fixed| fixed.path != path) {
@@ -545,6 +547,7 @@ impl Settings {
             },
             updates: zones.updates,
             signing: zones.signing,
+            signing_disabled: zones.signing_disabled,
             publish: publish::read(layers, &document.publish, &mut publish_scopes),
             publish_scopes,
             webhook: webhook::read(layers, &document.webhook, &mut keys.warnings),

@@ -67,6 +67,7 @@ sections! {
         name: SiteName, "Name under which other sites know this one.";
         role: Role, "Whether this site serves DNS, or only reports its clusters.";
         join: Switch, "Whether to create no key, publish nothing and stay unready until linked.";
+        copies: Copies, "Which copy of an object applies at this site when linked sites have different ones.";
     }
     Sources {
         directory: FilePath, "Federation directory.";

@@ -2,7 +2,7 @@
 
 use mcdns_model::{
     discovery::NacosFact,
-    site::{SiteOptions, SiteRole, facts::Registry},
+    site::{CopyMode, SiteOptions, SiteRole, facts::Registry},
 };
 
 use super::{
@@ -25,6 +25,8 @@ pub struct SiteSettings {
     pub role: Setting<SiteRole>,
     /// `join`: whether the site waits for a link.
     pub join: Setting<bool>,
+    /// `copies`: which copy of a configuration object applies.
+    pub copies: Setting<CopyMode>,
     /// The `id` of each entry of `sources.nacos`.
     pub(super) nacos_ids: Vec<Option<String>>,
 }
@@ -48,6 +50,7 @@ impl Settings {
             name: self.site.name.value.as_deref().unwrap_or_default().into(),
             role: self.site.role.value,
             join: self.site.join.value,
+            copies: self.site.copies.value,
             settings: digests::of(self),
             publishers: self.publish.value.to.iter().map(|destination| destination.name.clone()).collect(),
         }
@@ -70,6 +73,7 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Site, sources: &sc
         name: layers.optional_or_variable(&section.name, SITE_VARIABLE),
         role: layers.value(&section.role, SiteRole::Server),
         join: layers.value(&section.join, false),
+        copies: layers.value(&section.copies, CopyMode::Newest),
         nacos_ids,
     };
     if site.name.value.is_none() && layers.findings.len() == errors {
@@ -126,6 +130,7 @@ mod tests {
     #[case("site: {name: us.east}", "not a valid site name")]
     #[case("site: {name: ohio-}", "not a valid site name")]
     #[case(&format!("site: {{name: {}}}", "a".repeat(53)), "at most 52")]
+    #[case("site: {copies: mine}", "newest")]
     #[case("site: {join: true}", "needs site.name")]
     #[case("site: {role: agent}", "needs site.name")]
     #[case("site: {name: a, join: true}\nsources: {kubernetes: {enabled: false}}", "without a host cluster")]

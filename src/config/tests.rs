@@ -192,6 +192,7 @@ tracing.sample                              1                           default
 site.name                                   -                           default
 site.role                                   server                      default
 site.join                                   false                       default
+site.copies                                 newest                      default
 "
     );
     assert_eq!(settings.advertised(), ["127.0.0.1".parse::<IpAddr>().expect("an address")]);

@@ -57,6 +57,7 @@ pub(super) struct Zones {
     pub(super) list: Vec<ZoneSettings>,
     pub(super) updates: BTreeMap<OwnerName, Vec<Grant>>,
     pub(super) signing: BTreeMap<OwnerName, DnssecSettings>,
+    pub(super) signing_disabled: BTreeSet<OwnerName>,
 }
 
 /// Reads all zones, which may refer to `keys`; zones with faults are reported and left out.
@@ -69,6 +70,9 @@ pub(super) fn read(layers: &mut Layers<'_>, entries: &[Field<schema::Zone>], key
             let grants = Some(updates::read(layers, entry, &zone.apex, keys)).filter(|grants| !grants.is_empty());
             zones.updates.extend(grants.map(|grants| (zone.apex.clone(), grants)));
             zones.signing.extend(dnssec::read(layers, entry).map(|dnssec| (zone.apex.clone(), dnssec)));
+            if layers.has(&entry.dnssec.enabled) && !zones.signing.contains_key(&zone.apex) {
+                zones.signing_disabled.insert(zone.apex.clone());
+            }
             zones.list.push(zone);
         } else {
             let misfit = Misfit::new(format!("`{}` is listed twice", zone.apex), "keep one of them");

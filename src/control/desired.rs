@@ -353,13 +353,6 @@ pub(crate) fn endpoint_of(view: &ServedView<'_>, key: &RecordId) -> Option<DnsEn
     record_endpoint(key, (!view.guard().is_record_held(key)).then_some(&**object), rrsets)
 }
 
-/// The objects to write for a record that exists and is not in force.
-pub(crate) fn without_names(key: &RecordId, object: &Object, groups: &[String]) -> Option<RecordObjects> {
-    let endpoints = in_groups(&record_endpoint(key, Some(object), Vec::new())?, groups).collect();
-    let record = with_status(key, &json!({"conditions": []}));
-    Some(RecordObjects { record, endpoints, unsettled: false, warnings: Vec::new() })
-}
-
 fn record_endpoint(key: &RecordId, owner: Option<&Object>, rrsets: Vec<EndpointRrset>) -> Option<DnsEndpoint> {
     let owner = owner.map(|object| OwnerReference {
         api_version: API_VERSION.to_owned(),

@@ -200,10 +200,10 @@ impl Writer {
         // The next version replaces this evidence of a restore.
         let found = is_linked.then(|| Encoded::read(&objects, &self.name).ok()).flatten();
         if let Some(older) = found.filter(|found| found.sequence() < seen)
-            && let Some((header, written)) = older.header().zip(older.written())
+            && let Some(header) = older.header()
         {
             let cordons = SiteEvent::Operations(Event::RolledBack(header.cordons.clone()));
-            let changes = [cordons, SiteEvent::RolledBack(written..now())].map(Change::Site).into();
+            let changes = vec![Change::Site(cordons)];
             self.runtime.execute(Input::Source(SourceEvent::new(SourceId("report"), changes, None)), |_, _| ()).await;
         }
         let seen = seen.max(self.changes.0.copied.load(Ordering::Relaxed));

@@ -59,6 +59,11 @@ pub fn report_checksums(site: &str, sudden_at: u64) -> impl Iterator<Item = Stri
     Fnv::of_lines([site.to_owned(), sudden_at.to_string()]).rounds()
 }
 
+/// Like [`object_checksums`], for the earlier version of an edited Domain, given as JSON.
+pub fn version_checksums(version: String) -> impl Iterator<Item = String> {
+    Fnv::of_lines([version]).rounds()
+}
+
 /// Returns the checksum that ends the wait for the restore with this name.
 pub fn restore_checksum(restore: &str) -> String {
     Fnv::of_lines([format!("restore {restore}")]).round(0)

@@ -113,7 +113,7 @@ impl Inventories {
         self.chosen.get(&name).is_some_and(|(chosen, _)| chosen == key).then_some(name)
     }
 
-    /// The findings about entries that are ignored.
+    /// The findings about entries that are ignored or list a cluster twice.
     pub fn findings(&self) -> &[Diagnostic] {
         &self.findings
     }
@@ -154,6 +154,10 @@ impl Inventories {
                 );
                 self.findings.push(finding.with_severity(Severity::Info).with_subject(key));
             } else {
+                // Different clusters can have the same address behind different proxies, so only the UID counts.
+                if let Some(twin) = self.identities.get(key).and_then(|(_, uid)| identified.get(uid.as_ref()?)) {
+                    self.findings.push(joined_twice(twin).at_origin(object.origin.as_ref()).with_subject(key));
+                }
                 identified.extend(identities.into_iter().map(|identity| (identity, name.clone())));
                 chosen.insert(name, (key.clone(), object.clone()));
             }
@@ -177,6 +181,12 @@ impl Inventories {
         }
         others
     }
+}
+
+fn joined_twice(twin: &str) -> Diagnostic {
+    let message = format!("is the same cluster as {twin}, so cordoning or draining only one withdraws no address");
+    let finding = Diagnostic::new(Reason::ClusterJoinedTwice, message).with_severity(Severity::Warning);
+    finding.help("remove one of the two members, for example with `mcdns unjoin`")
 }
 
 fn cluster_fact(object: &Object) -> Option<&ClusterFact> {

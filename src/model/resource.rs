@@ -139,7 +139,7 @@ pub struct Stamp {
     /// The time of the change in Unix milliseconds, or higher if the site had seen a higher version. It is negative for
     /// a copy that must yield to all existing ones.
     pub version: i64,
-    /// Set once a different copy has won.
+    /// Set in a Drain once a different copy has won. Older releases set it in all kinds, where it is ignored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_to: Option<Winner>,
 }
@@ -147,9 +147,6 @@ pub struct Stamp {
 /// The copy that another has lost to. Of two accounts of one loss, the greater counts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Winner {
-    /// How many earlier winners were [`Departure::Undone`], if any.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub round: Option<u32>,
     /// Set by its site once that has no copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gone: Option<Departure>,
@@ -163,9 +160,9 @@ pub struct Winner {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Departure {
-    /// It was deleted, so the loss stands.
+    /// Its site no longer has it.
     Deleted,
-    /// Its site was restored or rebuilt without it, so the loss is void.
+    /// The same, as older releases write it after a restore.
     Undone,
 }
 

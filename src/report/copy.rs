@@ -59,11 +59,6 @@ impl Encoded {
         self.index.site.as_ref()
     }
 
-    /// When this version was written. Only linked sites record that.
-    pub fn written(&self) -> Option<mcdns_model::Timestamp> {
-        self.index.written
-    }
-
     /// The number of shards.
     pub fn shard_count(&self) -> usize {
         self.shards.len()

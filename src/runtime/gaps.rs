@@ -27,8 +27,20 @@ pub enum Gap {
     Link,
     /// The report of another server site has been missing since startup.
     ServerReport,
+    /// Another server rejects this site's token, and its reports do not arrive.
+    Token,
     /// The DNSSEC keys have not been compared with the other sites.
     Keys,
+    /// A starting server has no link, and linked sites may have a publishing lease at one of its providers.
+    Lease {
+        /// False while the providers are being read.
+        is_found: bool,
+    },
+    /// The settings of a starting server may omit `dnssec` for a zone that its linked site has signed.
+    Signing {
+        /// False while the signed and the served zones are being read.
+        is_omitted: bool,
+    },
     /// The host cluster has never been read completely, not even before a restart.
     InitialSync,
     /// The sources have not been read since startup, and may have names that the saved state lacks.
@@ -103,12 +115,14 @@ impl Permissions {
                 Gap::List(_) => &[Deny, Transfer, AssignSerials, Delete],
                 // Another server may have the policy of any name.
                 Gap::Link | Gap::ServerReport => &[AddTargets],
+                // Every site may have this gap at once, so failovers must still reach secondaries and providers.
+                Gap::Token => &[Deny, Delete],
                 Gap::InitialSync => &[Deny, Transfer],
                 Gap::Resync => &[Deny],
                 Gap::WriteGate => &[AssignSerials, Publish],
                 Gap::Probes => &[Publish],
                 Gap::Addresses => &[AssignSerials],
-                Gap::Keys | Gap::Startup | Gap::SavedState => &[],
+                Gap::Keys | Gap::Lease { .. } | Gap::Signing { .. } | Gap::Startup | Gap::SavedState => &[],
             };
             forbidden = actions.iter().fold(forbidden, |bits, action| bits | action.bit());
         }
@@ -136,10 +150,18 @@ fn readiness(gaps: &[&Gap]) -> Readiness {
         "no name has a known address, and some objects have not been read"
     } else if has(Gap::Keys) {
         "the DNSSEC keys have not been compared with the other sites yet"
+    } else if has(Gap::Lease { is_found: true }) {
+        "linked sites have a publishing lease, but this site is not linked; run `mcdns link`"
+    } else if has(Gap::Signing { is_omitted: true }) {
+        "the settings omit dnssec for a zone that this site has signed; restore it, or set dnssec.enabled to false"
     } else if has(Gap::Startup) && has(Gap::Probes) {
         "the first health checks have not ended"
     } else if has(Gap::Startup) {
         "the saved state has not been compared with the sources yet"
+    } else if has(Gap::Lease { is_found: false }) {
+        "the providers have not been checked for a publishing lease yet"
+    } else if has(Gap::Signing { is_omitted: false }) {
+        "the list of signed zones has not been compared with the settings yet"
     } else {
         return if has(Gap::Addresses) { Readiness::AwaitsAddresses } else { Readiness::Ready };
     })
@@ -156,7 +178,7 @@ impl Gap {
     pub(crate) fn unread_part(&self) -> Option<&str> {
         match self {
             Self::Upstream(part) | Self::File(part) | Self::Zone(_, part) | Self::List(part) => Some(part),
-            Self::Sites => Some("the linked sites"),
+            Self::Sites | Self::Token => Some("the linked sites"),
             _ => None,
         }
     }

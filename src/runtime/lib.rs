@@ -62,7 +62,7 @@ pub mod internal {
         event_loop::Components,
         gaps::{Action, Gap},
         journal::{OpenState, open_state, saved_report, saved_sites},
-        publishers::site_view,
+        publishers::{lease_check::check_leases, site_view},
         site_rounds::load_sites,
         source::{Change, Source, SourceEvent, SourceStatus},
         state::{Input, Setup},

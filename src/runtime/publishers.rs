@@ -3,6 +3,7 @@
 mod delegations;
 mod drains;
 mod lease;
+pub(crate) mod lease_check;
 mod limitations;
 
 use std::{

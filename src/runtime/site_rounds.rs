@@ -44,7 +44,7 @@ pub fn load_sites(sites: &mut Sites, engine: &mut Engine, mut local: Vec<Observa
     local.retain(|Observation { key, object }| {
         key.is_shared(namespace) && object.as_ref().is_some_and(|object| object.stamp().is_some())
     });
-    // The merge removes superseded copies from the engine. Nobody deleted them, so the guard must not hold them.
+    // The merge replaces superseded copies in the engine. Nobody changed them, so the guard must not hold them.
     let guard = engine.guard().deletion_guard();
     engine.set_deletion_guard(DeletionGuard { min_objects: 0, ..guard });
     let mut state = CommandState { sites, engine };
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_does_not_hold_superseded_copies() {
+    fn a_command_uses_copies_that_an_older_release_has_marked_as_lost() {
         let superseded = |number| {
             let key = ObjectKey::host(ResourceKind::IngressRecord, "shop", &format!("web-{number}"));
             let record = IngressRecordFact { hosts: vec!["web.example.com".to_owned()], ttl: 10 };
@@ -175,6 +175,6 @@ mod tests {
         engine.load(&local, Some(NOW));
         let mut sites = Sites::default();
         load_sites(&mut sites, &mut engine, local, NOW);
-        assert_eq!((engine.record_ids().count(), sites.config.findings().len()), (0, 10));
+        assert_eq!((engine.record_ids().count(), sites.config.findings().len()), (10, 0));
     }
 }

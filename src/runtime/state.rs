@@ -94,6 +94,8 @@ pub struct State {
     is_new: bool,
     /// The [`Gap::List`] for the first list that is neither read nor reported.
     unknown_list: Option<Gap>,
+    /// [`Gap::Token`], as of the last step of the engine.
+    rejected_token: Option<Gap>,
     /// Holds of other replicas, until the first objects of the host are read.
     shared_holds: Option<SharedHolds>,
     /// Holds of sources that have a guard of their own.
@@ -181,6 +183,7 @@ impl State {
             self.startup.next_deadline(),
             self.sites.facts.next_deadline(),
             self.sites.operations.next_deadline(),
+            self.sites.config.next_deadline(),
         ]);
         deadlines.flatten().min().filter(|_| !self.paused)
     }

@@ -54,14 +54,14 @@ impl Digests {
     }
 }
 
-/// Returns the hash of a statement and, for a policy that is not superseded, its version (otherwise 0). Returns `None`
+/// Returns the hash of a statement and, for a policy, its version (otherwise 0). Returns `None`
 /// for acknowledgements and progress, which change without any action by an operator.
 fn hash_and_version(key: &StatementKey, statement: &Statement) -> Option<(u32, i64)> {
     let (text, version) = match statement {
         Statement::Config(config::Statement::Object(object)) => {
             let config::SiteCopy { content, stamp, .. } = object.copy.as_ref()?;
-            let is_active_policy = content.key.kind == ResourceKind::TrafficPolicy && stamp.lost_to.is_none();
-            (serde_json::to_vec(&(key, &stamp.hash)), if is_active_policy { stamp.version } else { 0 })
+            let is_policy = content.key.kind == ResourceKind::TrafficPolicy;
+            (serde_json::to_vec(&(key, &stamp.hash)), if is_policy { stamp.version } else { 0 })
         }
         Statement::Operation(operations::Statement::Order(order, _)) => (serde_json::to_vec(&(key, &order.reason)), 0),
         Statement::Operation(operations::Statement::Annotation(state)) if state.cordoned => {

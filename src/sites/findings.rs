@@ -42,8 +42,14 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
         let help = format!("run `mcdns unlink {site} --no-copy` with the context of this site");
         add(site, Reason::SitesOutdated, Severity::Warning, "was unlinked, so its Site here is ignored", &help);
     }
-    let check_pods = "check its Pods and their logs; if it is gone for good, run `mcdns unlink`";
-    for (site, _) in roster.unreported() {
+    for (site, _) in roster.links().filter(|(_, link)| link.is_deleted) {
+        let text = "stays linked, although its Site was deleted from this host";
+        let help = format!("apply the Site again, or run `mcdns link`; to end the link, run `mcdns unlink {site}`");
+        add(site, Reason::SiteDeleted, Severity::Warning, text, &help);
+    }
+    let check_pods = "check its Pods and their logs; if its tokens have expired, run `mcdns link`; if it is gone for \
+                      good, run `mcdns unlink`";
+    for (site, _) in roster.unreported().filter(|(_, peer)| !peer.needs_tokens()) {
         let text = "has no report here, so queries for unknown names fail";
         add(site, Reason::SiteReportMissing, Severity::Error, text, check_pods);
     }
@@ -57,7 +63,11 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
             Contact::Leaderless(_) if peer.refusal.is_none() => Some("has no leader that reports"),
             _ => None,
         };
-        if let Some(problem) = problem {
+        if peer.needs_tokens() {
+            let text =
+                format!("rejects the token of site {own} and sends no reports, so queries for unknown names fail");
+            add(site, Reason::SiteTokenRejected, Severity::Error, &text, "run `mcdns link` for all sites");
+        } else if let Some(problem) = problem {
             let text = format!("{problem}; its clusters count as unreachable, and its last report stays in force");
             add(site, Reason::SiteSilent, Severity::Warning, &text, check_pods);
         }

@@ -30,6 +30,7 @@ mod digests;
 mod explain;
 pub mod facts;
 mod findings;
+mod link_memory;
 mod merge;
 pub mod operations;
 pub mod records;
@@ -39,5 +40,6 @@ pub mod transport;
 
 pub use changes::{DrainSchedules, EngineChanges, PeerDeletions, RemoteChanges};
 pub use digests::Digests;
+pub use link_memory::LinkMemory;
 pub use merge::{SiteEvent, Sites};
 pub use roster::{Peer, Roster, SavedRoster};

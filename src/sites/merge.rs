@@ -4,14 +4,14 @@
 //! [`Sites::review`] after it, and repeats both while [`Sites::needs_round`] is true. The leader then writes the
 //! statements that [`Sites::take_changed`] names to this site's report.
 
-use std::{collections::BTreeMap, mem::take, ops::Range, sync::Arc};
+use std::{collections::BTreeMap, mem::take, sync::Arc};
 
 use mcdns_engine::{Engine, Update};
 use mcdns_model::{
     Observation, Resource, ResourceKind, Timestamp,
     check::Diagnostic,
     report::SiteReport,
-    site::{Contact, Links, SiteHeader, SiteName, SiteOptions, SiteRole, Statement, StatementKey, config},
+    site::{Contact, CopyMode, Links, SiteHeader, SiteName, SiteOptions, SiteRole, Statement, StatementKey, config},
 };
 use mcdns_report::{COPY_NAME, Objects, Reader, Version};
 
@@ -30,7 +30,7 @@ use crate::{
 pub enum SiteEvent {
     /// The name of this site, for a process whose settings do not include it.
     Name(SiteName),
-    /// All Site objects in the host.
+    /// The links in force; see [`LinkMemory`](crate::LinkMemory).
     Links(Links),
     /// A report of another site that has passed validation. It clears an earlier [`SiteEvent::Refused`].
     Report(SiteName, Version),
@@ -38,8 +38,8 @@ pub enum SiteEvent {
     Refused(SiteName, String),
     /// The heartbeats of a site have stopped or resumed.
     Contact(SiteName, Contact),
-    /// The host was restored, and has lost the changes of this period.
-    RolledBack(Range<Timestamp>),
+    /// Whether the API server of another site rejects this site's token.
+    TokenRejected(SiteName, bool),
     /// An input about cordons, drains or publishers.
     Operations(operations::Event),
     /// An input about dynamic records or keys.
@@ -128,7 +128,6 @@ impl Sites {
         match event {
             SiteEvent::Operations(event) => return self.operations.handle(event),
             SiteEvent::Records(event) => return self.records.handle(event),
-            SiteEvent::RolledBack(period) => self.config.note_rollback(&period),
             SiteEvent::Name(name) => self.roster.options.name = name,
             SiteEvent::Links(links) => {
                 let was_server = self.roster.is_server();
@@ -147,6 +146,9 @@ impl Sites {
             }
             SiteEvent::Refused(site, why) => {
                 self.roster.peers.entry(site).and_modify(|peer| peer.refusal = Some(why));
+            }
+            SiteEvent::TokenRejected(site, is_rejected) => {
+                self.roster.peers.entry(site).and_modify(|peer| peer.rejects_token = is_rejected);
             }
             SiteEvent::Contact(site, contact) => {
                 self.roster.peers.entry(site).and_modify(|peer| peer.contact = contact);
@@ -227,6 +229,7 @@ impl Sites {
 
     /// Advances cordons and drains, and returns whether [`Sites::resolve`] has more to do.
     pub fn needs_round(&mut self, engine: &Engine, leads: bool, now: Timestamp) -> bool {
+        self.config.expire_fallbacks(now);
         let roster = &self.roster;
         roster.is_linked() && (self.operations.review(roster, engine, leads, now) || self.facts.is_due(now))
             || self.config.is_due()
@@ -255,12 +258,14 @@ impl Sites {
         Some(SiteHeader {
             name,
             epoch,
+            prefers_own_copies: self.roster.options().copies == CopyMode::Own,
             settings,
             publishers,
             registries,
             region,
             name_servers: facts::own_name_servers(&self.roster, engine),
             coordinator: self.roster.highest_term().map(|(term, site)| (term, site.clone())),
+            links: self.roster.links().map(|(name, link)| (name.clone(), link.clone())).collect(),
             newest_links: self.roster.newest_links(),
             unlinked: self.roster.unlinked.clone(),
             is_complete: self.is_complete,

@@ -37,6 +37,8 @@ pub struct Peer {
     pub contact: Contact,
     /// The reason why a newer report was refused, if one was.
     pub refusal: Option<String>,
+    /// Its API server rejects this site's token.
+    pub rejects_token: bool,
 }
 
 /// The roster as it is saved in the state directory. Reports are saved separately.
@@ -55,6 +57,11 @@ impl Peer {
     /// The header of its report.
     pub fn header(&self) -> Option<&SiteHeader> {
         self.report.as_ref()?.site.as_ref()
+    }
+
+    /// Whether its cluster runs, but invalid tokens keep its reports away. It may have names that this site lacks.
+    pub fn needs_tokens(&self) -> bool {
+        self.rejects_token && self.contact != Contact::Heard
     }
 
     /// Stores a report, unless it belongs to another epoch or is older than the stored one.
@@ -88,7 +95,7 @@ impl Roster {
         self.own_link.as_ref()
     }
 
-    /// Whether this site has a Site object.
+    /// Whether this site is linked.
     pub fn is_linked(&self) -> bool {
         self.own_link.is_some()
     }
@@ -163,14 +170,16 @@ impl Roster {
     pub fn differences<'a>(&'a self, peer: &'a Peer) -> impl Iterator<Item = &'a str> {
         let own = self.own_header().filter(|_| peer.link.role == SiteRole::Server);
         own.zip(peer.header()).into_iter().flat_map(|(own, other)| {
-            own.settings.iter().filter_map(|(topic, digest)| (other.settings.get(topic)? != digest).then_some(&**topic))
+            (own.settings.iter())
+                .filter_map(|(topic, digest)| (other.settings.get(topic)? != digest).then_some(&**topic))
+                .chain((own.prefers_own_copies != other.prefers_own_copies).then_some("site.copies"))
         })
     }
 
     /// Returns the form for the state directory, or `None` if the site is not linked.
     pub fn to_save(&self) -> Option<SavedRoster> {
-        let own = (self.name().clone(), self.own_link.clone()?);
-        let links = self.peers.iter().map(|(name, peer)| (name.clone(), peer.link.clone())).chain([own]).collect();
+        self.own_link()?;
+        let links = self.links().map(|(name, link)| (name.clone(), link.clone())).collect();
         let contacts = self.peers.iter().map(|(name, peer)| (name.clone(), peer.contact)).collect();
         Some(SavedRoster { name: self.name().clone(), links, contacts })
     }
@@ -182,6 +191,11 @@ impl Roster {
         let headers = self.servers().filter_map(|(_, peer)| peer.header()).chain(self.own_header());
         let reported = headers.filter_map(|header| header.coordinator.as_ref()).map(|(term, name)| (*term, name));
         linked.chain(reported).filter(|(term, _)| *term > 0).max()
+    }
+
+    /// The links in force, including that of this site.
+    pub(crate) fn links(&self) -> impl Iterator<Item = (&SiteName, &Link)> {
+        self.peers.iter().map(|(name, peer)| (name, &peer.link)).chain(self.own_link().map(|link| (self.name(), link)))
     }
 
     /// Replaces the links. A peer keeps its report only if its epoch and role are unchanged.

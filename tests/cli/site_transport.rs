@@ -239,7 +239,7 @@ async fn unreadable_sites_are_unknown_only_to_a_site_that_was_linked() {
 }
 
 #[tokio::test]
-async fn an_invalid_site_stays_linked_and_a_deleted_one_is_no_longer_watched() {
+async fn an_invalid_or_deleted_site_stays_linked_and_an_unlinked_one_is_no_longer_watched() {
     scenario(async |hosts| {
         let (ohio, mut invalid) = (hosts.start("ohio", false).await, site("tokyo"));
         invalid["spec"]["role"] = json!("observer");
@@ -247,9 +247,31 @@ async fn an_invalid_site_stays_linked_and_a_deleted_one_is_no_longer_watched() {
         let why = until(async || ohio.runtime.view(|state| finding(state, "site-invalid")).await?).await;
         assert!(why.contains("role"), "{why}");
         assert_eq!(ohio.runtime.view(|state| state.sites().roster.peers().len()).await, Some(2));
-        assert!(hosts.0["tokyo"].running_watches() > 0);
         hosts.0["ohio"].delete("sites", SYSTEM, "tokyo");
+        let is_kept = |state: &State| state.sites().roster.peers()["tokyo"].link.is_deleted.then_some(());
+        until(async || ohio.runtime.view(is_kept).await?).await;
+        assert!(hosts.0["tokyo"].running_watches() > 0);
+        let mut own = site("ohio");
+        own["metadata"]["annotations"] = json!({"mcdns.io/unlinked": "tokyo=1"});
+        hosts.0["ohio"].put(own);
         until(async || (hosts.0["tokyo"].running_watches() == 0).then_some(())).await;
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_new_replica_without_sites_reads_the_other_servers_before_its_first_objects() {
+    scenario(async |hosts| {
+        for name in ["ohio", "tokyo"] {
+            let _leader = hosts.start(name, true).await;
+            until(async || hosts.0[name].object("sitereports", SYSTEM, "mcdns")).await;
+        }
+        hosts.0["ohio"].delete("sitereports", "mcdns-site-tokyo", "report");
+        for name in NAMES {
+            hosts.0["ohio"].delete("sites", SYSTEM, name);
+        }
+        let ohio = hosts.start("ohio", false).await;
+        assert!(ohio.runtime.view(report_of_tokyo).await.flatten().is_some());
     })
     .await;
 }

@@ -89,10 +89,26 @@ impl Sites {
             }
             threads.into_iter().map(|thread| thread.join().expect("an installed site")).collect()
         });
-        let urls: Vec<String> = all.iter().map(|site| site.server.url()).collect();
-        let contexts: Vec<_> = all.iter().zip(&urls).map(|(site, url)| (&*site.name, &**url, ADMINISTRATOR)).collect();
-        fs::write(scratch.file("kubeconfig"), authority.kubeconfig(&contexts)).expect("a writable file");
-        Self { all, program: program.to_owned(), authority, scratch }
+        let sites = Self { all, program: program.to_owned(), authority, scratch };
+        sites.write_kubeconfig();
+        sites
+    }
+
+    /// Replaces a site with a new cluster, and installs it with these additional chart values.
+    #[track_caller]
+    pub fn rebuild(&mut self, name: &str, values: &Value) {
+        self[name].kill();
+        let folder = self.scratch.file(name);
+        fs::remove_dir_all(&folder).expect("a removable directory");
+        self[name] = Site::install(&self.program, name, self[name].region, values, &self.authority, &folder);
+        self.write_kubeconfig();
+    }
+
+    fn write_kubeconfig(&self) {
+        let urls: Vec<String> = self.all.iter().map(|site| site.server.url()).collect();
+        let contexts: Vec<_> =
+            self.all.iter().zip(&urls).map(|(site, url)| (&*site.name, &**url, ADMINISTRATOR)).collect();
+        fs::write(self.kubeconfig(), self.authority.kubeconfig(&contexts)).expect("a writable file");
     }
 
     /// Runs `mcdns link` for all sites, and waits until the servers are ready.

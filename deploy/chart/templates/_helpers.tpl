@@ -157,7 +157,7 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- $settings = mergeOverwrite $settings $own }}
 {{- /* Older images refuse `site`, so a name alone goes into a variable that they ignore. */ -}}
 {{- $site := include "mcdns.site" . | fromYaml }}
-{{- if or $site.join $site.role }}{{ $_ := set $settings "site" $site }}{{ end }}
+{{- if or $site.join $site.role $site.copies }}{{ $_ := set $settings "site" $site }}{{ end }}
 {{- if not (include "mcdns.serves" .) }}{{ $settings = omit $settings "serve" "admin" "publish" "webhook" "probes" "clients" }}{{ end }}
 {{- include "mcdns.completeSources" (list . $settings.sources) }}
 {{- with $settings.probes }}

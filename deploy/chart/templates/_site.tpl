@@ -8,6 +8,7 @@
 {{- range $key, $value := .Values.site }}{{ if $value }}{{ $_ := set $site $key $value }}{{ end }}{{ end }}
 {{- range $key, $value := (.Values.settings | default (dict)).site }}{{ if not (kindIs "invalid" $value) }}{{ $_ := set $site $key $value }}{{ end }}{{ end }}
 {{- if eq (toString $site.role) "server" }}{{ $_ := unset $site "role" }}{{ end }}
+{{- if eq (toString $site.copies) "newest" }}{{ $_ := unset $site "copies" }}{{ end }}
 {{- if and $site .Values.hostOnly.enabled }}
 {{- fail "a host-only server belongs to the site of its host; set site in the release of the host" }}
 {{- end }}

@@ -4,6 +4,14 @@
 {{- include "mcdns.requireNamespace" (list . $system (printf "set systemNamespace=%s" .Release.Namespace)) }}
 {{- end }}
 {{- if $values.domain.name }}
+{{- /* The deletion guard cannot hold a rename, because the former Domain stays and only the settings change. */ -}}
+{{- if and .Release.IsUpgrade (not (lookup "multiclusterdns.kubefed.io/v1alpha1" "Domain" $system (toString $values.domain.name))) }}
+{{- range (lookup "multiclusterdns.kubefed.io/v1alpha1" "Domain" $system "").items }}
+{{- if eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name }}
+{{- fail (printf "domain.name changes from %[1]s to %[2]v, which would rename every discovered service at once; if you mean that, first run `kubectl annotate domains.multiclusterdns.kubefed.io %[1]s meta.helm.sh/release-name- --namespace %[3]s`" .metadata.name $values.domain.name $system) }}
+{{- end }}
+{{- end }}
+{{- end }}
 ---
 apiVersion: multiclusterdns.kubefed.io/v1alpha1
 kind: Domain
@@ -14,6 +22,8 @@ metadata:
   annotations:
     # The Domain holds the zone's serial, and records and other releases may depend on it.
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 domain: {{ $values.domain.zone | quote }}
 {{- range $key, $value := omit $values.domain "name" "zone" }}
 {{- if $value }}
@@ -34,6 +44,8 @@ metadata:
     mcdns.io/in-cluster: "true"
     # Otherwise the pods would withdraw its addresses while the release is uninstalled.
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   apiEndpoint: https://kubernetes.default.svc
   # The CRD requires a name. No such Secret exists.

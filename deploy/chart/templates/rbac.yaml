@@ -135,6 +135,12 @@ rules:
     resources: [configmaps]
     resourceNames: [{{ printf "%s-zones" $lease | quote }}]
     verbs: [list, update]
+  {{- else if include "mcdns.serves" . }}
+  # This ConfigMap shows whether the settings omit a zone that was signed before.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ printf "%s-zones" $lease | quote }}]
+    verbs: [list]
   {{- end }}
   {{- with $zones.configmaps }}
   # Each zone that accepts updates keeps its dynamic records in a ConfigMap.

@@ -34,6 +34,7 @@ const REFUSED: &[(&str, &str)] = &[
     ("admin.trustLoopback=no", "trustLoopback"),
     ("report.enabled=no", "enabled"),
     ("site.name=us.east", "name"),
+    ("site.copies=mine", "copies"),
     ("site.name=a,site.role=leader", "role"),
     ("image=null", "missing property 'image'"),
     ("user=0", "user"),
@@ -120,6 +121,7 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
     (&["hostReader.create=true"], "resources: [subjectaccessreviews]", 2),
     (&["hostReader.create=true"], "sitereports]", 2),
     (&["hostReader.create=true,report.enabled=false"], "sitereports]", 0),
+    (&["hostMember.name=a,site.copies=own"], "site:\n      copies: own\n      name: a\n", 1),
     (&["hostMember.name=a,site.join=true"], "site:\n      join: true\n      name: a\n", 1),
     (&["hostMember.name=a,site.name=b"], "mcdns.io/site-name: \"b\"", 1),
     (&["hostMember.name=us.east"], "mcdns.io/site-name", 0),
@@ -224,6 +226,8 @@ fn check_zone_rights(top: &Path, helm: &Helm) -> anyhow::Result<()> {
         vec![
             format!(r#"mcdns in fed: {object} ["list","watch","update"]"#),
             format!(r#"mcdns in fed: {MARKERS} ["list","update"]"#),
+            // The rule above replaces this one.
+            format!(r#"mcdns in fed: {MARKERS} ["list"]"#),
         ]
     };
     let creates_secrets = vec![r#"mcdns in fed: ["secrets"] null ["create"]"#.to_owned()];

@@ -171,6 +171,7 @@ const CASES: &[Case] = &[
         &[("mcdns_site_up{pod='a',site='ohio'}", "1", "0"), ("mcdns_site_up{pod='b',site='ohio'}", "0", "0")],
     ),
     ("McdnsSiteReportRefused", 5, &[("mcdns_site_report_refused{site='ohio'}", "0", "1")]),
+    ("McdnsSiteCopiesDiffer", 30, &[("mcdns_site_config_diverged{site='ohio'}", "0", "1")]),
     ("McdnsSiteSettingsDiffer", 30, &[("mcdns_site_differences{site='ohio'}", "0", "1")]),
     ("McdnsSiteConfigConflict", 15, &[("mcdns_site_config_conflicts{site='ohio'}", "0", "1")]),
     (

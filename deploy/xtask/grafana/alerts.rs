@@ -238,7 +238,8 @@ const ALERTS: &[Alert] = &[
         duration: "2m",
         severity: "critical",
         summary: "A linked site is silent, has no leader or has never reported",
-        what_to_do: "`mcdns sites` says which. Its last report stays in force. Restore it, or remove it with `mcdns unlink`.",
+        what_to_do: "`mcdns sites` says which. Its last report stays in force. If it runs, its tokens may have \
+                     expired: run `mcdns link`. Otherwise restore it, or unlink it if it is gone for good.",
     },
     Alert {
         name: "McdnsSiteReportRefused",
@@ -263,6 +264,14 @@ const ALERTS: &[Alert] = &[
         severity: "warning",
         summary: "A configuration object is out of force, because another site has a newer copy",
         what_to_do: "`mcdns findings` names the object and the winner. Make the copies equal, or delete the superseded one.",
+    },
+    Alert {
+        name: "McdnsSiteCopiesDiffer",
+        expression: "max by (job, site) (mcdns_site_config_diverged) > 0",
+        duration: "30m",
+        severity: "warning",
+        summary: "Sites use different copies of a configuration object, so their answers may differ",
+        what_to_do: "`mcdns findings` names the object and the sites. Apply the change at all sites, or revert it.",
     },
     Alert {
         name: "McdnsSiteNoPublisher",

@@ -132,6 +132,7 @@ pub(super) const ROWS: &[Row] = &[
             panel!("Differences between sites", Lines, "none",
                 "max by (site) (mcdns_site_differences{$sel})" => "{{site}}: settings",
                 "max by (site) (mcdns_site_config_conflicts{$sel})" => "{{site}}: superseded objects",
+                "max by (site) (mcdns_site_config_diverged{$sel})" => "{{site}}: diverged objects",
             ),
         ],
     },

@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 use crate::{dns, federation, internal, report, site, traffic};
 
 /// Version of the schemas; incremented with every change of one.
-pub const VERSION: u32 = 8;
+pub const VERSION: u32 = 9;
 
 /// Annotation of a definition that holds its [`VERSION`].
 pub const VERSION_ANNOTATION: &str = "mcdns.io/crd-version";
@@ -95,6 +95,17 @@ const HEALTHY_MESSAGE: &str = r#".status.conditions[?(@.type=="Healthy")].messag
 const DRAINED: &str = r#".status.conditions[?(@.type=="Drained")].status"#;
 const DRAINED_MESSAGE: &str = r#".status.conditions[?(@.type=="Drained")].message"#;
 
+const SUPERSEDED: Column = column(
+    "Superseded",
+    r#".status.conditions[?(@.type=="Superseded")].status"#,
+    "Whether this copy is out of force because of one at a linked site",
+);
+const REMEDY: Column = wide(
+    "Copies",
+    r#".status.conditions[?(@.type=="Superseded")].message"#,
+    "Which site's copy is in force, and how to change that",
+);
+
 const AGE: Column = Column {
     name: "Age",
     path: ".metadata.creationTimestamp",
@@ -141,6 +152,8 @@ const KINDS: &[Kind] = &[
             Column { kind: "integer", ..column("Percent", ".status.percent", "The share that has moved") },
             column("Drained", DRAINED, "Whether the cluster can be stopped"),
             wide("Message", DRAINED_MESSAGE, "What the drain is waiting for"),
+            SUPERSEDED,
+            REMEDY,
             AGE,
         ],
         fields: || (shape::spec_and_status::<traffic::DrainSpec, TrafficStatus<traffic::DrainStatus>>(), &["spec"]),
@@ -192,6 +205,8 @@ const KINDS: &[Kind] = &[
             column("State", DEGRADED_REASON, "Complete, or why a field has no effect"),
             wide("Failing", HEALTHY_MESSAGE, "What is failing in each record"),
             wide("Validation", ACCEPTED_MESSAGE, "Why the spec is invalid"),
+            SUPERSEDED,
+            REMEDY,
             AGE,
         ],
         fields: || (shape::spec_and_status::<internal::PolicySpec, TrafficStatus<internal::PolicyStatus>>(), &["spec"]),
@@ -226,6 +241,8 @@ const KINDS: &[Kind] = &[
             column("Reason", READY_REASON, "Why it is or is not"),
             column("Held", HELD, "Whether a mass deletion is held"),
             wide("Hold", HELD_MESSAGE, "Deletions that are held until someone releases them"),
+            SUPERSEDED,
+            REMEDY,
             AGE,
         ],
         fields: || (shape::top_level::<dns::Domain, dns::DomainRules>(), &["domain"]),
@@ -243,6 +260,8 @@ const KINDS: &[Kind] = &[
             column("Serves", READY_MESSAGE, "Addresses and clusters in use, or why there are none"),
             column("State", DEGRADED_REASON, "Complete, or why names or targets are missing"),
             wide("Missing", DEGRADED_MESSAGE, "All that is missing"),
+            SUPERSEDED,
+            REMEDY,
             AGE,
         ],
         fields: || {
@@ -262,6 +281,8 @@ const KINDS: &[Kind] = &[
             column("Serves", READY_MESSAGE, "Addresses and clusters in use, or why there are none"),
             column("State", DEGRADED_REASON, "Complete, or why names or targets are missing"),
             wide("Missing", DEGRADED_MESSAGE, "All that is missing"),
+            SUPERSEDED,
+            REMEDY,
             AGE,
         ],
         fields: || {
@@ -293,7 +314,11 @@ fn definition(kind: &Kind) -> Value {
         "kind": "CustomResourceDefinition",
         "metadata": {
             "name": format!("{plural}.{group}"),
-            "annotations": {VERSION_ANNOTATION: VERSION.to_string()},
+            "annotations": {
+                // Deleting a CRD deletes all its objects.
+                (crate::NO_PRUNE[0].0): crate::NO_PRUNE[0].1, (crate::NO_PRUNE[1].0): crate::NO_PRUNE[1].1,
+                VERSION_ANNOTATION: VERSION.to_string(),
+            },
             "labels": {"app.kubernetes.io/name": "mcdns", "app.kubernetes.io/component": "crds"},
         },
         "spec": {

@@ -7,6 +7,7 @@ mod exchange;
 mod keeper;
 mod keys;
 mod marker;
+mod omitted;
 mod parent;
 mod peers;
 mod signer;
@@ -36,6 +37,7 @@ use thiserror::Error;
 use tokio::sync::Notify;
 
 pub use keys::Phase;
+pub(crate) use omitted::OmittedSigning;
 pub use status::{DnssecStatus, KeyStatus, RolloverStatus};
 
 use crate::{

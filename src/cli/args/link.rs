@@ -48,6 +48,10 @@ pub(crate) struct Link {
     /// Let a rebuilt cluster replace the linked site with its name, and revoke the old cluster's tokens
     #[arg(long)]
     pub(crate) replace: bool,
+    /// Use tokens that never expire, so that a site can be unreachable for any time [default: true if one of these
+    /// sites has such a token]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
+    pub(crate) non_expiring_token: Option<bool>,
     /// Read the clusters and print what would be written
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -83,7 +87,7 @@ pub(crate) struct Unlink {
     /// Read the clusters and print what would be copied and deleted
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// How long to wait until the remaining server reports the copied configuration
+    /// How long to wait until the remaining server reports the copied configuration, and the site its unlink
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "1m")]
     pub(crate) timeout: Duration,
     #[command(flatten)]
@@ -110,7 +114,7 @@ pub(crate) struct Coordinator {
 const LINK_EXAMPLES: &str = "\
 Examples:
   mcdns link ohio tokyo
-      Link two servers; tokyo was installed with site.join=true
+      Link two servers that have site.join=true; ohio becomes the coordinator
   mcdns link ohio tokyo --agent factory --namespaces shop
       Add an agent that may report one namespace
   mcdns link ohio tokyo --dry-run -o yaml

@@ -13,7 +13,7 @@ use mcdns_model::check::OneLine;
 use mcdns_sites::Roster;
 use tokio::time::{Instant, sleep};
 
-use super::{Outcome, agent_limits, kube_clients, live, single_thread_runtime};
+use super::{Outcome, agent_limits, deleted_sites::sites_in_force, kube_clients, live, single_thread_runtime};
 use crate::{
     args::link::{Coordinator, Link, SiteHosts},
     output::{Output, Paint},
@@ -22,6 +22,8 @@ use crate::{
 
 /// The interval between two checks while a command waits for a site.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// `link` warns of tokens that an outage of this length would outlast.
+const SHORT_TOKEN_LIFE: Duration = Duration::from_hours(7 * 24);
 
 /// The operator's access to the hosts of all sites.
 pub(super) struct Contexts {
@@ -68,7 +70,9 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
         }
         let mut sites = Vec::new();
         for (index, host) in hosts.iter().enumerate() {
-            sites.push(host.installation(endpoints.get(index).cloned()).await?);
+            let mut installation = host.installation(endpoints.get(index).cloned()).await?;
+            installation.sites = sites_in_force(host, settings).await?;
+            sites.push(installation);
         }
         let options = LinkOptions {
             clusters: arguments.clusters.clone(),
@@ -103,14 +107,22 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
             return Ok(Outcome::Fine);
         }
         let progress = output.progress("linking");
-        let missing = async {
-            link::apply(&hosts, &sites, &plan, &|step| progress.set_message(step)).await?;
+        let result = async {
+            let expires =
+                link::apply(&hosts, &sites, &plan, arguments.non_expiring_token, &|step| progress.set_message(step))
+                    .await?;
             progress.set_message("waiting for the first reports");
-            await_reports(&hosts, &sites, arguments.timeout).await
+            await_reports(&hosts, &sites, arguments.timeout).await.map(|missing| (expires, missing))
         }
         .await;
         progress.finish_and_clear();
-        let missing = missing?;
+        let (expires, missing) = result?;
+        if let Some(expires) = expires.filter(|end| *end < jiff::Timestamp::now() + SHORT_TOKEN_LIFE) {
+            warn(&format!(
+                "a token expires at {expires}; mcdns renews it, but after an outage of that length you must link \
+                 again\n  help: --non-expiring-token avoids that"
+            ));
+        }
         for site in &sites {
             output.say(&format!("{} is linked as {}", site.name, role(&plan.sites[&site.name])));
         }
@@ -162,6 +174,9 @@ fn describe(plan: &Plan, sites: &[Installation], namespace: &str, as_yaml: bool)
                 // Tools that split the output by cluster drop comments.
                 let mut value = object.value().clone();
                 value["metadata"]["labels"]["mcdns.io/apply-at"] = site.as_str().into();
+                for (key, mark) in mcdns_api::NO_PRUNE {
+                    value["metadata"]["annotations"][key] = mark.into();
+                }
                 write!(text, "---\n# {site}: {object}\n{}", serde_saphyr::to_string(&value)?)?;
                 continue;
             }
@@ -183,7 +198,7 @@ pub(super) fn coordinator(arguments: &Coordinator, settings: &Settings, output: 
     let (contexts, name) = (Contexts::read(&arguments.hosts, settings)?, &arguments.site);
     single_thread_runtime()?.block_on(async {
         let host = contexts.host(arguments.context.as_deref(), "--context")?;
-        let objects = host.sites().await?;
+        let objects = sites_in_force(&host, settings).await?;
         if !objects.values().any(|site| site.is_server() && site.spec.secret_ref.is_none()) {
             bail!("context {} is not a linked server\n  help: name one with --context", host.context);
         }
@@ -192,6 +207,7 @@ pub(super) fn coordinator(arguments: &Coordinator, settings: &Settings, output: 
             bail!("{name} is not a linked server\n  help: the servers are {}", servers.join(", "));
         }
         let (_, sites) = live::sites_at(&host.client, &host.namespace, settings).await?;
+        host.restore(&objects).await?;
         host.set_coordinator(name, next_term(&objects, &sites.roster)).await?;
         output.say(&format!("{name} is the coordinator; servers that are cut off learn that when they return"));
         Ok(Outcome::Fine)

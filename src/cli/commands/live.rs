@@ -340,8 +340,7 @@ async fn read_with(
             Ok(report) => read.report = report,
             Err(finding) => read.diagnostics.push(finding.with_severity(Severity::Info)),
         }
-        let is_linked = read.report.as_ref().is_some_and(|report| report.site.is_some());
-        let (events, findings) = internal::read_sites(&client, &namespace, is_linked).await;
+        let (events, findings) = internal::read_sites(&client, &namespace, read.report.as_deref()).await;
         read.site_events = events;
         read.diagnostics.extend(findings);
         if read.report.is_none() {

@@ -10,6 +10,7 @@ mod cordon;
 mod daemon;
 mod dashboard;
 mod delegation;
+mod deleted_sites;
 mod demo;
 mod dns_client;
 mod dnssec;

@@ -8,7 +8,7 @@ use mcdns_engine::DeletionGuard;
 use mcdns_model::ResourceKind;
 use mcdns_probe::Prober;
 use mcdns_publish::{Destination, Leadership, delegation::delegated_by};
-use mcdns_runtime::{ChangeLog, DnsServer, Overlay, Publishers, State, log_findings, plural};
+use mcdns_runtime::{ChangeLog, DnsServer, Overlay, Publishers, State, internal::check_leases, log_findings, plural};
 use mcdns_sources::{
     inputs::{
         ClientSource, DirectorySource, HostsSource, NacosSource, ResolverSource, SkyDnsSource, StaticRecords,
@@ -49,6 +49,11 @@ pub(super) fn run(
         builder.admin.destinations.clone_from(&destinations);
         builder.admin.publisher_views = publisher_views(settings);
         if let Some(manager) = settings.publish.value.manager.clone() {
+            let setup = &mut builder.components.setup;
+            // A site without a name cannot have been linked.
+            if builder.host.is_some() && !setup.site.name.is_empty() && !setup.site.join {
+                tokio::spawn(check_leases(builder.runtime.clone(), destinations.clone(), manager.clone(), setup));
+            }
             let publishers = Publishers::new(builder.runtime.clone(), destinations, manager, leadership);
             builder.components.subscribers.push(Box::new(publishers.with_views(publisher_views(settings))));
         }

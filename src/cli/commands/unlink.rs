@@ -30,6 +30,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     Outcome,
+    deleted_sites::{own_header, sites_in_force},
     link::{Contexts, POLL_INTERVAL, next_term},
     live, single_thread_runtime,
 };
@@ -74,13 +75,18 @@ impl UnlinkCommand<'_> {
     async fn run(&self) -> Result<Outcome> {
         let (name, system) = (&self.arguments.site, &self.contexts.namespace);
         let start = self.contexts.host(self.arguments.context.as_deref(), "--context")?;
-        let known = start.sites().await.context("--context must name a site that is reachable")?;
-        let is_server = known.get(name).is_some_and(Site::is_server);
+        let known =
+            sites_in_force(&start, self.settings).await.context("--context must name a site that is reachable")?;
+        let is_server =
+            known.get(name).is_some_and(|site| site.is_server() && !has_unlinked(&known, name, site.spec.epoch));
         ensure!(
             !is_server || known.values().filter(|site| site.is_server()).count() > 1,
             "{name} is the last server\n  help: it works alone while it stays linked; to remove it, uninstall it"
         );
         let (mut remaining, unreached) = self.connect_all(start, known).await?;
+        for site in remaining.iter().filter(|_| !self.arguments.dry_run) {
+            site.host.restore(&site.objects).await?;
+        }
         let leaving = remaining.iter().position(|site| site.name == *name).map(|index| remaining.remove(index));
         let is_server = is_server || remaining.iter().any(|site| site.objects.get(name).is_some_and(Site::is_server));
         if is_server {
@@ -91,7 +97,8 @@ impl UnlinkCommand<'_> {
         let objects = removal(system, name);
         let mut has_deleted = false;
         if let Some(leaving) = &leaving {
-            has_deleted |= self.delete(leaving, &objects).await?;
+            let keeps_site = !self.end_own_link(leaving).await?;
+            has_deleted |= self.delete(leaving, &objects[usize::from(keeps_site)..]).await? || keeps_site;
         }
         // The site of --context comes last, so that the same command can be repeated.
         for site in remaining.iter().rev() {
@@ -131,6 +138,25 @@ impl UnlinkCommand<'_> {
         Ok(if unreached.keys().all(|site| site == name) { Outcome::Fine } else { Outcome::Findings })
     }
 
+    /// Tells the leaving site that it is unlinked, and returns whether its own Site may be deleted. That Site must stay
+    /// while the site's report has links, because a new Pod would take them for deleted by mistake.
+    async fn end_own_link(&self, ConnectedSite { name, host, objects }: &ConnectedSite) -> Result<bool> {
+        let Some(own) = objects.get(name).filter(|_| !self.arguments.dry_run) else { return Ok(true) };
+        host.note_unlink(own, name, own.spec.epoch).await?;
+        let deadline = Instant::now() + self.arguments.timeout;
+        while !own_header(host, self.settings).await.is_ok_and(|header| header.is_none_or(|one| one.links.is_empty())) {
+            if Instant::now() >= deadline {
+                self.warn(&format!(
+                    "no Pod of {name} has confirmed the unlink, so its own Site stays there, marked as unlinked\n  \
+                     help: delete that Site after the Pods have run, or together with the SiteReports"
+                ));
+                return Ok(false);
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(true)
+    }
+
     /// Fails for a name without a Site, unless a server remembers that its link has ended.
     async fn ensure_was_unlinked(&self, reached: &[ConnectedSite]) -> Result<()> {
         let name = self.arguments.site.as_str();
@@ -154,15 +180,14 @@ impl UnlinkCommand<'_> {
         Ok(())
     }
 
-    /// Records the unlinked epoch at the remaining servers. They delete the site's published records only then, not
-    /// just because its Site is missing.
+    /// Records the unlinked epoch at the remaining sites. A missing Site alone ends no link.
     async fn record_unlink(&self, remaining: &[ConnectedSite], leaving: Option<&ConnectedSite>) -> Result<()> {
         let copies = remaining.iter().chain(leaving).filter_map(|site| site.objects.get(&self.arguments.site));
         // An epoch is the Unix time at which the site was linked.
         let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
         let epoch = copies.map(|site| site.spec.epoch).max().or(self.arguments.force.then_some(now));
         let Some(epoch) = epoch.filter(|_| !self.arguments.dry_run) else { return Ok(()) };
-        for (site, own) in remaining.iter().filter_map(|site| Some((site, site.as_server()?))) {
+        for (site, own) in remaining.iter().filter_map(|site| Some((site, site.objects.get(&site.name)?))) {
             site.host.note_unlink(own, &self.arguments.site, epoch).await?;
         }
         Ok(())
@@ -216,7 +241,11 @@ impl UnlinkCommand<'_> {
                     let host = self.contexts.host(Some(context), "--context")?;
                     let identity = host.identity().await?;
                     ensure!(site.identity() == Some(identity.as_str()), "context {context} is another cluster");
-                    Ok(ConnectedSite { name: name.to_owned(), objects: host.sites().await?, host })
+                    Ok(ConnectedSite {
+                        name: name.to_owned(),
+                        objects: sites_in_force(&host, self.settings).await?,
+                        host,
+                    })
                 };
                 result = timeout(CONNECT_TIMEOUT, attempt)
                     .await
@@ -298,7 +327,7 @@ impl UnlinkCommand<'_> {
             }
         }
         // Wait for the tombstones too, which running servers adopt automatically. Without its tombstone, a superseded
-        // copy of an object would apply again.
+        // Drain would apply again.
         let mut tombstones = sole_tombstones(name, &newest_reports(states));
         let deadline = Instant::now() + self.arguments.timeout;
         while !self.arguments.dry_run && copied.len() + tombstones.len() > 0 {
@@ -328,7 +357,9 @@ impl UnlinkCommand<'_> {
         for object in objects {
             if !self.arguments.dry_run {
                 had_any |= site.host.delete(object).await?;
-            } else if site.host.has(object).await? {
+            } else if object.kind() == "Site" && site.objects.contains_key(object.name())
+                || site.host.has(object).await?
+            {
                 self.output.print(&format!("{}\tdelete\t{object}\n", site.name))?;
                 had_any = true;
             }

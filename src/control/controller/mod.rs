@@ -19,6 +19,7 @@ use mcdns_api::{Condition, StandingChange, StandingKind};
 use mcdns_config::Settings;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
+    check::Reason,
     health::Verdict,
     site::{StatementKey, config},
 };
@@ -352,8 +353,13 @@ impl Writing {
         // A finding with a position is about a file, not about an object in the host.
         let findings = findings.into_iter().filter(|finding| finding.place.is_none());
         findings
-            .filter(|finding| !finding.key().is_some_and(|key| state.engine().facts().is_remote_object(key)))
-            .filter_map(|finding| Notice::from_diagnostic(finding, &self.lease_object))
+            .filter_map(|finding| {
+                let is_remote = finding.key().is_some_and(|key| state.engine().facts().is_remote_object(key));
+                if finding.reason == Reason::CopyFallback {
+                    return superseded::fallback_notice(finding, is_remote.then_some(&self.lease_object));
+                }
+                Notice::from_diagnostic(finding, &self.lease_object).filter(|_| !is_remote)
+            })
             .for_each(|notice| self.writer.tell(notice));
     }
 

@@ -94,7 +94,7 @@ impl DesiredRecords {
         let published = published.into_iter().flatten().map(published_condition).collect();
         let objects = objects_of(engine, self.endpoint_view.as_deref(), key, &self.groups, published);
         let objects = objects.filter(|_| engine.facts().record_object(key).is_some_and(|record| !record.is_remote()));
-        let objects = superseded::mark_record(objects, state, key, &self.groups)
+        let objects = superseded::mark_record(objects, state, key)
             .map(|one| RecordObjects { unsettled: one.unsettled || !state.may(Action::AddTargets), ..one });
         if engine.guard().is_record_settling(key) {
             // Kubernetes may be deleting its DNSEndpoints. They are written again only if the deletion is held.
@@ -133,8 +133,7 @@ impl DesiredState for DesiredRecords {
     fn record_ids(&self) -> Vec<RecordId> {
         let keys = self.view(|this, state| {
             let refused = state.diagnostics_of(this.source).iter().filter_map(Diagnostic::refused_record);
-            let superseded = superseded::keys(state).filter_map(RecordId::of);
-            refused.chain(superseded).chain(state.engine().inspect().record_ids().cloned()).collect::<BTreeSet<_>>()
+            refused.chain(state.engine().inspect().record_ids().cloned()).collect::<BTreeSet<_>>()
         });
         keys.into_iter().flatten().collect()
     }

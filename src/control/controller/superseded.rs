@@ -1,4 +1,4 @@
-//! The status of an object whose copy at another site has won.
+//! The status of an object whose copy at another site has won, and the Event when that copy is deleted.
 //!
 //! Its status and its DNSEndpoints describe the copy in force, because replicas, host-only servers and external-dns act
 //! on them.
@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use mcdns_api::Condition;
 use mcdns_engine::RecordCondition;
-use mcdns_model::{Object, ObjectKey, RecordId};
-use mcdns_runtime::{State, internal::Action};
+use mcdns_model::{Object, ObjectKey, RecordId, check::Diagnostic};
+use mcdns_runtime::State;
 use serde_json::json;
 
-use crate::{RecordObjects, Warning, desired};
+use crate::{Notice, RecordObjects, Regarding, Warning, copies::place_of, desired};
 
 /// The type of the condition.
 const SUPERSEDED: &str = "Superseded";
@@ -28,27 +28,32 @@ pub(super) fn keys(state: &State) -> impl Iterator<Item = &ObjectKey> {
 /// Returns such an object with its condition.
 pub(super) fn condition<'a>(state: &'a State, key: &ObjectKey) -> Option<(&'a Arc<Object>, Condition)> {
     let (object, conflict) = state.sites().config.superseded(key)?;
-    let (reason, message) = (conflict.reason(), conflict.to_string());
+    let (reason, message) = (conflict.reason(), format!("{conflict}; {}", conflict.remedy()));
     let condition = RecordCondition { condition_type: SUPERSEDED, status: true, reason, message };
     Some((object, desired::condition(&condition, object)))
 }
 
 /// Adds the condition to the objects of a record, if it has lost.
-pub(super) fn mark_record(
-    objects: Option<RecordObjects>,
-    state: &State,
-    record: &RecordId,
-    groups: &[String],
-) -> Option<RecordObjects> {
-    let Some((local, condition)) = record.object_key().and_then(|key| condition(state, &key)) else { return objects };
-    let mut objects = match objects {
-        Some(objects) => objects,
-        // The winner may only be unread.
-        None if !state.may(Action::Delete) => return None,
-        None => desired::without_names(record, local, groups)?,
-    };
+pub(super) fn mark_record(objects: Option<RecordObjects>, state: &State, record: &RecordId) -> Option<RecordObjects> {
+    let Some((_, condition)) = record.object_key().and_then(|key| condition(state, &key)) else { return objects };
+    let mut objects = objects?;
     objects.record["status"]["conditions"].as_array_mut()?.push(json!(condition));
     let Condition { reason, message, .. } = condition;
     objects.warnings.push(Warning { condition: SUPERSEDED.into(), reason: reason.into(), message });
     Some(objects)
+}
+
+/// Returns the Event for the finding of a fallback. It is about the `lease` if the host has no copy of the object.
+pub(super) fn fallback_notice(finding: &Diagnostic, lease: Option<&Regarding>) -> Option<Notice> {
+    let key = finding.key()?;
+    let (resource, kind) = (place_of(key)?.resource, key.kind.as_str());
+    let regarding = lease.cloned().unwrap_or_else(|| Regarding {
+        api_version: format!("{}/{}", resource.group, resource.version),
+        kind: kind.to_owned(),
+        namespace: key.namespace.to_string(),
+        name: key.name.to_string(),
+        uid: None,
+    });
+    let note = format!("{kind} {}: {}", key.namespaced_name(), finding.summary());
+    Some(Notice { regarding, reason: "CopyFallback".to_owned(), about: kind.into(), note, is_warning: true })
 }

@@ -16,7 +16,7 @@ use super::{
     objects::{
         self, AUTHORITY, CONNECTION, JOINED_SERVER_ANNOTATION, account_of, is_of_another_host, is_ours, namespaced,
     },
-    token, verify,
+    token, twins, verify,
 };
 use crate::cordon;
 
@@ -62,6 +62,10 @@ pub async fn join_with_access(
     }
     let in_member = access.member_objects(request);
     let found = look(clients, request, &in_member, &host, options).await?;
+    // An existing twin must still be able to get a new token.
+    if found.is_none() && options.existing != Existing::TakeOver {
+        twins::refuse_twin(clients, request, &host).await?;
+    }
     let mut revocation = None;
     if access.revoke && !access.is_iam() {
         say("revoking all earlier tokens".to_owned());

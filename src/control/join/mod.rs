@@ -29,6 +29,7 @@ pub mod objects;
 #[cfg(test)]
 mod tests;
 mod token;
+mod twins;
 mod verify;
 
 use std::time::Duration;
@@ -45,7 +46,7 @@ pub use installed::{granted_sources, installed_options};
 use names::token_secret_name;
 pub use names::{MemberName, NameError, object_name, service_account_name};
 pub use objects::{Place, Planned, host_objects, member_objects};
-pub(crate) use token::request_token;
+pub(crate) use token::{of_secret as token_of_secret, request_token};
 
 /// The parameters of a join.
 #[derive(Debug, Clone, PartialEq, Eq)]

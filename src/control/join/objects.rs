@@ -38,7 +38,7 @@ pub use mcdns_api::token::{EXPIRES_ANNOTATION, SERVICE_ACCOUNT_ANNOTATION};
 pub const MEMBER_ANNOTATION: &str = "mcdns.io/member";
 /// Annotation of the objects in the member: the [`identity`] of the host that they belong to. Two hosts may call a member,
 /// and be called in kubeconfigs, alike.
-const HOST_ANNOTATION: &str = "mcdns.io/host";
+pub(super) const HOST_ANNOTATION: &str = "mcdns.io/host";
 /// Annotation of the KubeFedCluster: the server in the kubeconfig that it joined with. It tells the cluster when
 /// `spec.apiEndpoint` has been changed to an address that mcdns can reach.
 pub const JOINED_SERVER_ANNOTATION: &str = "mcdns.io/joined-server";

@@ -226,6 +226,31 @@ async fn the_objects_are_made_in_their_order_and_the_cluster_last() {
 }
 
 #[tokio::test]
+async fn a_cluster_that_is_a_member_under_another_name_is_refused() {
+    let list = |item: Value| json!({"metadata": {}, "items": [item]});
+    for (url, identity, joined_by, is_twin) in [
+        ("http://127.0.0.1:1", "member", "other host", true),
+        ("https://c0.example", "this host", "other host", true),
+        ("https://c0.example", "member", "this host", true),
+        ("https://c0.example", "member", "other host", false),
+    ] {
+        let (host, member) = (Server::host(), Server::member());
+        let metadata = json!({"name": "c0", "annotations": {"mcdns.io/in-cluster": "true"}});
+        host.put(CLUSTER.trim_end_matches("/c1"), list(json!({"metadata": metadata, "spec": {"apiEndpoint": url}})));
+        member.put("/api/v1/namespaces/kube-system", named("v1", "Namespace", "kube-system", identity));
+        let role = json!({"metadata": {"annotations": {"mcdns.io/member": "c0", "mcdns.io/host": joined_by}}});
+        member.put("/apis/rbac.authorization.k8s.io/v1/clusterroles", list(role));
+        if is_twin {
+            let error = join_with(&host, &member, Existing::Repeat).await.expect_err("a twin").to_string();
+            assert!(error.contains("kube-federation-system/c0"), "{error}");
+            assert_eq!((host.changes().len(), member.changes().len()), (0, 0));
+            join_with(&host, &member, Existing::TakeOver).await.expect("a rename");
+        }
+        join_with(&host, &member, Existing::Repeat).await.expect("it joins");
+    }
+}
+
+#[tokio::test]
 async fn a_join_can_be_repeated_unless_that_is_refused_or_it_is_another_cluster() {
     let (host, member) = (Server::host(), Server::member());
     join_with(&host, &member, Existing::Repeat).await.expect("it joins");

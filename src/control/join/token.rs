@@ -82,7 +82,7 @@ pub(super) async fn delete_secret(member: &Client, request: &JoinRequest) -> Res
 }
 
 /// Waits until the member's token controller has written a token into the Secret.
-pub(super) async fn of_secret(member: &Client, secret: &Planned, timeout: Duration) -> Result<Token, ControlError> {
+pub(crate) async fn of_secret(member: &Client, secret: &Planned, timeout: Duration) -> Result<Token, ControlError> {
     let token = |found: Option<&Value>| {
         let token = BASE64.decode(found?["data"]["token"].as_str()?.as_bytes()).ok()?;
         String::from_utf8(token).ok().filter(|token| !token.is_empty())

@@ -1,28 +1,39 @@
 //! Carries out the plan of a link, and checks the result.
 
-use data_encoding::BASE64;
-use kube::{
-    Api,
-    api::{DynamicObject, PostParams},
-};
-use mcdns_api::site::inbox;
-use serde_json::json;
+use jiff::Timestamp;
 
-use super::{
-    Host, Installation, LinkError, Plan, Site, Step,
-    objects::{ACCOUNT, Objects},
-};
-use crate::join::{Planned, Token, objects::resource, request_token};
+use super::{Host, Installation, LinkError, Plan, Site, Step, tokens::SiteToken};
 
-/// Carries out a plan. `hosts` and `sites` have the order in which the plan got its installations.
-pub async fn apply(hosts: &[Host], sites: &[Installation], plan: &Plan, say: &dyn Fn(String)) -> Result<(), LinkError> {
+/// Carries out a plan, and returns when the first token expires. `hosts` and `sites` have the order in which the plan
+/// got its installations. Without `non_expiring`, tokens expire unless a server has issued a non-expiring one.
+pub async fn apply(
+    hosts: &[Host],
+    sites: &[Installation],
+    plan: &Plan,
+    mut non_expiring: Option<bool>,
+    say: &dyn Fn(String),
+) -> Result<Option<Timestamp>, LinkError> {
+    let token = |holder: usize, server: usize| SiteToken {
+        holder: (&hosts[holder], &sites[holder].name),
+        server: (&hosts[server], &sites[server].name),
+    };
     // A namespace proves who wrote a report, so nobody else may have created it.
     for (index, step) in &plan.steps {
         match step {
             Step::Apply(object) if object.namespace().is_none() => hosts[*index].check_available(object).await?,
+            Step::Token(at) if non_expiring.is_none() => {
+                non_expiring = token(*index, *at).is_non_expiring().await?.then_some(true);
+            }
             _ => {}
         }
     }
+    for (host, site) in hosts.iter().zip(sites) {
+        host.restore(&site.sites).await?;
+        if !site.is_server() {
+            note_unlinks(host, site, plan).await?;
+        }
+    }
+    let mut expiries = Vec::new();
     for (index, step) in &plan.steps {
         let (host, name) = (&hosts[*index], &sites[*index].name);
         match step {
@@ -34,31 +45,22 @@ pub async fn apply(hosts: &[Host], sites: &[Installation], plan: &Plan, say: &dy
                 host.delete(object).await?;
             }
             Step::Token(at) => {
-                let (server, system) = (&hosts[*at], host.namespace.as_str());
-                let objects = Objects { system, name: &sites[*at].name };
-                let stored = host.get(&objects.secret(name, &Token::placeholder())).await?;
-                if !accepts(server, &Objects { system, name }.account(), stored.as_ref()).await? {
-                    let token = request_token(&server.client, &inbox(name), ACCOUNT).await;
-                    host.apply(&objects.secret(name, &token.map_err(|error| server.in_context(error))?)).await?;
-                }
+                let expires = token(*index, *at).ensure(non_expiring == Some(true)).await?;
+                expiries.extend(expires.parse::<Timestamp>().ok());
             }
         }
     }
-    Ok(())
+    Ok(expiries.into_iter().min())
 }
 
-/// Whether a server accepts the token in a Secret as that of a ServiceAccount.
-async fn accepts(server: &Host, account: &Planned, secret: Option<&DynamicObject>) -> Result<bool, LinkError> {
-    let token = secret.and_then(|secret| BASE64.decode(secret.data["data"]["token"].as_str()?.as_bytes()).ok());
-    let Some(token) = token.filter(|token| !token.is_empty()) else { return Ok(false) };
-    let kind = resource("authentication.k8s.io/v1", "TokenReview");
-    let mut review = DynamicObject::new("", &kind).data(json!({"spec": {"token": String::from_utf8_lossy(&token)}}));
-    review.metadata.name = None;
-    let reviews = Api::<DynamicObject>::all_with(server.client.clone(), &kind);
-    let review = reviews.create(&PostParams::default(), &review).await.map_err(server.failed("review a token"))?;
-    // API servers cache authentications, so the token of a deleted account can still pass.
-    let (status, uid) = (&review.data["status"], server.get(account).await?.and_then(|found| found.metadata.uid));
-    Ok(status["authenticated"] == true && status["user"]["uid"].as_str() == uid.as_deref())
+/// Records at an agent that the plan removes servers. Unlike a server, it reads no report that would tell it.
+async fn note_unlinks(host: &Host, agent: &Installation, plan: &Plan) -> Result<(), LinkError> {
+    for (name, site) in agent.sites.iter().filter(|(name, _)| !plan.sites.contains_key(*name)) {
+        if let Some(own) = host.sites().await?.get(&agent.name) {
+            host.note_unlink(own, name, site.spec.epoch).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Describes each report that a server has not accepted yet, with the reasons that both ends give.

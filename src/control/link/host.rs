@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{
     Installation, LinkError, Site, SiteObjects,
-    objects::{OWNER_ANNOTATION, REPORT_COUNT},
+    objects::{OWNER_ANNOTATION, Objects, REPORT_COUNT},
     refuse,
 };
 use crate::{
@@ -102,6 +102,23 @@ impl Host {
         Ok(self.settings().await?.0)
     }
 
+    /// Reads the name of the installation's report.
+    pub async fn report_name(&self) -> Result<String, LinkError> {
+        Ok(self.settings().await?.1.lease)
+    }
+
+    /// Creates the deleted ones of these Sites again.
+    pub async fn restore(&self, sites: &SiteObjects) -> Result<(), LinkError> {
+        for (name, site) in sites.iter().filter(|(_, site)| site.is_deleted) {
+            // Under the link's own manager, its next apply would remove the record of unlinks.
+            let (object, params) =
+                (Objects { system: &self.namespace, name }.site(site), PatchParams::apply("mcdns-restore"));
+            let applied = self.site_api().patch(name, &params, &Patch::Apply(object.value())).await;
+            applied.map_err(self.failed(format!("restore {object}")))?;
+        }
+        Ok(())
+    }
+
     /// Reads the name and the settings of the installation, and the `ConfigMap` that holds them.
     async fn settings(&self) -> Result<(String, InstalledSite, DynamicObject), LinkError> {
         let Self { context, client, namespace } = self;
@@ -137,7 +154,7 @@ impl Host {
         self.patch_site(name, json!({"spec": {"coordinatorTerm": term}})).await
     }
 
-    /// Notes on this server's own Site that a link ends.
+    /// Notes on this host's own Site that a link ends.
     pub async fn note_unlink(&self, own: &Site, name: &str, epoch: u64) -> Result<(), LinkError> {
         let annotations = json!({(site::UNLINKED_ANNOTATION): own.unlinked_with(name, epoch)});
         self.patch_site(&own.metadata.name, json!({"metadata": {"annotations": annotations}})).await

@@ -3,8 +3,8 @@
 //! [`Host`] reads the installation in each cluster, [`plan()`] turns the installations into steps without any I/O, and
 //! [`apply()`] carries the steps out.
 //!
-//! * A site is linked once it has its own Site. That object is written last and deleted first, so repeating an
-//!   interrupted command completes it.
+//! * A site is linked once it has its own Site. That object is written last, so repeating an interrupted command
+//!   completes it. Deleting a Site ends no link; the annotation of [`Host::note_unlink`] does.
 //! * The rights that only a linked site needs come with the link, so an unlinked installation does not have them.
 //! * What an agent may report is never taken from the agent once the servers know it.
 
@@ -14,13 +14,14 @@ mod objects;
 mod plan;
 #[cfg(test)]
 mod tests;
+mod tokens;
 mod unlink;
 
 use std::collections::BTreeMap;
 
 use mcdns_api::{
     Metadata,
-    site::{Role, SiteSpec, SiteStatus},
+    site::{FIRST_SERVER_ANNOTATION, Role, SiteSpec, SiteStatus},
 };
 use serde::Deserialize;
 use thiserror::Error;
@@ -50,12 +51,20 @@ pub struct Site {
     pub spec: SiteSpec,
     /// `status`.
     pub status: SiteStatus,
+    /// The object was deleted without an unlink, and is known from the host's report.
+    #[serde(skip)]
+    pub is_deleted: bool,
 }
 
 impl Site {
     /// Whether the site is a server.
     pub fn is_server(&self) -> bool {
         self.spec.role == Role::Server
+    }
+
+    /// Whether the site is the first server.
+    pub fn is_first(&self) -> bool {
+        self.metadata.annotations.get(FIRST_SERVER_ANNOTATION).is_some_and(|value| value == "true")
     }
 
     /// Whether a report of the current link has been accepted.

@@ -54,6 +54,14 @@ impl Objects<'_> {
         secret
     }
 
+    /// The Secret at another server into which Kubernetes writes the site's non-expiring token.
+    pub(super) fn token_source(self) -> Planned {
+        let fields = json!({"type": "kubernetes.io/service-account-token"});
+        let mut secret = self.object("v1", "Secret", Some(&inbox(self.name)), "mcdns-token", fields);
+        secret.0["metadata"]["annotations"]["kubernetes.io/service-account.name"] = ACCOUNT.into();
+        secret
+    }
+
     /// The site's identity at another server.
     pub(super) fn account(self) -> Planned {
         self.object("v1", "ServiceAccount", Some(&inbox(self.name)), ACCOUNT, json!({}))

@@ -1,6 +1,6 @@
 //! Decides what a link writes, and in which order.
 
-use mcdns_api::site::{ReportReference, Role, SecretReference, SiteSpec, inbox};
+use mcdns_api::site::{FIRST_SERVER_ANNOTATION, ReportReference, Role, SecretReference, SiteSpec, inbox};
 
 use super::{
     CONTEXT_ANNOTATION, IDENTITY_ANNOTATION, LinkError, Site, SiteObjects, has_unlinked,
@@ -211,17 +211,20 @@ fn wanted_sites(
     let earlier = earlier.flat_map(|site| site.unlinked().map(|(_, epoch)| epoch).chain([site.spec.epoch]));
     let mut next_epoch = earlier.map(|epoch| epoch.saturating_add(1)).fold(now, u64::max);
     let has_coordinator = known.values().any(|site| site.spec.coordinator_term > 0);
-    if !has_coordinator && all.iter().all(|site| !site.is_server() || site.joins) {
-        let help = "also name the server that they join, or upgrade one of them with --set site.join=false";
-        return refuse("all servers were installed with site.join, so none is the coordinator", help);
-    }
+    let servers = || all.iter().filter(|site| site.is_server());
+    // Existing name server names stay, so only the first link chooses by the order of the contexts.
+    let first = servers()
+        .find(|site| known.get(&site.name).is_some_and(Site::is_first))
+        .or_else(|| servers().find(|site| !site.joins))
+        .or_else(|| servers().next().filter(|_| !has_coordinator));
+    let is_first = |site: &Installation| first.is_some_and(|first| first.name == site.name);
     let mut sites = known.clone();
     for site in sites.values_mut() {
         site.metadata.annotations.retain(|key, _| key == IDENTITY_ANNOTATION || key == CONTEXT_ANNOTATION);
     }
     // A joining server waits for the sites with lower epochs, which must include the one that it joins.
     let mut ordered: Vec<_> = all.iter().collect();
-    ordered.sort_by_key(|site| (!site.is_server(), site.joins));
+    ordered.sort_by_key(|site| (!site.is_server(), !is_first(site)));
     for installation in ordered {
         let name = &installation.name;
         let site = sites.entry(name.clone()).or_default();
@@ -229,6 +232,9 @@ fn wanted_sites(
             site.metadata.annotations.insert(CONTEXT_ANNOTATION.to_owned(), installation.context.clone());
         }
         site.metadata.annotations.insert(IDENTITY_ANNOTATION.to_owned(), installation.identity.clone());
+        if is_first(installation) {
+            site.metadata.annotations.insert(FIRST_SERVER_ANNOTATION.to_owned(), "true".to_owned());
+        }
         let old = std::mem::take(&mut site.spec);
         let spec = &mut site.spec;
         (spec.role, spec.namespace, spec.epoch) = (installation.role(), inbox(name), old.epoch);
@@ -238,7 +244,7 @@ fn wanted_sites(
             next_epoch += 1;
         }
         if installation.is_server() {
-            spec.coordinator_term = old.coordinator_term.max(u64::from(!has_coordinator && !installation.joins));
+            spec.coordinator_term = old.coordinator_term.max(u64::from(!has_coordinator && is_first(installation)));
             spec.report_ref = Some(ReportReference { name: installation.lease.clone(), namespace: system.to_owned() });
             continue;
         }
@@ -258,7 +264,7 @@ fn with_connection(name: &str, site: &Site, endpoint: &MemberEndpoint, existing:
     let mut site = site.clone();
     let is_edited =
         |old: &&Site| old.identity() == site.identity() && old.linked_url() != Some(old.spec.api_endpoint.as_str());
-    let (url, connection) = match existing.filter(is_edited) {
+    let (url, connection) = match existing.filter(|old| !old.spec.api_endpoint.is_empty()).filter(is_edited) {
         Some(old) => (old.linked_url().unwrap_or(&endpoint.url), old.spec.clone()),
         None => (
             endpoint.url.as_str(),

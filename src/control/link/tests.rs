@@ -88,6 +88,35 @@ fn repeating_an_interrupted_link_completes_it() {
     check_interruptions(&installed(), |sites| assert_eq!(sites["factory"].spec.clusters, ["factory"]));
 }
 
+fn first_servers(sites: &SiteObjects) -> Vec<&str> {
+    sites.iter().filter(|(_, site)| site.is_first()).map(|(name, _)| &**name).collect()
+}
+
+#[test]
+fn the_first_context_of_the_first_link_stays_the_first_server() {
+    let ohio = Installation { joins: true, ..server("ohio") };
+    let mut all = vec![ohio.clone(), server("berlin"), agent("factory")];
+    check_interruptions(&all, |sites| assert_eq!(first_servers(sites), ["ohio"]));
+    link(&mut all, &LinkOptions::default());
+    all.swap(0, 1);
+    all[0].sites.get_mut("berlin").unwrap().spec.coordinator_term = 2;
+    all[1] = Installation { identity: "rebuilt".to_owned(), ..ohio };
+    link(&mut all, &LinkOptions { replace: true, ..LinkOptions::default() });
+    assert!(all.iter().all(|host| first_servers(&host.sites) == ["ohio"]));
+}
+
+#[test]
+fn a_link_of_an_older_release_keeps_its_name_servers() {
+    for (joins, expected) in [(false, &["ohio"][..]), (true, &[])] {
+        let mut all = linked();
+        for site in all.iter_mut().flat_map(|host| host.sites.values_mut()) {
+            site.metadata.annotations.remove(FIRST_SERVER_ANNOTATION);
+        }
+        all[1].joins = joins;
+        assert_eq!(first_servers(&link(&mut all, &LinkOptions::default()).sites), expected);
+    }
+}
+
 #[test]
 fn repeating_a_link_later_and_with_other_contexts_changes_nothing() {
     let mut all = installed();
@@ -188,7 +217,6 @@ fn links_that_would_split_or_confuse_sites_are_refused() {
     let [tokyo, ohio, factory] = <[_; 3]>::try_from(linked()).unwrap();
     assert_refused(&[server("ohio")], "two sites");
     assert_refused(&[server("ohio"), server("ohio")], "both have the site ohio");
-    assert_refused(&[server("tokyo"), server("paris")], "none is the coordinator");
     assert_refused(&[server("ohio"), Installation { joins: false, ..server("paris") }], "site.join=true");
     assert_refused(&[server("ohio"), Installation { clusters: Vec::new(), ..agent("edge") }], "--clusters");
     assert_refused(&[ohio.clone(), server("paris")], "tokyo is not named");

@@ -25,9 +25,9 @@ impl Site {
 }
 
 /// Whether the server with these Sites has ended a link. A missing Site alone may be due to a restore, and the annotation
-/// alone to an interrupted command.
+/// alone to an interrupted command, unless it is on the Site that it names.
 pub fn has_unlinked(sites: &SiteObjects, name: &str, epoch: u64) -> bool {
-    sites.get(name).is_none_or(|site| site.spec.epoch != epoch)
+    sites.get(name).is_none_or(|site| site.spec.epoch != epoch || site.unlinked().any(|one| one == (name, epoch)))
         && sites.values().flat_map(Site::unlinked).any(|(other, last)| other == name && epoch <= last)
 }
 

@@ -54,6 +54,7 @@ impl Engine {
     pub(crate) fn copy_for_simulation(&self, records: Option<&BTreeSet<RecordId>>) -> Self {
         let traffic = self.traffic.copy_for_simulation(&self.facts);
         let mut copy = Self::from_parts(self.facts.copy_for_simulation(records), traffic);
+        copy.guard = self.guard.copy_for_simulation();
         copy.layers.set_views(self.views().to_vec());
         copy
     }

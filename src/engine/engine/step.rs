@@ -35,8 +35,9 @@ impl Engine {
     pub fn apply(&mut self, observations: &[Observation], report: &InventoryReport, now: Option<Timestamp>) -> Update {
         let is_set_back = self.set_clock(now);
         let is_first = !std::mem::replace(&mut self.started, true);
-        let mut accepted = self.guard.filter(observations, report, &self.facts, &self.layers);
+        let mut accepted = self.guard.filter(observations, report, &self.facts, self.layers.previous_names());
         let (mut touched, events) = self.store(&mut accepted);
+        let domains_changed = self.review_domains(&touched);
         // The first objects come in bulk, from a directory or the saved state.
         if is_first {
             self.facts.repack();
@@ -53,9 +54,7 @@ impl Engine {
             || touched.iter().any(|touched| matches!(touched, Touched::Cluster(_)));
         let (clusters, levels_changed) =
             if is_first || clusters_touched { self.facts.refresh_clusters() } else { (Vec::new(), false) };
-        let zones_changed = self.facts.review_cluster_set(&clusters)
-            || levels_changed
-            || touched.iter().any(|touched| matches!(touched, Touched::Domain(_)));
+        let zones_changed = self.facts.review_cluster_set(&clusters) || levels_changed || domains_changed;
 
         let update = if is_first || zones_changed {
             self.rebuild();
@@ -109,6 +108,16 @@ impl Engine {
         });
         let derived = self.facts.run_adapters(&mut touched);
         (touched, events.finish(derived, accepted, &self.facts))
+    }
+
+    /// Lets the guard hold or release earlier versions of Domains. Returns whether any version has changed.
+    fn review_domains(&mut self, touched: &BTreeSet<Touched>) -> bool {
+        let is_touched = touched.iter().any(|touched| matches!(touched, Touched::Domain(_)));
+        let Some(held) = self.guard.review_edits(&self.facts, self.layers.previous_names(), is_touched) else {
+            return is_touched;
+        };
+        self.facts.set_held_domains(held);
+        true
     }
 
     /// Drops the local cordons of the clusters that the host reports now, unless their deletion is held. Returns

@@ -15,7 +15,7 @@ use super::Facts;
 use crate::{
     adapters::Discovery,
     options::Options,
-    store::{Model, Touched},
+    store::{DomainVersion, Model, Touched},
 };
 
 impl Facts {
@@ -83,6 +83,10 @@ impl Facts {
     /// Marks items for recomputation in the next step.
     pub(crate) fn stage(&mut self, touched: impl IntoIterator<Item = Touched>) {
         self.staged.extend(touched);
+    }
+
+    pub(crate) fn set_held_domains(&mut self, versions: Vec<DomainVersion>) {
+        self.model.held_domains = versions;
     }
 
     /// Frees the unused capacity of the large indexes.

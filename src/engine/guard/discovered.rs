@@ -80,9 +80,11 @@ impl<'a> DraftModel<'a> {
     ) -> impl Iterator<Item = (&'a RecordId, &'a Discovered)> {
         self.model.discovered.iter().filter(move |(_, discovered)| {
             let clusters = discovered.clusters.iter().filter(|(cluster, _)| only.is_none_or(|only| only == *cluster));
-            clusters
-                .flat_map(|(_, exports)| exports)
-                .any(|export| self.exists(&export.key) || self.discovery.is_remote(&export.key))
+            clusters.flat_map(|(_, exports)| exports).any(|export| {
+                self.exists(&export.key)
+                    || self.discovery.is_remote(&export.key)
+                    || self.discovery.is_substituted(&export.key)
+            })
         })
     }
 

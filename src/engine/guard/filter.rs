@@ -8,7 +8,7 @@ use std::{
 use mcdns_model::{ClusterName, InventoryReport, ObjectKey, Observation, Resource, ResourceKind, Scope, Timestamp};
 
 use super::{
-    Guard, Hold, HoldReason, Holds, ObjectGroup, UnusedObjects, cluster_key, group_of,
+    Guard, Hold, HoldReason, Holds, ObjectGroup, PreviousNames, cluster_key, group_of,
     rule::{Deletion, DraftModel},
     series::DeletionSeries,
     status_kind,
@@ -25,10 +25,10 @@ impl Guard {
         batch: &[Observation],
         report: &InventoryReport,
         facts: &Facts,
-        unused: &dyn UnusedObjects,
+        previous: &dyn PreviousNames,
     ) -> Vec<Observation> {
         let (holds, now) = (&mut self.holds, facts.now());
-        let mut draft = DraftModel::new(facts, unused, &mut self.counts);
+        let mut draft = DraftModel::new(facts, previous, &mut self.counts);
         let is_due = holds.next_deadline().is_some_and(|due| now.is_none_or(|now| due <= now));
         holds.unwatched.extend(report.unwatched.iter().cloned());
         for restored in batch.iter().filter_map(Observation::restored) {
@@ -165,7 +165,10 @@ impl Holds {
             let holds = self.held.range((scope.clone(), ResourceKind::Domain)..);
             holds.take_while(|(group, _)| group.0 == scope).any(|(_, hold)| hold.checksum == *checksum)
         });
-        if is_named || self.restores.has_checksum(checksum) {
+        if is_named
+            || self.versions.iter().any(|held| held.checksum == *checksum)
+            || self.restores.has_checksum(checksum)
+        {
             self.released.insert(checksum.clone());
         }
     }

@@ -14,6 +14,7 @@
 //! |---|---|
 //! | `rule.rs` | which objects count, and whether a deletion is held |
 //! | `discovered.rs` | the same for objects that are read for discovery |
+//! | `edits.rs` | edits of Domains that would remove most of their names |
 //! | `series.rs` | which deletions in the host count as one |
 //! | `filter.rs` | applies those rules to a batch of observations |
 //! | `attached.rs` | policies and drains, which stay with what they refer to |
@@ -26,6 +27,7 @@
 
 mod attached;
 mod discovered;
+mod edits;
 mod filter;
 mod originals;
 mod replicas;
@@ -43,16 +45,17 @@ use std::{
 
 use mcdns_model::{
     ClusterName, EndpointFamily, EndpointId, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
-    hold::object_checksums,
+    hold::{Threshold, object_checksums},
 };
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::replicas::HeldRecords;
 use self::{
-    originals::RestoredObjects, replicas::SharedHold, restore::Restores, series::DeletionSeries, stored::StoredHolds,
+    edits::HeldVersion, originals::RestoredObjects, replicas::SharedHold, restore::Restores, series::DeletionSeries,
+    stored::StoredHolds,
 };
 pub use self::{replicas::SharedHolds, report::HoldSummary, rule::DeletionGuard};
-use crate::facts::Facts;
+use crate::{facts::Facts, store::DomainVersion};
 
 /// Annotation that releases a hold.
 pub const RELEASE_ANNOTATION: &str = "mcdns.io/release";
@@ -70,6 +73,8 @@ type GroupCounts = BTreeMap<ObjectGroup, usize>;
 pub(crate) struct Guard {
     holds: Holds,
     counts: GroupCounts,
+    /// The valid Domains after the previous step, by name.
+    domains: BTreeMap<Arc<str>, DomainVersion>,
 }
 
 /// Read access to the deletion guard.
@@ -80,17 +85,42 @@ pub struct GuardReader<'a> {
     facts: &'a Facts,
 }
 
-/// Tells the guard which objects gave no names in the previous step. Deleting those does not count towards a hold.
-pub(crate) trait UnusedObjects {
+/// Tells the guard which names the previous step had. Objects without names do not count towards a hold.
+pub(crate) trait PreviousNames {
     /// Whether a record exists and claims no name.
     fn has_no_claims(&self, record: &RecordId) -> bool;
     /// Whether a DNSEndpoint exists and none of its entries was admitted.
     fn has_no_names(&self, endpoint: &EndpointId) -> bool;
+    /// Counts the names that a Domain has in the version `old`, and those of them that it lacks in `new`.
+    fn lost_by_edit(&self, old: &DomainVersion, new: &DomainVersion, facts: &Facts) -> NameLoss;
+}
+
+/// How many of a Domain's names a change would remove.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct NameLoss {
+    lost: usize,
+    total: usize,
+}
+
+impl NameLoss {
+    pub(crate) fn add(&mut self, is_lost: bool) {
+        self.lost += usize::from(is_lost);
+        self.total += 1;
+    }
+
+    fn is_most(self, threshold: Threshold) -> bool {
+        threshold.is_enabled() && self.lost > 0 && threshold.is_most(self.lost, self.total)
+    }
 }
 
 impl Guard {
     pub(crate) fn read<'a>(&'a self, facts: &'a Facts) -> GuardReader<'a> {
         GuardReader { holds: &self.holds, counts: &self.counts, facts }
+    }
+
+    /// Copies the held versions of Domains. All other held objects are part of the facts.
+    pub(crate) fn copy_for_simulation(&self) -> Self {
+        Self { holds: Holds { versions: self.holds.versions.clone(), ..Holds::default() }, ..Self::default() }
     }
 
     /// Notes that a hold in the report of another site has begun, changed or ended.
@@ -178,6 +208,8 @@ impl GuardReader<'_> {
 #[serde(from = "StoredHolds", into = "StoredHolds")]
 pub struct Holds {
     held: BTreeMap<ObjectGroup, Hold>,
+    /// Earlier versions of edited Domains, oldest first.
+    versions: Vec<HeldVersion>,
     released: BTreeSet<String>,
     /// Clusters that are no longer watched and whose KubeFedCluster is settling or held.
     unwatched: BTreeSet<ClusterName>,
@@ -246,11 +278,12 @@ impl Holds {
 
     /// Copies the part that is saved across a restart.
     fn persistent_part(&self) -> Self {
-        let Self { held, released, unwatched, restores, transient: _ } = self;
+        let Self { held, versions, released, unwatched, restores, transient: _ } = self;
         let clusters = held.get(&(Scope::Host, ResourceKind::Cluster)).into_iter().flat_map(|hold| &*hold.keys);
         let unwatched = clusters.filter_map(|key| unwatched.get(&key.name)).cloned().collect();
         Self {
             held: held.clone(),
+            versions: versions.clone(),
             released: released.clone(),
             unwatched,
             restores: restores.clone(),
@@ -352,7 +385,8 @@ mod tests {
     fn a_step_that_leaves_a_hold_unchanged_does_not_copy_its_keys() {
         let (mut guard, mut facts) = (Guard::default(), Facts::new(Options::default()));
         let mut step = |batch: Vec<Observation>| {
-            let mut accepted = guard.filter(&batch, &InventoryReport::default(), &facts, &Layers::default());
+            let mut accepted =
+                guard.filter(&batch, &InventoryReport::default(), &facts, Layers::default().previous_names());
             facts.store(&mut accepted, |_, _| {});
             guard.memory().held.into_values().next().map(|hold| hold.keys)
         };

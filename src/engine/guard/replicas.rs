@@ -16,8 +16,8 @@ use mcdns_model::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Guard, GuardReader, HoldReason, Holds, ObjectGroup, attached::owners, cluster_key, discovered::is_used, group_of,
-    originals::OriginalValues, rule::DraftModel, status_kind,
+    Guard, GuardReader, HoldReason, Holds, ObjectGroup, attached::owners, cluster_key, discovered::is_used,
+    edits::HeldVersion, group_of, originals::OriginalValues, rule::DraftModel, status_kind,
 };
 use crate::{adapters::Discovery, store::Model};
 
@@ -36,6 +36,8 @@ pub struct SharedHolds {
     released: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "OriginalValues::is_empty")]
     originals: OriginalValues,
+    #[serde(default, rename = "domainVersions", skip_serializing_if = "Vec::is_empty")]
+    versions: Vec<HeldVersion>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,19 +63,21 @@ impl SharedHold {
 impl SharedHolds {
     /// The checksums of the holds.
     pub fn checksums(&self) -> impl Iterator<Item = &str> {
-        self.holds.iter().map(|hold| &*hold.checksum)
+        self.holds.iter().map(|hold| &*hold.checksum).chain(self.versions.iter().map(|held| &*held.checksum))
     }
 
     /// One line for each hold: checksum, number, kind and cluster.
     pub fn lines(&self) -> impl Iterator<Item = String> {
-        self.holds.iter().map(|hold @ SharedHold { group: (scope, _), checksum, objects, .. }| {
+        let edits = self.versions.iter().map(|held| format!("{} 1 edited Domain of the host", held.checksum));
+        let deletions = self.holds.iter().map(|hold @ SharedHold { group: (scope, _), checksum, objects, .. }| {
             format!(
                 "{checksum} {} {} {}",
                 objects.len(),
                 hold.full_group().1.as_str(),
                 super::report::describe_scope(scope)
             )
-        })
+        });
+        deletions.chain(edits)
     }
 
     /// Keeps only the objects that a server needs, depending on whether it watches members or only the host.
@@ -94,6 +98,12 @@ impl SharedHolds {
     #[must_use]
     pub fn merged(mut self, other: Self, wanted: impl Fn(&str) -> bool) -> Self {
         self.released.extend(other.released);
+        for held in other.versions.into_iter().filter(|held| wanted(&held.checksum)) {
+            if !self.versions.contains(&held) {
+                self.versions.push(held);
+            }
+        }
+        self.versions.retain(|held| !self.released.contains(&held.checksum));
         let added = other.holds.into_iter().filter(|hold| hold.until.is_none() && wanted(&hold.checksum));
         let holds = self.holds.into_iter().chain(added).filter(|hold| !self.released.contains(&hold.checksum));
         let by_group: BTreeMap<_, _> = holds.map(|hold| (hold.full_group(), hold)).collect();
@@ -107,6 +117,7 @@ impl Guard {
     pub(crate) fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
         self.holds.released.extend(shared.released);
         self.holds.transient.incoming = shared.holds;
+        self.holds.adopt_versions(shared.versions);
         self.holds.transient.restored.adopt(shared.originals);
     }
 }
@@ -145,7 +156,13 @@ impl GuardReader<'_> {
                 SharedHold { group, checksum, reason: hold.reason, until: hold.until, objects, carried, attached };
             (!shared.objects.is_empty()).then_some(shared)
         });
-        SharedHolds { holds: holds.collect(), released: self.holds.released.clone(), originals: self.originals(ranked) }
+        let versions = self.holds.versions.iter().filter(|held| !is_from_file(&held.key(namespace))).cloned().collect();
+        SharedHolds {
+            holds: holds.collect(),
+            versions,
+            released: self.holds.released.clone(),
+            originals: self.originals(ranked),
+        }
     }
 
     /// The discovered objects of members that are held, or that a name relies on.

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::{GuardReader, Hold, HoldReason, Holds, ObjectGroup, RELEASE_ANNOTATION, cluster_key, group_of};
 use crate::{
     condition::RecordCondition,
-    store::{Model, ViewedModel},
+    store::{DomainVersion, Model, ViewedModel},
 };
 
 /// One hold of any kind.
@@ -42,7 +42,10 @@ impl<'a> GuardReader<'a> {
         let holds = holds.map(|(group, hold)| HoldSummary::new("objects", &hold.checksum, message(group, hold)));
         let remote = self.facts.model().reported.remote.holds.iter();
         let remote = remote.map(|hold| HoldSummary::new("objects", &hold.checksum, hold.message.clone()));
-        holds.chain(remote).chain(self.holds.restores.summaries()).collect()
+        let namespace = &self.facts.options().system_namespace;
+        let edits =
+            self.holds.versions.iter().map(|held| HoldSummary::new("objects", &held.checksum, held.message(namespace)));
+        holds.chain(edits).chain(remote).chain(self.holds.restores.summaries()).collect()
     }
 
     /// The objects of each of [`GuardReader::holds`], by checksum.
@@ -72,7 +75,7 @@ impl<'a> GuardReader<'a> {
                     .collect(),
             };
             for cluster in clusters {
-                let help = help(hold, Some(&cluster_key(cluster, namespace)), model);
+                let help = help(&hold.checksum, Some(&cluster_key(cluster, namespace)), model);
                 texts.entry(cluster).or_default().push(format!("{}; {help}", message(group, hold)));
             }
         }
@@ -94,7 +97,7 @@ impl<'a> GuardReader<'a> {
         self.conditions_of(&keys)
     }
 
-    /// Conditions for the deleted Domains and DNSEndpoints that the answers at a name rely on.
+    /// Conditions for the held Domains and DNSEndpoints that the answers at a name rely on.
     pub(crate) fn held_conditions_at(&self, name: &OwnerName) -> Vec<RecordCondition> {
         let relies_on = |key: &&ObjectKey| match self.facts.model().host_object(key).map(|object| &object.resource) {
             Some(Resource::Domain(fact)) => OwnerName::parse(&fact.domain).is_ok_and(|apex| name.is_at_or_below(&apex)),
@@ -103,7 +106,18 @@ impl<'a> GuardReader<'a> {
             }
             _ => false,
         };
-        self.conditions_of(self.holds.of_host().filter(relies_on))
+        let mut conditions = self.conditions_of(self.holds.of_host().filter(relies_on));
+        conditions.extend(self.describe_edits(|version| name.is_at_or_below(&version.zone)).map(condition));
+        conditions
+    }
+
+    /// Describes some held edits of Domains, each with the way to release it.
+    fn describe_edits(&self, is_wanted: impl Fn(&DomainVersion) -> bool) -> impl Iterator<Item = String> {
+        let (model, namespace) = (self.facts.model(), &self.facts.options().system_namespace);
+        let wanted = self.holds.versions.iter().filter(move |held| is_wanted(&held.version));
+        wanted.map(|held| {
+            format!("{}; {}", held.message(namespace), help(&held.checksum, Some(&held.key(namespace)), model))
+        })
     }
 
     /// One condition for each hold with any of these objects, and for each that is settling.
@@ -113,7 +127,7 @@ impl<'a> GuardReader<'a> {
         for key in keys {
             let found = match holds.hold_of(key) {
                 Some(hold) if hold.reason != HoldReason::Carried => {
-                    let help = help(hold, holds.annotated(&key.scope, namespace, model).as_ref(), model);
+                    let help = help(&hold.checksum, holds.annotated(&key.scope, namespace, model).as_ref(), model);
                     condition(format!("{}; {help}", message(&group_of(key), hold)))
                 }
                 None if holds.is_settling(key) => {
@@ -135,20 +149,27 @@ impl<'a> GuardReader<'a> {
         let holds = self.holds.releasable(system_namespace).map(move |(group, hold)| {
             let annotated = self.holds.annotated(&group.0, system_namespace, model);
             let finding = Diagnostic::new(check::Reason::DeletionHeld, message(group, hold));
-            let finding = finding.help(help(hold, annotated.as_ref(), model));
+            let finding = finding.help(help(&hold.checksum, annotated.as_ref(), model));
             match annotated.filter(|_| group.0 != Scope::Host) {
                 Some(cluster) => finding.with_subject(model.cluster_subject(cluster)),
                 None => finding,
             }
         });
-        holds.chain(self.holds.restores.findings())
+        let edits = self.holds.versions.iter().map(|held| {
+            let finding = Diagnostic::new(check::Reason::DeletionHeld, held.message(system_namespace));
+            finding.help(help(&held.checksum, Some(&held.key(system_namespace)), model))
+        });
+        holds.chain(edits).chain(self.holds.restores.findings())
     }
 
     /// Condition `Held` of a Domain in the system namespace, if anything is held in the host.
     pub(crate) fn domain_condition(&self, domain: &ObjectKey) -> Option<RecordCondition> {
         let in_host = self.holds.releasable(&domain.namespace).take_while(|((scope, _), _)| *scope == Scope::Host);
         let texts: Vec<String> = in_host
-            .map(|(group, hold)| format!("{}; {}", message(group, hold), help(hold, Some(domain), self.facts.model())))
+            .map(|(group, hold)| {
+                format!("{}; {}", message(group, hold), help(&hold.checksum, Some(domain), self.facts.model()))
+            })
+            .chain(self.describe_edits(|version| version.domain == domain.name))
             .collect();
         (!texts.is_empty()).then(|| condition(texts.join(". ")))
     }
@@ -198,8 +219,7 @@ fn message(group: &ObjectGroup, hold: &Hold) -> String {
 }
 
 /// How to release a hold: by annotating this object, if there is one, or by command.
-fn help(hold: &Hold, annotated: Option<&ObjectKey>, model: &Model) -> String {
-    let checksum = &hold.checksum;
+fn help(checksum: &str, annotated: Option<&ObjectKey>, model: &Model) -> String {
     // A cluster of another inventory has no KubeFedCluster to annotate.
     let can_annotate = |key: &&ObjectKey| {
         let fact = model.host_object(key).map(|object| &object.resource);

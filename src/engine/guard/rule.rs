@@ -9,7 +9,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{Object, ObjectKey, Observation, RecordId, Resource, ResourceKind, Scope, hold::Threshold};
 
-use super::{ENDPOINTS, GroupCounts, HoldReason, ObjectGroup, UnusedObjects, group_of};
+use super::{ENDPOINTS, GroupCounts, HoldReason, NameLoss, ObjectGroup, PreviousNames, group_of};
 use crate::{adapters::Discovery, facts::Facts, store::Model};
 
 /// The thresholds of the deletion guard.
@@ -58,7 +58,7 @@ pub(super) struct DraftModel<'a> {
     pub(super) accepted: Vec<Observation>,
     /// Clusters, including the host, that have lost an object.
     pub(super) shrunk: BTreeSet<Scope>,
-    unused: &'a dyn UnusedObjects,
+    previous: &'a dyn PreviousNames,
     counts: &'a mut GroupCounts,
     /// Accepted changes in the host, and creations and deletions in members.
     changed: BTreeMap<ObjectKey, Option<Arc<Object>>>,
@@ -83,20 +83,18 @@ impl Deletion<'_> {
 
 /// What depends on deleted Domains.
 struct DomainLoss {
-    /// Objects that would lose names.
-    affected: usize,
-    /// Objects that have names in any Domain.
-    total: usize,
+    /// The objects with names in each of them, by Domain. A Domain without any is missing.
+    by_domain: BTreeMap<Arc<str>, NameLoss>,
     /// No valid Domain would remain.
     is_last: bool,
 }
 
 impl<'a> DraftModel<'a> {
-    pub(super) fn new(facts: &'a Facts, unused: &'a dyn UnusedObjects, counts: &'a mut GroupCounts) -> Self {
+    pub(super) fn new(facts: &'a Facts, previous: &'a dyn PreviousNames, counts: &'a mut GroupCounts) -> Self {
         let (model, discovery, system_namespace) =
             (facts.model(), facts.discovery(), &facts.options().system_namespace);
         let (accepted, shrunk, changed) = Default::default();
-        Self { model, discovery, system_namespace, accepted, shrunk, unused, counts, changed }
+        Self { model, discovery, system_namespace, accepted, shrunk, previous, counts, changed }
     }
 
     pub(super) fn exists(&self, key: &ObjectKey) -> bool {
@@ -154,7 +152,11 @@ impl<'a> DraftModel<'a> {
         if group.1.is_discovered() {
             return guard.is_many(self.discovery.most_users() + removed);
         }
-        guard.is_many(self.count_of(group) + removed) || self.has_many_dependants(guard, group)
+        group.1 == ResourceKind::Domain
+            && guard.threshold().is_enabled()
+            && !self.domain_loss(|_| true).by_domain.is_empty()
+            || guard.is_many(self.count_of(group) + removed)
+            || self.has_many_dependants(guard, group)
     }
 
     /// Returns why a deletion is held, if it is.
@@ -175,16 +177,13 @@ impl<'a> DraftModel<'a> {
                 return Some(HoldReason::Many);
             }
         }
-        let is_needed = self.has_many_dependants(guard, deletion.group)
-            && match kind {
-                ResourceKind::Domain => {
-                    let loss = self.domain_loss(|key| deletion.contains(key));
-                    loss.is_last || guard.is_many(loss.affected) && guard.is_most(loss.affected, loss.total)
-                }
-                // One Node is enough to locate a cluster.
-                ResourceKind::Node => deleted >= total,
-                _ => guard.is_most(deleted, total),
-            };
+        let is_needed = match kind {
+            ResourceKind::Domain => self.is_large_loss(guard, &self.domain_loss(|key| deletion.contains(key))),
+            _ if !self.has_many_dependants(guard, deletion.group) => false,
+            // One Node is enough to locate a cluster.
+            ResourceKind::Node => deleted >= total,
+            _ => guard.is_most(deleted, total),
+        };
         is_needed.then_some(HoldReason::Needed)
     }
 
@@ -193,11 +192,20 @@ impl<'a> DraftModel<'a> {
         if group.1.is_discovered() {
             return guard.is_many(self.affected(group, &held.iter().collect()));
         }
-        self.has_many_dependants(guard, group)
-            && (group.1 != ResourceKind::Domain || {
-                let loss = self.domain_loss(|key| held.contains(key));
-                loss.is_last || guard.is_many(loss.affected)
-            })
+        if group.1 != ResourceKind::Domain {
+            return self.has_many_dependants(guard, group);
+        }
+        let loss = self.domain_loss(|key| held.contains(key));
+        // Without any known dependant, the hold ends only if one has just gone. Otherwise they may not have been read.
+        let gives_names =
+            |key| RecordId::of(key).is_some() || key.endpoint().is_some() || self.discovery.gives_names(key);
+        let has_lost_dependant = || self.changed.iter().any(|(key, object)| object.is_none() && gives_names(key));
+        self.is_large_loss(guard, &loss) || loss.by_domain.is_empty() && !has_lost_dependant()
+    }
+
+    fn is_large_loss(&self, guard: &DeletionGuard, loss: &DomainLoss) -> bool {
+        loss.by_domain.values().any(|loss| loss.is_most(guard.threshold()))
+            || loss.is_last && self.has_many_dependants(guard, &(Scope::Host, ResourceKind::Domain))
     }
 
     /// Whether many objects lose their names if the whole group is deleted.
@@ -237,33 +245,40 @@ impl<'a> DraftModel<'a> {
     }
 
     fn domain_loss(&self, is_deleted: impl Fn(&ObjectKey) -> bool) -> DomainLoss {
-        // For each Domain name and each apex: true if it is lost.
-        let (mut names, mut apexes) = (BTreeMap::new(), BTreeMap::new());
+        // Whether each Domain is deleted, and the Domains of each zone.
+        let (mut deleted, mut zones) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
         for (key, object) in self.in_use(ResourceKind::Domain) {
-            let is_lost = is_deleted(&key);
-            *apexes.entry(apex_of(object)).or_insert(true) &= is_lost;
-            names.insert(key.name, is_lost);
+            let held = self.model.held_domains.iter().filter(|version| version.domain == key.name);
+            for apex in held.map(|version| version.zone.clone()).chain(apex_of(object)) {
+                zones.entry(apex).or_default().push(key.name.clone());
+            }
+            deleted.insert(key.name.clone(), is_deleted(&key));
         }
-        let loses = |name: &str| {
-            let above = std::iter::successors(name.parse().ok(), OwnerName::parent);
-            above.filter_map(|apex| apexes.get(&Some(apex)).copied()).reduce(|one, other| one && other)
+        // These return whether a name would be lost, and the deleted Domain that it belongs to.
+        let of_service = |domain: &Arc<str>| (*deleted.get(domain)?).then(|| (true, domain.clone()));
+        let of_host = |name: &str| {
+            let mut above = std::iter::successors(name.parse().ok(), OwnerName::parent)
+                .filter_map(|apex| zones.get(&apex))
+                .peekable();
+            let domain = above.peek()?.iter().find(|domain| deleted[*domain])?.clone();
+            Some((above.flatten().all(|domain| deleted[domain]), domain))
         };
-        let mut loss = DomainLoss { affected: 0, total: 0, is_last: names.values().all(|is_lost| *is_lost) };
         let kinds = [ResourceKind::ServiceRecord, ResourceKind::IngressRecord, ENDPOINTS];
-        let objects = kinds.into_iter().flat_map(|kind| self.in_use(kind)).map(|(_, object)| match &object.resource {
-            Resource::ServiceRecord(record) => names.get(&record.domain_ref).copied(),
-            Resource::IngressRecord(record) => record.hosts.iter().filter_map(|host| loses(host)).max(),
-            Resource::DnsEndpoint(rrsets) => rrsets.iter().filter_map(|entry| loses(&entry.rrset.owner)).max(),
-            _ => None,
-        });
-        let discovered = self.discovered(None).filter(|(key, _)| !self.unused.has_no_claims(key));
+        let objects =
+            kinds.into_iter().flat_map(|kind| self.in_use(kind)).filter_map(|(_, object)| match &object.resource {
+                Resource::ServiceRecord(record) => of_service(&record.domain_ref),
+                Resource::IngressRecord(record) => record.hosts.iter().filter_map(|host| of_host(host)).max(),
+                Resource::DnsEndpoint(rrsets) => rrsets.iter().filter_map(|entry| of_host(&entry.rrset.owner)).max(),
+                _ => None,
+            });
+        let discovered = self.discovered(None).filter(|(key, _)| !self.previous.has_no_claims(key));
         let discovered =
-            discovered.map(|(_, one)| one.host.as_deref().map_or_else(|| names.get(&one.domain).copied(), loses));
-        for is_affected in objects.chain(discovered) {
-            loss.total += usize::from(is_affected.is_some());
-            loss.affected += usize::from(is_affected == Some(true));
+            discovered.filter_map(|(_, one)| one.host.as_deref().map_or_else(|| of_service(&one.domain), of_host));
+        let mut by_domain = BTreeMap::<_, NameLoss>::new();
+        for (is_lost, domain) in objects.chain(discovered) {
+            by_domain.entry(domain).or_default().add(is_lost);
         }
-        loss
+        DomainLoss { by_domain, is_last: deleted.values().all(|is_deleted| *is_deleted) }
     }
 
     /// The Domains, records or DNSEndpoints that the engine does not ignore.
@@ -288,9 +303,9 @@ impl<'a> DraftModel<'a> {
 
     fn is_ignored(&self, key: &ObjectKey, object: &Object) -> bool {
         match RecordId::of(key) {
-            Some(record) => self.unused.has_no_claims(&record),
+            Some(record) => self.previous.has_no_claims(&record),
             None if key.kind == ResourceKind::Domain => apex_of(object).is_none(),
-            None => key.endpoint().is_some_and(|id| self.model.is_output(&id) || self.unused.has_no_names(&id)),
+            None => key.endpoint().is_some_and(|id| self.model.is_output(&id) || self.previous.has_no_names(&id)),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use mcdns_model::{ClusterName, ObjectKey, Scope, Timestamp, stored::HoldKind};
 use serde::{Deserialize, Serialize};
 
-use super::{Hold, HoldReason, Holds, TransientState, restore::Restores};
+use super::{Hold, HoldReason, Holds, TransientState, edits::HeldVersion, restore::Restores};
 
 /// [`Holds`] in version 1 of the state directory.
 #[derive(Serialize, Deserialize)]
@@ -14,6 +14,8 @@ pub(super) struct StoredHolds {
     used: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     left: BTreeSet<ClusterName>,
+    #[serde(default, rename = "domainVersions", skip_serializing_if = "Vec::is_empty")]
+    versions: Vec<HeldVersion>,
     #[serde(flatten)]
     restores: Restores,
 }
@@ -31,16 +33,23 @@ struct StoredHold {
 }
 
 impl From<StoredHolds> for Holds {
-    fn from(StoredHolds { held, used, left, restores }: StoredHolds) -> Self {
+    fn from(StoredHolds { held, used, left, versions, restores }: StoredHolds) -> Self {
         let held = held.into_iter().map(|StoredHold { scope, kind, keys, checksum, until, reason }| {
             ((scope, kind.resolve(keys.first())), Hold { keys: keys.into(), checksum, until, reason })
         });
-        Self { held: held.collect(), released: used, unwatched: left, restores, transient: TransientState::default() }
+        Self {
+            held: held.collect(),
+            versions,
+            released: used,
+            unwatched: left,
+            restores,
+            transient: TransientState::default(),
+        }
     }
 }
 
 impl From<Holds> for StoredHolds {
-    fn from(Holds { held, released, unwatched, restores, transient: _ }: Holds) -> Self {
+    fn from(Holds { held, versions, released, unwatched, restores, transient: _ }: Holds) -> Self {
         let held = held.into_iter().map(|((scope, kind), Hold { keys, checksum, until, reason })| StoredHold {
             scope,
             kind: kind.into(),
@@ -49,6 +58,6 @@ impl From<Holds> for StoredHolds {
             until,
             reason,
         });
-        Self { held: held.collect(), used: released, left: unwatched, restores }
+        Self { held: held.collect(), used: released, left: unwatched, versions, restores }
     }
 }

@@ -72,6 +72,13 @@ impl Inspector<'_> {
         }
         let older = "the older object takes precedence; use a different DNS name for this one";
         let rules = |key| self.layer.records().get(key).map(|state| state.rules);
+        if self.layer.records().get(key).is_some_and(|state| state.claimant.is_unmatched)
+            && self.owner_of(name).is_some_and(|winner| winner.object_key().is_none())
+        {
+            let help = "give the Service or Ingress in every member the labels of memberSelector (by default \
+                        kubefed.io/managed=true), or delete this record object";
+            return lost(Reason::NameClaimed, ", because this record object matches no backend").help(help);
+        }
         let winner = self.owner_of(name).filter(|_| rules(key).is_some_and(|rules| rules.yields));
         let Some(winner) = &winner else { return lost(Reason::NameClaimed, "").help(older) };
         if let Some(shared) = self.layer.model().shared_host_of(key).filter(|shared| shared.lead == *winner) {

@@ -254,7 +254,7 @@ impl Inspector<'_> {
     /// Examples for the levels of a record: a global, a region and an availability-zone name with addresses, of the
     /// record with the most such names. Empty if no record has all three.
     pub fn example_names(&self) -> Vec<(&'static str, OwnerName)> {
-        let services = self.layer.records().iter().filter(|(_, state)| state.global.is_some());
+        let services = self.layer.records().iter().filter(|(_, state)| !state.globals.is_empty());
         // Reversed, so that the first record wins a tie.
         let best = services.rev().max_by_key(|(_, state)| state.names_with_addresses().count());
         let Some((key, state)) = best else { return Vec::new() };
@@ -333,7 +333,7 @@ impl Inspector<'_> {
                 format!("addresses of {used} of {} clusters", clusters.len())
             }
             Some(WantedContent::Fallback(_)) => "empty, falls back by CNAME to the level above".to_owned(),
-            Some(WantedContent::Prefix(_)) if self.layer.holds_global(claimant) => {
+            Some(WantedContent::Prefix(_)) if self.layer.holds_global(claimant, name) => {
                 "CNAME to the global name".to_owned()
             }
             Some(WantedContent::Prefix(_)) => {
@@ -374,7 +374,8 @@ impl Inspector<'_> {
         let name = if layer.winner(name).is_some() { name.clone() } else { self.wildcard_over(name)? };
         let key = layer.winner(&name)?.claimant().key();
         let role = self.role(&name, &key);
-        let name = if role == NameRole::Prefix { self.layer.records().get(&key)?.global.clone()? } else { name };
+        let name =
+            if role == NameRole::Prefix { self.layer.records().get(&key)?.global_of(&name)?.clone() } else { name };
         let coverage = role.coverage(&name);
         Some((key, name, coverage))
     }
@@ -470,7 +471,7 @@ impl Inspector<'_> {
 
     fn role(&self, name: &OwnerName, key: &RecordId) -> NameRole {
         let state = self.layer.records().get(key);
-        let Some(global) = state.and_then(|state| state.global.as_ref()) else {
+        let Some(global) = state.and_then(|state| state.global_of(name)) else {
             return if self.name_template(key).is_none() { NameRole::Host } else { NameRole::Prefix };
         };
         if name == global {

@@ -33,8 +33,8 @@ impl Inspector<'_> {
     /// Lists the findings about a record and the DNS names that it defines.
     fn record_hints(&self, key: &RecordId, state: &RecordState) -> Vec<String> {
         let causes = self.findings_of(state, false).into_iter().map(|finding| format!("{key}: {}", finding.message));
-        let levels = state.global.iter().map(|global| format!("{key} defines {global} and its levels"));
-        let hosts = state.names_with_addresses().filter(|_| state.global.is_none());
+        let levels = state.globals.iter().map(|global| format!("{key} defines {global} and its levels"));
+        let hosts = state.names_with_addresses().filter(|_| state.globals.is_empty());
         causes.chain(levels).chain(hosts.map(|host| format!("{key} defines {host}"))).collect()
     }
 

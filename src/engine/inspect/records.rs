@@ -69,8 +69,8 @@ impl<'a> Inspector<'a> {
     pub fn summary_of(&self, key: &RecordId) -> Option<RecordSummary> {
         let (state, layer) = (self.layer.records().get(key)?, self.layer);
         let is_own = |name: &&OwnerName| {
-            let is_level = Some(*name) != state.global.as_ref()
-                && state.global.as_ref().is_some_and(|global| layer.context().globals_above(name).contains(global));
+            let is_level = !state.globals.contains(name)
+                && state.globals.iter().any(|global| layer.context().globals_above(name).contains(global));
             !is_level
                 && layer.winner(name).is_some_and(|winner| *winner.claimant() == state.claimant)
                 && !layer.is_reserved(name)

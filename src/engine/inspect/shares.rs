@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 
 use super::Inspector;
 use crate::{
-    layer::{ComputedRecord, LevelNames},
+    layer::ComputedRecord,
     options::EmptyLevels,
     traffic::{Coverage, Evaluation, is_present},
 };
@@ -77,12 +77,20 @@ impl Inspector<'_> {
             .zip(shares)
             .filter(|(pool, (_, actual))| *actual > 0.0 || coverage.includes(pool) && is_present(pool));
         let split = |(pool, (wanted, actual)): (&Pool, _)| PoolSplit { pool: pool.name.to_string(), wanted, actual };
-        Some(NameRouting { levels: self.levels_of(&evaluation, &computed), shares: shares.map(split).collect() })
+        let global = self.layer.records().get(&key)?.global_of(name);
+        Some(NameRouting {
+            levels: self.levels_of(&evaluation, &computed, global),
+            shares: shares.map(split).collect(),
+        })
     }
 
-    fn levels_of(&self, evaluation: &Evaluation, computed: &ComputedRecord) -> Vec<LevelRouting> {
-        let (Some(global), Some(apex)) = (&computed.global, &computed.domain) else { return Vec::new() };
-        let names = LevelNames { prefix: global.strip_suffix(apex).unwrap_or_default(), apex };
+    fn levels_of(
+        &self,
+        evaluation: &Evaluation,
+        computed: &ComputedRecord,
+        global: Option<&OwnerName>,
+    ) -> Vec<LevelRouting> {
+        let Some((global, names)) = computed.levels().find(|(one, _)| Some(*one) == global) else { return Vec::new() };
         let level = |name: OwnerName, coverage: Coverage| {
             let answering: Vec<String> = evaluation.answering(&coverage).into_iter().map(ToString::to_string).collect();
             let has_pools = evaluation.pools.iter().any(|pool| coverage.includes(pool) && is_present(pool));

@@ -14,7 +14,7 @@ impl Inspector<'_> {
     /// Returns a finding for each empty non-terminal that a host creates and that hides a discovered wildcard.
     pub(super) fn wildcard_findings(&self) -> Vec<Diagnostic> {
         let hosts = || {
-            let records = self.layer.records().iter().filter(|(_, state)| state.global.is_none());
+            let records = self.layer.records().iter().filter(|(_, state)| state.globals.is_empty());
             records.flat_map(|(key, state)| state.names_with_addresses().map(move |name| (key, name)))
         };
         let wildcards =

@@ -44,14 +44,23 @@ impl<'a> Inspector<'a> {
 
     /// Name of the Domain that the zone `apex` belongs to (the oldest of several), in the system namespace; none for a
     /// zone of static records alone.
+    ///
+    /// A Domain stores the serial of one zone. While an edit of its zone is held, that is the original one, which
+    /// secondaries follow, and the new zone has no Domain here.
     pub fn domain_of(&self, apex: &OwnerName) -> Option<&'a Arc<str>> {
-        self.layer.zones().by_apex(apex)?.domains.first().map(|domain| &domain.name)
+        let name = &self.layer.zones().by_apex(apex)?.domains.first()?.name;
+        (self.original_apex(name)? == apex).then_some(name)
+    }
+
+    fn original_apex(&self, domain: &str) -> Option<&'a OwnerName> {
+        let zones = self.layer.zones().domain(domain);
+        Some(&zones.get(1).or(zones.first())?.apex)
     }
 
     /// Apex of the zone of this Domain in the system namespace; none if there is no such Domain, or if an older one has
     /// the same apex.
     pub fn apex_of(&self, domain: &str) -> Option<&'a OwnerName> {
-        let apex = &self.layer.zones().domain(domain)?.apex;
+        let apex = self.original_apex(domain)?;
         self.domain_of(apex).is_some_and(|oldest| **oldest == *domain).then_some(apex)
     }
 

@@ -7,7 +7,7 @@ use std::{
 
 use mcdns_answer::{Patch, PatchError, ZonePatch};
 use mcdns_dns::{OwnerName, Soa};
-use mcdns_model::{ClusterName, EndpointId, Observation, RecordId, Scope, Timestamp, view::View};
+use mcdns_model::{ClusterName, Observation, RecordId, Scope, Timestamp, view::View};
 
 use super::{
     AffectedNames, Layer, LayerReader, LayerScope,
@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     facts::{ChangedImports, Facts},
-    guard::{GuardReader, UnusedObjects},
+    guard::{GuardReader, PreviousNames},
     small::repack,
     store::Touched,
     traffic::{DrainInputs, LayerId, Traffic},
@@ -61,6 +61,10 @@ impl Layers {
 
     pub(crate) fn views(&self) -> &[Arc<View>] {
         &self.definitions
+    }
+
+    pub(crate) fn previous_names(&self) -> &dyn PreviousNames {
+        &self.union
     }
 
     pub(crate) fn target_history(&self) -> &TargetHistory {
@@ -203,16 +207,6 @@ impl Layers {
 
     fn all_mut(&mut self) -> impl Iterator<Item = &mut Layer> {
         [&mut self.union].into_iter().chain(&mut self.views)
-    }
-}
-
-impl UnusedObjects for Layers {
-    fn has_no_claims(&self, record: &RecordId) -> bool {
-        self.union.records.get(record).is_some_and(|state| state.claims.is_empty())
-    }
-
-    fn has_no_names(&self, endpoint: &EndpointId) -> bool {
-        self.union.foreign.has_no_names(endpoint)
     }
 }
 

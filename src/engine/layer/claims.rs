@@ -5,6 +5,7 @@
 //! host](super::sharing) competes for all its routes and Ingresses.
 //!
 //! In a view, a record without an address there leaves its names to the next record of its namespace that has one.
+//! A record object that matches nothing in any member leaves its names to a discovered record of its namespace.
 //!
 //! An accepted record claims every name in its spec, published or not. A service record claims its global name and all
 //! its region and availability-zone names as one *family*, so the number of claims does not grow with the number of
@@ -24,6 +25,7 @@ use crate::{
 
 /// A record that claims a name. Claimants sort by precedence, the winner first.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Claimant {
     is_held: bool,
     yields: bool,
@@ -31,6 +33,8 @@ pub(crate) struct Claimant {
     created: Timestamp,
     record: RecordId,
     pub(crate) presence: Presence,
+    /// It is a record object that matches nothing in any member.
+    pub(crate) is_unmatched: bool,
 }
 
 /// The claims of all records in a layer.
@@ -45,9 +49,24 @@ pub(crate) struct Claims {
 }
 
 impl Claimant {
-    pub(super) fn new(record: &RecordId, claim: &NameClaim<'_>, is_held: bool, presence: Presence) -> Self {
+    pub(super) fn new(
+        record: &RecordId,
+        claim: &NameClaim<'_>,
+        is_held: bool,
+        presence: Presence,
+        has_backends: bool,
+    ) -> Self {
         let created = claim.created.unwrap_or(Timestamp(i64::MAX));
-        Self { is_held, yields: claim.rules.yields, follows: claim.follows, created, record: record.clone(), presence }
+        let (yields, follows) = (claim.rules.yields, claim.follows);
+        Self {
+            is_held,
+            yields,
+            follows,
+            created,
+            record: record.clone(),
+            presence,
+            is_unmatched: !yields && !has_backends,
+        }
     }
 
     /// True if its deletion was held when it was computed.
@@ -67,6 +86,7 @@ impl Ord for Claimant {
             .cmp(&rank(other))
             .then_with(|| self.record.compare_by_name(&other.record))
             .then(self.presence.cmp(&other.presence))
+            .then(self.is_unmatched.cmp(&other.is_unmatched))
     }
 }
 
@@ -165,9 +185,12 @@ impl Claims {
 
 fn winner(claimants: &SmallSet<Claimant>) -> Option<&Claimant> {
     let first = claimants.first()?;
-    if first.presence == Presence::Present {
-        return Some(first);
+    let mut siblings = claimants.into_iter().filter(|one| one.record.name.namespace == first.record.name.namespace);
+    match first.presence {
+        Presence::Present if first.is_unmatched => {
+            siblings.find(|one| one.yields && one.presence == Presence::Present).or(Some(first))
+        }
+        Presence::Present => Some(first),
+        _ => siblings.min_by_key(|one| one.presence),
     }
-    let siblings = claimants.into_iter().filter(|one| one.record.name.namespace == first.record.name.namespace);
-    siblings.min_by_key(|one| one.presence)
 }

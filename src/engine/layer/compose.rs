@@ -134,7 +134,7 @@ impl<'a> LayerReader<'a> {
         let Some(state) = self.layer.records.get(&winner.claimant().key()) else { return Slot::Addresses };
         match state.wanted(name) {
             Some(WantedContent::Fallback(_) | WantedContent::Prefix(_)) => Slot::Name,
-            None if state.fallback_ttl.is_some() && state.global.as_ref() != Some(name) => Slot::Name,
+            None if state.fallback_ttl.is_some() && !state.globals.contains(name) => Slot::Name,
             Some(WantedContent::Addresses(_)) | None => Slot::Addresses,
         }
     }
@@ -177,15 +177,15 @@ impl<'a> LayerReader<'a> {
         match state.wanted(name) {
             Some(WantedContent::Addresses(rrsets)) => rrsets.clone(),
             Some(WantedContent::Fallback(alias)) => vec![alias.clone()],
-            Some(WantedContent::Prefix(alias)) if self.holds_global(claimant) => vec![alias.clone()],
+            Some(WantedContent::Prefix(alias)) if self.holds_global(claimant, name) => vec![alias.clone()],
             Some(WantedContent::Prefix(_)) | None => Vec::new(),
         }
     }
 
     /// True if the service record has addresses at its global name.
-    pub(crate) fn holds_global(&self, claimant: &Claimant) -> bool {
+    pub(crate) fn holds_global(&self, claimant: &Claimant, alias: &OwnerName) -> bool {
         let Some(state) = self.layer.records.get(&claimant.key()) else { return false };
-        let Some(global) = &state.global else { return false };
+        let Some(global) = state.global_of(alias) else { return false };
         matches!(state.wanted(global), Some(WantedContent::Addresses(_))) && self.holds(claimant, global)
     }
 

@@ -24,7 +24,7 @@ use mcdns_model::{
         Reason,
         mistakes::{Mistake, too_large},
     },
-    steering::{Chosen, Terms},
+    steering::{Choice, Chosen, Terms},
 };
 
 use super::{
@@ -99,8 +99,9 @@ pub(crate) struct ComputedRecord {
     pub(crate) has_levels: bool,
     /// Apex of the Domain of a service record.
     pub(crate) domain: Option<OwnerName>,
-    /// The global name of an accepted service record.
-    pub(crate) global: Option<OwnerName>,
+    /// The global name of an accepted service record, with its apex. While an edit of its Domain's zone is held, it
+    /// has one in each zone.
+    pub(super) globals: Vec<(OwnerName, OwnerName)>,
     /// The TTL of the implied CNAMEs at empty levels, if the record claims a family and its levels fall back.
     pub(crate) fallback_ttl: Option<Ttl>,
     pub(crate) ttl: Ttl,
@@ -125,6 +126,21 @@ impl ComputedRecord {
     /// True if the record is in force: it may claim names.
     pub(crate) fn in_force(&self) -> bool {
         self.refusals.iter().all(|refusal| matches!(refusal, Refusal::NamespaceNotAllowed { name: Some(_), .. }))
+    }
+
+    /// Returns each global name with the names of its levels.
+    pub(crate) fn levels(&self) -> impl Iterator<Item = (&OwnerName, LevelNames<'_>)> {
+        self.globals
+            .iter()
+            .filter_map(|(global, apex)| Some((global, LevelNames { prefix: global.strip_suffix(apex)?, apex })))
+    }
+
+    /// Whether it matches anything in a member, healthy or not, or has an external target. A Service alone does not
+    /// count, because its EndpointSlices get a new label later than it does.
+    pub(super) fn has_backends(&self) -> bool {
+        let is_empty = |choice| matches!(choice, Choice::Absent | Choice::NoReadyEndpoint { endpoints: 0 });
+        self.chosen.contributions.iter().any(|one| !is_empty(one.choice))
+            || self.traffic.iter().flat_map(|traffic| &traffic.pools).any(|pool| !pool.targets.is_empty())
     }
 
     /// Whether a name that the record asks for was not admitted.
@@ -208,7 +224,10 @@ impl Context<'_> {
         mut computed: ComputedRecord,
     ) -> ComputedRecord {
         computed.has_levels = true;
-        let domain = self.zones.domain(template.domain_ref);
+        let versions = self.zones.domain(template.domain_ref);
+        let admit = |domain: &DomainInfo| self.zones.admit_namespace(claim.namespace, &domain.apex);
+        let admitting = versions.iter().filter(|domain| admit(domain).is_ok());
+        let domain = admitting.clone().next().or(versions.first());
         computed.domain = domain.map(|domain| domain.apex.clone());
         match domain {
             None => {
@@ -220,13 +239,14 @@ impl Context<'_> {
                 computed.refusals.push(Refusal::DomainMissing { domain_ref: template.domain_ref.clone(), invalid });
             }
             Some(domain) => {
-                let refused = self.zones.admit_namespace(claim.namespace, &domain.apex).err();
+                let refused = admit(domain).err();
                 computed.refusals.extend(refused.map(|denial| Refusal::NamespaceNotAllowed { name: None, denial }));
             }
         }
         computed.set_ttl(claim.ttl, self.policy_ttl(&computed));
-        if let (Some(domain), true) = (domain, computed.in_force()) {
-            self.add_level_names(claim, template, domain, &mut computed);
+        if computed.in_force() {
+            admitting.for_each(|domain| self.add_level_names(claim, template, domain, &mut computed));
+            self.admit_names(claim, &mut computed);
         }
         computed
     }
@@ -256,7 +276,7 @@ impl Context<'_> {
         };
         let ttl = computed.ttl;
         let levels = LevelNames { prefix: &prefix, apex: &domain.apex };
-        computed.global = Some(global.clone());
+        computed.globals.push((global.clone(), domain.apex.clone()));
         let addresses = self
             .managed_addresses(computed)
             .unwrap_or_else(|| self.addresses_by_level(&computed.chosen, &levels, &global));
@@ -289,7 +309,6 @@ impl Context<'_> {
         if let Some(alias) = template.alias {
             self.add_prefix_name(alias, domain, &global, computed);
         }
-        self.admit_names(claim, computed);
     }
 
     /// Adds the CNAME for `dnsPrefix`, unless that name is also one of the record's levels.

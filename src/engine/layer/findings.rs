@@ -117,7 +117,7 @@ impl Context<'_> {
             })
         };
         let mut findings: Vec<Diagnostic> = computed.explicit_names().filter_map(advice).collect();
-        if let (Some(template), Some(apex), Some(global)) = (claim.names.template(), &computed.domain, &computed.global)
+        if let (Some(template), Some((global, apex))) = (claim.names.template(), computed.globals.first())
             && apex.label_count() > 1
             && OwnerName::parse_host(template.service, false).is_ok_and(|name| name.is_at_or_below(apex))
         {

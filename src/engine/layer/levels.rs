@@ -101,15 +101,18 @@ impl Context<'_> {
         if !computed.has_levels {
             return computed.claims.iter().map(|claim| claim.name.clone()).collect();
         }
-        let (Some(global), Some(apex)) = (&computed.global, &computed.domain) else { return Vec::new() };
-        let mut names = vec![global.clone()];
-        let state = self.facts.clusters().states.get(cluster);
-        let region = state.and_then(|state| state.locality.region.as_ref());
-        if let (Some(state), Some(region), Some(prefix)) = (state, region, global.strip_suffix(apex)) {
-            let levels = LevelNames { prefix, apex };
-            names.extend(levels.region(region));
-            let labels = state.locality.availability_zones.iter();
-            names.extend(labels.filter_map(|label| levels.availability_zone(label, region)));
+        let locality = self.facts.clusters().states.get(cluster).map(|state| &state.locality);
+        let mut names = Vec::new();
+        for (global, levels) in computed.levels() {
+            names.push(global.clone());
+            if let Some(locality) = locality
+                && let Some(region) = &locality.region
+            {
+                names.extend(levels.region(region));
+                names.extend(
+                    locality.availability_zones.iter().filter_map(|label| levels.availability_zone(label, region)),
+                );
+            }
         }
         names
     }
@@ -117,10 +120,7 @@ impl Context<'_> {
     /// Returns all names that the record claims, including every level name.
     pub(super) fn all_names_of(&self, computed: &ComputedRecord) -> BTreeSet<OwnerName> {
         let mut names: BTreeSet<OwnerName> = computed.claims.iter().map(|claim| claim.name.clone()).collect();
-        if let (Some(global), Some(apex)) = (&computed.global, &computed.domain)
-            && let Some(prefix) = global.strip_suffix(apex)
-        {
-            let levels = LevelNames { prefix, apex };
+        for (global, levels) in computed.levels() {
             names.extend(levels.all(&self.facts.clusters().levels, global).into_iter().map(|(name, _)| name));
         }
         names

@@ -14,6 +14,7 @@
 //! | `recompute.rs` | which records and names a change affects |
 //! | `claims.rs`, `sharing.rs` | precedence among records; routes and Ingresses that serve one host together |
 //! | `foreign/`, `dynamic.rs` | DNSEndpoints of other writers; records from dynamic updates |
+//! | `loss.rs` | the names that an edit of a Domain would remove |
 //! | `compose.rs` | the content of one name, from all of these |
 //! | `difference.rs`, `accept.rs` | the patch of the snapshot |
 //! | `unsettled.rs`, `known_targets.rs` | names that wait for a resolver or an unread member |
@@ -32,6 +33,7 @@ mod foreign;
 mod host_users;
 mod known_targets;
 mod levels;
+mod loss;
 mod presence;
 mod recompute;
 mod record_state;
@@ -59,7 +61,6 @@ pub(crate) use self::{
     events::BatchEvents,
     findings::{no_names, why_no_targets},
     known_targets::RecordTargets,
-    levels::LevelNames,
     presence::Presence,
     recompute::Recomputed,
     record_state::RecordState,

@@ -224,7 +224,8 @@ impl Layer {
         // Only the namespace that owns a shared host may pass it on.
         let is_guest = workload.shared_host().is_some_and(|shared| shared.namespace != key.name.namespace);
         let presence = if is_guest { Presence::Present } else { computed.presence };
-        let (claimant, rules) = (Claimant::new(key, &claim, step.guard.ranks_last(key), presence), claim.rules);
+        let (claimant, rules) =
+            (Claimant::new(key, &claim, step.guard.ranks_last(key), presence, computed.has_backends()), claim.rules);
         self.known_targets.note_targets(&context, key, Some(&computed));
         if self.scope.id == LayerId::Union {
             self.target_history.note(key, &computed);
@@ -233,12 +234,12 @@ impl Layer {
         let served = (self.scope.view.is_some() || !step.has_views).then_some(&self.snapshot);
         let traffic = context.record_traffic(key, &computed, served).map(Box::new);
         let usage = RecordUsage::of(&computed);
-        let ComputedRecord { global, fallback_ttl, mut claims, wanted, .. } = computed;
+        let ComputedRecord { globals, fallback_ttl, mut claims, wanted, .. } = computed;
         claims.shrink_to_fit();
         let wanted = wanted.into_iter().collect();
         Some(RecordState {
             claimant,
-            global,
+            globals: globals.iter().map(|(global, _)| global.clone()).collect(),
             fallback_ttl,
             claims,
             wanted,

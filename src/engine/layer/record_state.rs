@@ -17,7 +17,8 @@ use crate::{adapters::ClaimRules, traffic::RecordTraffic};
 #[derive(Debug)]
 pub(crate) struct RecordState {
     pub(crate) claimant: Claimant,
-    pub(crate) global: Option<OwnerName>,
+    /// Empty for hosts. A service has several only while an edit of its Domain's zone is held.
+    pub(crate) globals: Box<[OwnerName]>,
     pub(crate) fallback_ttl: Option<Ttl>,
     pub(crate) claims: Vec<Claim>,
     /// Views share it with the union if it is the same.
@@ -33,6 +34,20 @@ pub(crate) struct RecordState {
 }
 
 impl RecordState {
+    /// Returns the global name in the same zone as one of the record's names.
+    pub(crate) fn global_of(&self, name: &OwnerName) -> Option<&OwnerName> {
+        if let [only] = &*self.globals {
+            return Some(only);
+        }
+        let mut above = std::iter::successors(Some(name.clone()), OwnerName::parent);
+        above.find_map(|suffix| {
+            self.globals
+                .iter()
+                .filter(|global| global.is_at_or_below(&suffix))
+                .min_by_key(|global| global.label_count())
+        })
+    }
+
     /// What the record wants at a name.
     pub(crate) fn wanted(&self, name: &OwnerName) -> Option<&WantedContent> {
         let index = self.wanted.binary_search_by(|(other, _)| other.cmp(name)).ok()?;
@@ -48,7 +63,7 @@ impl RecordState {
     /// Whether both states have the same claims and precedence, so that no name changes its owner.
     pub(super) fn has_same_claims(&self, other: &Self) -> bool {
         self.claimant == other.claimant
-            && self.global == other.global
+            && self.globals == other.globals
             && self.fallback_ttl == other.fallback_ttl
             && self.claims == other.claims
     }

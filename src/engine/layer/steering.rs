@@ -23,9 +23,16 @@ impl Context<'_> {
             let hosts = computed.claims.iter().map(|claim| &claim.name);
             return hosts.map(|name| (name.clone(), Coverage::Host(name.to_string()))).collect();
         }
-        let (Some(global), Some(apex)) = (&computed.global, &computed.domain) else { return BTreeMap::new() };
+        computed.levels().flat_map(|(global, levels)| self.level_coverage(evaluation, global, &levels)).collect()
+    }
+
+    fn level_coverage(
+        &self,
+        evaluation: &Evaluation,
+        global: &OwnerName,
+        levels: &LevelNames<'_>,
+    ) -> BTreeMap<OwnerName, Coverage> {
         let mut names = BTreeMap::from([(global.clone(), Coverage::Global)]);
-        let levels = LevelNames { prefix: global.strip_suffix(apex).unwrap_or_default(), apex };
         for location in evaluation.pools.iter().filter(|pool| !pool.targets.is_empty()).map(|pool| &pool.location) {
             // Only clusters make levels; an external target joins those that exist.
             let known =
@@ -121,7 +128,14 @@ impl Context<'_> {
         let leads = self.model.shared_host_of(key).is_none_or(|shared| shared.lead == *key);
         let effects = evaluation.effects.iter().filter(|_| leads && served.is_some()).map(|(drain, effect)| {
             let hosts = computed.claims.iter().map(|claim| &claim.name).filter(|_| !computed.has_levels);
-            (drain.clone(), RecordEffect::new(*effect, computed.undrained_ttl, computed.global.iter().chain(hosts)))
+            (
+                drain.clone(),
+                RecordEffect::new(
+                    *effect,
+                    computed.undrained_ttl,
+                    computed.levels().map(|(global, _)| global).chain(hosts),
+                ),
+            )
         });
         let steered = served.map(|snapshot| self.steered_names(evaluation, computed, snapshot).into());
         Some(self.evaluator().record_traffic(key, evaluation, steered.unwrap_or_default(), effects.collect()))

@@ -7,8 +7,7 @@ use mcdns_model::RecordId;
 
 use super::ServedView;
 use crate::{
-    layer::{ComputedRecord, LevelNames, WantedContent},
-    options::EmptyLevels,
+    layer::{ComputedRecord, WantedContent},
     wire::alias_rrset,
 };
 
@@ -40,7 +39,7 @@ impl ServedView<'_> {
                 WantedContent::Addresses(rrsets) => rrsets.clone(),
                 WantedContent::Fallback(alias) => vec![alias.clone()],
                 WantedContent::Prefix(alias) => {
-                    if !self.layer.holds_global(&state.claimant) {
+                    if !self.layer.holds_global(&state.claimant, name) {
                         continue;
                     }
                     prefix_names.insert(name.clone());
@@ -67,16 +66,9 @@ impl ServedView<'_> {
 
     /// The empty levels that the snapshot does not store, because they follow from the level above.
     fn implied_levels(&self, computed: &ComputedRecord) -> Vec<(OwnerName, Rrset)> {
-        let (Some(ttl), Some(global), Some(apex)) = (computed.fallback_ttl, &computed.global, &computed.domain) else {
-            return Vec::new();
-        };
-        if self.facts.options().empty_levels == EmptyLevels::Omit {
-            return Vec::new();
-        }
-        let Some(prefix) = global.strip_suffix(apex) else { return Vec::new() };
-        let levels = LevelNames { prefix, apex };
-        let names = levels.all(&self.facts.clusters().levels, global);
-        names.into_iter().map(|(name, above)| (name, alias_rrset(&above, ttl))).collect()
+        let Some(ttl) = computed.fallback_ttl else { return Vec::new() };
+        let names = computed.levels().flat_map(|(global, levels)| levels.all(&self.facts.clusters().levels, global));
+        names.map(|(name, above)| (name, alias_rrset(&above, ttl))).collect()
     }
 }
 

@@ -18,9 +18,8 @@ pub use self::{
 };
 use crate::{inspect::Inspector, layer::WaitingNames};
 
-/// The answers and names of one view, or of an engine without views. Only [`Engine::served`](crate::Engine::served) and
-/// [`Engine::in_view`](crate::Engine::in_view) return one, so code cannot serve or publish the union of several views
-/// by mistake.
+/// The answers and names of one view, or of an engine without views. Outside `compat`, the engine returns none for
+/// the union of several views, so code cannot serve or publish that by mistake.
 ///
 /// ```
 /// # let engine = mcdns_engine::Engine::new(Default::default());

@@ -70,7 +70,7 @@ impl ServedView<'_> {
         // While a host name has no answer, the name may hold less than before.
         let settled = wanted.unsettled.is_none();
         let Some(alias) = wanted.rrset(RecordType::CNAME).filter(|_| settled) else { return false };
-        let Some(global) = self.layer.records().get(&record).and_then(|state| state.global.as_ref()) else {
+        let Some(global) = self.layer.records().get(&record).and_then(|state| state.global_of(&wanted.owner)) else {
             return false;
         };
         let target = alias.data().first().and_then(|data| OwnerName::from_wire(data).ok());

@@ -5,6 +5,7 @@
 //! whatever the size of the federation.
 
 mod backends;
+mod domains;
 mod exports;
 mod lists;
 mod output;
@@ -14,7 +15,8 @@ mod viewed;
 
 pub use self::remote::{Remote, RemoteCluster, RemoteEntry, RemoteHold, SiteServers};
 pub(crate) use self::{
-    exports::Discovered, exports::Exported, exports::SharedHost, lists::Lookup, lists::stale_kinds, viewed::ViewedModel,
+    domains::DomainVersion, exports::Discovered, exports::Exported, exports::SharedHost, lists::Lookup,
+    lists::stale_kinds, viewed::ViewedModel,
 };
 
 use std::{
@@ -66,6 +68,8 @@ pub(crate) struct ServiceShard {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Model {
     pub(crate) domains: BTreeMap<NamespacedName, Arc<Object>>,
+    /// The earlier versions of edited Domains that the deletion guard holds, oldest first.
+    pub(crate) held_domains: Vec<DomainVersion>,
     pub(crate) clusters: BTreeMap<NamespacedName, Arc<Object>>,
     pub(crate) members: BTreeMap<ClusterName, MemberFacts>,
     pub(crate) services: BTreeMap<NamespacedName, ServiceFacts>,
@@ -224,6 +228,7 @@ impl Model {
             resources.filter(|((kind, scope), _)| *scope == Scope::Host || *kind == ResourceKind::IngressBackends);
         Self {
             domains: self.domains.clone(),
+            held_domains: self.held_domains.clone(),
             clusters: self.clusters.clone(),
             members: self.members.clone(),
             services: pick(&self.services, names(RecordKind::Service)),

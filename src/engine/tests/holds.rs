@@ -1,6 +1,7 @@
 //! Mass deletions are held until objects return or an operator releases them.
 
 mod discovered;
+mod domains;
 mod replicas;
 mod restore;
 mod rule;

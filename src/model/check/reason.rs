@@ -47,6 +47,8 @@ reasons! {
         SiteSettingsDiffer = "site-settings-differ",
         /// The Sites in a host lack a link or an unlink that another server has.
         SitesOutdated = "sites-outdated",
+        /// A Site was deleted without `mcdns unlink`, so its link stays in force.
+        SiteDeleted = "site-deleted",
         /// No linked server is the coordinator.
         CoordinatorMissing = "coordinator-missing",
     }
@@ -99,6 +101,8 @@ reasons! {
         SiteInvalid = "site-invalid",
         /// The heartbeats of a linked site have stopped, or no longer confirm its report.
         SiteSilent = "site-silent",
+        /// A linked server rejects this site's token, and its reports do not arrive either.
+        SiteTokenRejected = "site-token-rejected",
         /// The report of a linked site is damaged or too large, or exceeds what its Site permits.
         SiteReportRefused = "site-report-refused",
         /// A server lacks the report of a linked site that may have names.
@@ -157,10 +161,16 @@ reasons! {
         DuplicateSource = "duplicate-source",
         /// The copy of an object at one site has lost to a different copy at another site.
         CopySuperseded = "copy-superseded",
+        /// A site with `site.copies: own` uses its copy of an object, and another site has a different, newer one.
+        CopiesDiffer = "copies-differ",
+        /// The copy of an object that applied was deleted, and a different copy at another site applies instead.
+        CopyFallback = "copy-fallback",
         /// Two entries of one inventory have the same cluster name.
         DuplicateClusterName = "duplicate-cluster-name",
         /// An Argo CD Secret lists a cluster that is already a member under another name.
         DuplicateCluster = "duplicate-cluster",
+        /// One cluster is a member under two names, so a cordon or a drain of one name withdraws nothing.
+        ClusterJoinedTwice = "cluster-joined-twice",
         /// Two sites give the same name to different clusters.
         ClusterNameTaken = "cluster-name-taken",
         /// Two sites give different names to the same cluster.
@@ -359,6 +369,8 @@ reasons! {
         KeysUnshared = "keys-unshared",
         /// Linked sites had different DNSSEC keys for a zone, and sign with all of them until the next rollover.
         KeysUnited = "keys-united",
+        /// A site has signed a zone, and its settings now omit `dnssec` for that zone.
+        SigningOmitted = "signing-omitted",
     }
     PublisherFailing {
         /// A destination has a lease of linked sites that this site may not hold, so this site publishes nothing there.

@@ -68,7 +68,8 @@ pub struct Verdicts {
 pub struct ObjectStatement {
     /// The copy in its host.
     pub copy: Option<SiteCopy>,
-    /// Tombstones: the last version that has lost at each site, until that site has a newer one. They outlast its link.
+    /// The tombstones of a Drain: the last version that has lost at each site, until that site has a newer one. They
+    /// outlast its link.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub defeats: BTreeMap<SiteName, Stamp>,
 }

@@ -34,6 +34,16 @@ pub enum SiteRole {
     Agent,
 }
 
+/// Which copy of a configuration object applies at a server when the copies differ.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum CopyMode {
+    /// The most recently changed valid copy at any site.
+    #[default]
+    Newest,
+    /// The site's own valid copy, or the newest if it has none.
+    Own,
+}
+
 /// What a Site object says.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -44,6 +54,9 @@ pub struct Link {
     pub epoch: u64,
     /// The server with the highest term above 0 is the coordinator.
     pub coordinator_term: u64,
+    /// The site is the first server, which has the name `ns1` whatever `site.join` says.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_first: bool,
     /// The clusters that an agent may report.
     pub clusters: BTreeSet<ClusterName>,
     /// The namespaces that an agent may report; `None` for all.
@@ -52,6 +65,12 @@ pub struct Link {
     pub has_reported: bool,
     /// In the own link: the sites that were unlinked at this host, each with its last epoch.
     pub unlinked: BTreeMap<SiteName, u64>,
+    /// The Site as JSON, without status or credentials. It replaces the object if that is deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub manifest: Option<Arc<str>>,
+    /// The Site was deleted without an unlink, so the link stays in force.
+    #[serde(skip)]
+    pub is_deleted: bool,
 }
 
 /// What the settings say about the own site.
@@ -63,6 +82,8 @@ pub struct SiteOptions {
     pub role: SiteRole,
     /// The site is inactive until it is linked.
     pub join: bool,
+    /// Which copy of an object applies.
+    pub copies: CopyMode,
     /// A digest for each topic of the settings that must be equal at all sites.
     pub settings: BTreeMap<String, String>,
     /// The names of its publishers.
@@ -79,6 +100,9 @@ pub struct SiteHeader {
     pub name: SiteName,
     /// The epoch of its link.
     pub epoch: u64,
+    /// Whether it has [`CopyMode::Own`].
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub prefers_own_copies: bool,
     /// See [`SiteOptions::settings`].
     pub settings: BTreeMap<String, String>,
     /// The names of its publishers.
@@ -93,6 +117,9 @@ pub struct SiteHeader {
     pub coordinator: Option<(u64, SiteName)>,
     /// The last linked server and agent that it has reports of. A restored host lacks one of them, if any.
     pub newest_links: Vec<(SiteName, SiteRole, u64)>,
+    /// The links in force at the author. Only the author reads them, to survive the deletion of a Site.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub links: Links,
     /// The sites that were unlinked at any server, each with its last epoch.
     pub unlinked: BTreeMap<SiteName, u64>,
     /// If false, a missing statement is unread rather than withdrawn.

@@ -19,7 +19,10 @@ fn all() -> Vec<(&'static str, Gap)> {
         ("List", Gap::List("Service objects".into())),
         ("Link", Gap::Link),
         ("ServerReport", Gap::ServerReport),
+        ("Token", Gap::Token),
         ("Keys", Gap::Keys),
+        ("Lease", Gap::Lease { is_found: false }),
+        ("Signing", Gap::Signing { is_omitted: false }),
         ("InitialSync", Gap::InitialSync),
         ("Resync", Gap::Resync),
         ("WriteGate", Gap::WriteGate),
@@ -77,6 +80,8 @@ fn readiness_reports_the_first_reason_that_remains() {
         ("Keys", "the DNSSEC keys have not been compared with the other sites yet"),
         ("Probes", "the first health checks have not ended"),
         ("Startup", "the saved state has not been compared with the sources yet"),
+        ("Lease", "the providers have not been checked for a publishing lease yet"),
+        ("Signing", "the list of signed zones has not been compared with the settings yet"),
     ] {
         assert_eq!(Permissions::of(gaps.iter().map(|(_, gap)| gap)).readiness, Readiness::Unready(expected));
         gaps.retain(|(name, _)| *name != closed);

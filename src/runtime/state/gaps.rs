@@ -35,6 +35,13 @@ impl State {
         }
     }
 
+    /// Whether a gap other than [`Gap::Signing`] keeps the server unready.
+    #[doc(hidden)]
+    pub fn is_unready_apart_from_signing(&self) -> bool {
+        let others = self.gaps().filter(|gap| !matches!(gap, Gap::Signing { .. }));
+        matches!(Permissions::of(others).readiness, Readiness::Unready(_))
+    }
+
     /// The parts of sources that may have names, but were never read.
     pub fn unread(&self) -> impl Iterator<Item = &str> {
         self.gaps().filter_map(Gap::unread_part)
@@ -107,6 +114,7 @@ impl State {
             self.has_no_address().then_some(&Gap::Addresses),
             self.is_new.then_some(&Gap::SavedState),
             self.unknown_list.as_ref(),
+            self.rejected_token.as_ref(),
         ];
         let of_sources = self.sources.by_id.values().flat_map(|status| &status.gaps);
         of_sources.chain(own.into_iter().flatten()).chain(self.startup.gaps())
@@ -144,8 +152,9 @@ impl State {
         let lacks_sites = self.sites.roster.awaits_link() || self.sites.lacks_statements();
         let list = self.engine.facts().unknown_lists().next().or(lacks_sites.then_some(&UnknownList::OtherSites));
         let gap = list.map(|list| Gap::List(list.to_string()));
-        if gap != self.unknown_list {
-            self.unknown_list = gap;
+        let token = self.sites.roster.servers().any(|(_, peer)| peer.needs_tokens()).then_some(Gap::Token);
+        if gap != self.unknown_list || token != self.rejected_token {
+            (self.unknown_list, self.rejected_token) = (gap, token);
             self.restrict_catalog();
             self.schedule_review(now);
         }
@@ -172,7 +181,9 @@ impl State {
         self.addresses == AddressWait::Waiting && !self.catalog.has_external_zones()
     }
 
-    fn has_gap(&self, gap: &Gap) -> bool {
+    /// Whether the server has this gap.
+    #[doc(hidden)]
+    pub fn has_gap(&self, gap: &Gap) -> bool {
         self.gaps().any(|other| other == gap)
     }
 }

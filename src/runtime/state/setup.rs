@@ -105,6 +105,7 @@ impl State {
             startup: if renews_state { Startup::new(now) } else { Startup::default() },
             is_new,
             unknown_list: None,
+            rejected_token: None,
             shared_holds: None,
             source_holds: BTreeMap::new(),
             addresses: if syncs { AddressWait::Syncing } else { AddressWait::Over },

@@ -10,35 +10,41 @@
 //! ```
 //!
 //! An edit gets its version and takes effect at once. The report and the annotation then store that version. A site
-//! without links tracks only copies that were superseded while it was linked.
+//! without links tracks only Drains that were superseded while it was linked.
 
+mod conflict;
 mod object;
 mod precedence;
 mod status;
 #[cfg(test)]
 mod tests;
+mod tombstones;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem::take,
-    ops::Range,
     sync::Arc,
 };
 
 use mcdns_engine::{Engine, Update};
 use mcdns_model::{
     Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
-    check::{Diagnostic, Reason, Severity},
+    check::Diagnostic,
     site::{
-        SiteName,
+        CopyMode, SiteName,
         config::{Content, Key, ObjectStatement, Stamp, Statement},
     },
 };
 
-use self::object::{Decision, LocalChange, SharedObject, rules_key, rules_of};
 pub use self::{
-    precedence::{Conflict, sole_copies, sole_tombstones},
+    conflict::Conflict,
+    precedence::{sole_copies, sole_tombstones},
     status::ReportedStatus,
+};
+use self::{
+    conflict::Fallback,
+    object::{Decision, LocalChange, SharedObject, rules_key, rules_of},
+    precedence::Precedence,
 };
 use crate::{EngineChanges, Roster};
 
@@ -51,6 +57,9 @@ pub struct SharedConfig {
     dirty: BTreeMap<ObjectKey, LocalChange>,
     changed: BTreeSet<Key>,
     conflicts: BTreeMap<ObjectKey, Vec<Conflict>>,
+    fallbacks: BTreeMap<ObjectKey, Fallback>,
+    /// No fallback ends before this time.
+    next_expiry: Option<Timestamp>,
     /// The stamp annotations that the leader must write.
     due: BTreeMap<ObjectKey, Stamp>,
     /// The checksums of released holds, for this site's report.
@@ -70,8 +79,6 @@ struct SiteContext {
     leads: bool,
     /// This site has reported its copies since it was linked.
     has_reported: bool,
-    /// The versions between a backup and its restore, if this process has observed a restore of the host.
-    undone_versions: Option<Range<i64>>,
 }
 
 /// The part of the [`Roster`] that affects configuration. When it changes, all objects are merged again.
@@ -83,22 +90,29 @@ struct LinkState {
     has_joined: bool,
     /// The servers whose statements may be incomplete; `None` until the links are known.
     unread: Option<BTreeSet<SiteName>>,
-    /// The other servers whose reports are complete.
-    read: BTreeSet<SiteName>,
+    precedence: Precedence,
 }
 
 impl LinkState {
     fn of(roster: &Roster) -> Self {
-        let (read, unread): (Vec<_>, _) =
-            roster.servers().partition(|(_, peer)| peer.header().is_some_and(|header| header.is_complete));
-        let [read, unread] = [read, unread].map(|servers| servers.into_iter().map(|(name, _)| name.clone()).collect());
+        let mut precedence = Precedence::of(roster.servers().filter_map(|(name, peer)| Some((name, peer.header()?))));
+        // Commands and host-only servers learn the setting from the site's report.
+        if roster.options().copies == CopyMode::Own || roster.own_header().is_some_and(|own| own.prefers_own_copies) {
+            precedence.prefer_own.insert(roster.name().clone());
+        }
+        let servers = roster.servers().map(|(name, _)| name);
+        let unread = servers.filter(|name| !precedence.read.contains(*name)).cloned().collect();
         Self {
             name: roster.name().clone(),
             is_server: roster.is_server(),
             has_joined: roster.has_joined(),
             unread: roster.is_known().then_some(unread),
-            read,
+            precedence,
         }
+    }
+
+    fn has_server(&self, site: &SiteName) -> bool {
+        *site == self.name || self.precedence.read.contains(site) || self.is_unread(site)
     }
 
     fn is_unread(&self, site: &SiteName) -> bool {
@@ -116,20 +130,24 @@ impl SharedConfig {
     /// Records whether the initial sync of the host is complete, and whether this replica is the leader.
     pub fn set_progress(&mut self, is_synced: bool, leads: bool) {
         if (self.context.is_synced, self.context.leads) != (is_synced, leads) {
-            self.mark_conflicts_dirty();
+            self.dirty.extend(self.conflicts.keys().map(|key| (key.clone(), LocalChange::Unobserved)));
         }
         (self.context.is_synced, self.context.leads) = (is_synced, leads);
         self.awaits_host &= !is_synced;
     }
 
-    /// Records that a restore of the host has undone the changes of this period.
-    pub(crate) fn note_rollback(&mut self, period: &Range<Timestamp>) {
-        self.context.undone_versions = Some(period.start.0.saturating_add(1)..period.end.0);
-        self.mark_conflicts_dirty();
+    /// The next time at which the finding of a fallback may end.
+    pub fn next_deadline(&self) -> Option<Timestamp> {
+        self.next_expiry
     }
 
-    fn mark_conflicts_dirty(&mut self) {
-        self.dirty.extend(self.conflicts.keys().map(|key| (key.clone(), LocalChange::Unobserved)));
+    /// Ends the findings of old fallbacks.
+    pub(crate) fn expire_fallbacks(&mut self, now: Timestamp) {
+        if self.next_expiry.is_some_and(|expiry| expiry <= now) {
+            let expired = self.fallbacks.extract_if(.., |_, fallback| fallback.until <= now);
+            self.changed.extend(expired.map(|(key, _)| Key::Object(key)));
+            self.next_expiry = self.fallbacks.values().map(|fallback| fallback.until).min();
+        }
     }
 
     /// Whether [`SharedConfig::resolve`] has objects to merge.
@@ -210,7 +228,7 @@ impl SharedConfig {
         }
     }
 
-    /// Returns the superseded copies at all sites.
+    /// Returns the copies at all sites that differ from the newest.
     pub fn conflicts(&self) -> impl Iterator<Item = (&ObjectKey, &Conflict)> {
         self.conflicts.iter().flat_map(|(key, conflicts)| conflicts.iter().map(move |conflict| (key, conflict)))
     }
@@ -218,7 +236,7 @@ impl SharedConfig {
     /// Returns the copy in this host if it is superseded.
     pub fn superseded(&self, key: &ObjectKey) -> Option<(&Arc<Object>, &Conflict)> {
         let conflict = self.conflicts.get(key)?.iter().find(|conflict| conflict.site == self.context.links.name)?;
-        Some((self.objects.get(key)?.local.as_ref()?, conflict))
+        conflict.is_superseded().then_some((self.objects.get(key)?.local.as_ref()?, conflict))
     }
 
     /// Returns the spec of an object's copy at one site.
@@ -230,13 +248,10 @@ impl SharedConfig {
         Some(&shared.reported.get(site)?.copy.as_ref()?.content.object.resource)
     }
 
-    /// Returns one warning for each conflict.
+    /// Returns one warning for each conflict and each recent fallback.
     pub fn findings(&self) -> Vec<Diagnostic> {
-        let findings = self.conflicts().map(|(key, conflict)| {
-            let finding = Diagnostic::new(Reason::CopySuperseded, conflict.to_string()).with_subject(key);
-            finding.with_severity(Severity::Warning).help(conflict.remedy())
-        });
-        findings.collect()
+        let conflicts = self.conflicts().map(|(key, conflict)| conflict.finding(key));
+        conflicts.chain(self.fallbacks.iter().map(|(key, fallback)| fallback.finding(key))).collect()
     }
 
     /// Returns the annotations that the leader must write, each with the UID of its object.
@@ -342,10 +357,13 @@ impl SharedConfig {
         let shared = self.objects.entry(key.clone()).or_default();
         shared.load(key, engine);
         let before = shared.statement.clone();
-        let Decision { effective, conflicts, due } = shared.decide(key, change, &self.context, engine, now);
+        let Decision { effective, conflicts, fallback, due } =
+            shared.decide(key, change, self.fallbacks.get(key), &self.context, engine, now);
+        self.next_expiry = fallback.iter().map(|fallback| fallback.until).chain(self.next_expiry).min();
         let changes = [
             before != shared.statement,
             set(&mut self.conflicts, key, Some(conflicts).filter(|conflicts| !conflicts.is_empty())),
+            set(&mut self.fallbacks, key, fallback),
             set(&mut self.due, key, due),
         ];
         if changes.contains(&true) {
@@ -370,9 +388,10 @@ fn shared_key(key: &ObjectKey, system_namespace: &str) -> Option<ObjectKey> {
     key.is_shared(system_namespace).then(|| key.clone())
 }
 
-/// Whether an object needs a merge even at a site without links: it came from another site, or was superseded.
+/// Whether an object needs a merge even at a site without links: it came from another site, or is a superseded Drain.
 fn needs_merge(object: &Object) -> bool {
-    object.site().is_some() || object.stamp().is_some_and(|stamp| stamp.lost_to.is_some())
+    let is_drain = matches!(object.resource, Resource::Drain(_));
+    object.site().is_some() || is_drain && object.stamp().is_some_and(|stamp| stamp.lost_to.is_some())
 }
 
 /// Whether a statement matches its key, and has a kind that servers share.

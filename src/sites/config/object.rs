@@ -4,7 +4,10 @@
 //! of its spec. This module decides the stamp of the local copy. An edit gets a new version, whereas a restored copy
 //! keeps its old one. It then selects the winner with [`precedence`], and builds the object for the engine.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::Engine;
@@ -12,13 +15,15 @@ use mcdns_model::{
     DomainRules, Object, ObjectKey, Resource, ResourceKind, Timestamp,
     site::{
         SiteName,
-        config::{Content, Departure, ObjectStatement, Sharing, SiteCopy, Stamp},
+        config::{Content, ObjectStatement, Sharing, SiteCopy, Stamp},
     },
 };
 
 use super::{
     SiteContext,
-    precedence::{self, Conflict, Copies, Tombstones},
+    conflict::{Conflict, Fallback},
+    precedence::{self, Copies},
+    tombstones,
 };
 
 /// The known copies of one object, and this site's statement about it.
@@ -34,6 +39,8 @@ pub(super) struct SharedObject {
     pub(super) statement: Arc<ObjectStatement>,
     /// A stamp annotation to ignore. Its hash matches only because a later edit went back to the same spec.
     outdated: Option<Stamp>,
+    /// The site and the stamp of the copy that applied after the last decision.
+    applied: Option<(SiteName, Stamp)>,
     is_loaded: bool,
 }
 
@@ -56,6 +63,7 @@ pub(super) struct Decision {
     /// The object that the engine gets, or `None` if no copy applies.
     pub(super) effective: Option<Content>,
     pub(super) conflicts: Vec<Conflict>,
+    pub(super) fallback: Option<Fallback>,
     /// The stamp annotation that the leader must write to the local copy.
     pub(super) due: Option<Stamp>,
 }
@@ -111,6 +119,7 @@ impl SharedObject {
         &mut self,
         key: &ObjectKey,
         mut change: LocalChange,
+        fallback: Option<&Fallback>,
         context: &SiteContext,
         engine: &Engine,
         now: Timestamp,
@@ -119,16 +128,16 @@ impl SharedObject {
         let local = self.local.clone().map(|object| Content { key: key.clone(), object, rules: self.rules.clone() });
         // Only the leader remembers tombstones, because those of a follower would never reach a report.
         let statements = context.leads.then_some(&self.statement).into_iter().chain(self.reported.values());
-        let mut tombstones = precedence::merge_tombstones(statements);
+        let mut tombstones = tombstones::merge(statements);
         // An object from a file overrides all copies, but only at this server.
         if local.as_ref().is_some_and(|local| local.object.origin.is_some()) {
-            precedence::apply_tombstones(&mut precedence::reported_copies(&self.reported), &mut tombstones);
+            tombstones::apply(key, &mut precedence::reported_copies(&self.reported), &mut tombstones);
             self.statement = if links.is_server {
                 ObjectStatement { copy: None, defeats: tombstones }.into()
             } else {
                 Arc::default()
             };
-            return Decision { effective: local, conflicts: Vec::new(), due: None };
+            return Decision { effective: local, conflicts: Vec::new(), fallback: None, due: None };
         }
         let mut copies = if links.is_server { precedence::reported_copies(&self.reported) } else { Copies::new() };
         let reported = copies.remove(&links.name).filter(|copy| self.is_local(&copy.content.object));
@@ -180,51 +189,58 @@ impl SharedObject {
         });
         copies.extend(own.clone().map(|copy| (links.name.clone(), copy)));
 
-        self.record_missing_winner(context, &mut tombstones);
-        precedence::apply_tombstones(&mut copies, &mut tombstones);
+        if self.is_deleted(context) {
+            tombstones::record_deletion(&links.name, &mut tombstones);
+        }
+        tombstones::apply(key, &mut copies, &mut tombstones);
         let superseded = copies.get(&links.name).map(|copy| &copy.stamp).filter(|stamp| stamp.lost_to.is_some());
-        let winner = precedence::winner(&copies);
+        let winner = precedence::newest(&copies, &BTreeSet::new());
         // Tombstones outlive this process, so they wait until the winner's version is stored for the next leader.
         if let Some(winner) = winner.filter(|(site, _)| !is_provisional || **site != links.name) {
-            precedence::add_tombstones(&copies, winner, &mut tombstones);
+            tombstones::add(&copies, winner, &mut tombstones);
         }
 
         let is_own = |copy: &SiteCopy| own.as_ref().is_some_and(|own| own.stamp.hash == copy.stamp.hash);
         let wanted = own.as_ref().filter(|_| links.is_server).map(|own| {
             desired_stamp(&own.stamp, winner.map(|(_, copy)| &copy.stamp), superseded, tombstones.get(&links.name))
         });
-        let due = wanted.filter(|wanted| self.local.as_ref().and_then(|object| object.stamp()) != Some(wanted));
-        let copies = precedence::assume_missing_winners_undone(copies, &links.read);
-        let effective = precedence::winner(&copies)
+        let annotated = self.local.as_ref().and_then(|object| Some(tombstones::read_stamp(key, object.stamp()?)));
+        let due = wanted.filter(|wanted| annotated.as_ref() != Some(wanted));
+        let applied = links.precedence.winner_at(&links.name, &copies);
+        let fallback = self.track_fallback(applied, &copies, fallback, context, now);
+        let effective = applied
             .map(|(site, copy)| effective_content(copy, (!is_own(copy)).then_some(site), local).created_at(created));
         self.statement =
             if links.is_server { ObjectStatement { copy: own, defeats: tombstones }.into() } else { Arc::default() };
-        Decision { effective, conflicts: precedence::conflicts(&copies), due }
+        Decision { effective, conflicts: links.precedence.conflicts(&copies), fallback, due }
     }
 
-    /// If this site had the winning copy and no longer does, records in the tombstones whether it was deleted or undone
-    /// by a restore.
-    fn record_missing_winner(
-        &self,
-        SiteContext { links, is_synced, leads, undone_versions, .. }: &SiteContext,
-        tombstones: &mut Tombstones,
-    ) {
-        let had_copy = self
-            .reported
-            .get(&links.name)
-            .into_iter()
-            .chain([&self.statement])
-            .any(|statement| statement.copy.is_some());
-        let winners = tombstones.values_mut().filter_map(|stamp| stamp.lost_to.as_mut());
-        for winner in winners.filter(|winner| winner.site == links.name && self.local.is_none()) {
-            if undone_versions.as_ref().is_some_and(|versions| versions.contains(&winner.version)) {
-                winner.gone = Some(Departure::Undone);
-            } else if had_copy {
-                winner.gone.get_or_insert(Departure::Deleted);
-            } else if *is_synced && *leads {
-                winner.gone.get_or_insert(Departure::Undone);
-            }
-        }
+    /// Whether the local copy is known to be absent, rather than unread.
+    fn is_deleted(&self, SiteContext { links, is_synced, leads, .. }: &SiteContext) -> bool {
+        let mut statements = self.reported.get(&links.name).into_iter().chain([&self.statement]);
+        self.local.is_none() && (*is_synced && *leads || statements.any(|statement| statement.copy.is_some()))
+    }
+
+    /// Records the copy that applies. Returns a fallback if a deletion has put it in force, now or at the `earlier` one.
+    fn track_fallback(
+        &mut self,
+        applied: Option<(&SiteName, &SiteCopy)>,
+        copies: &Copies,
+        earlier: Option<&Fallback>,
+        SiteContext { links, .. }: &SiteContext,
+        now: Timestamp,
+    ) -> Option<Fallback> {
+        let applied = applied.map(|(site, copy)| (site.clone(), copy.stamp.clone()));
+        let ((from, before), (to, after)) = std::mem::replace(&mut self.applied, applied.clone()).zip(applied)?;
+        let was_preferred = from == links.name && links.precedence.prefer_own.contains(&from);
+        let fallback = if before == after {
+            earlier.map(|earlier| Fallback { to, ..earlier.clone() })
+        } else {
+            let is_edit = after.version > before.version && !was_preferred;
+            (before.hash != after.hash && !is_edit).then(|| Fallback::new(from, to, now))
+        };
+        // The copies of an unlinked site leave on purpose.
+        fallback.filter(|Fallback { from, .. }| !copies.contains_key(from) && links.has_server(from))
     }
 
     /// Whether an object has the UID of the local copy.
@@ -254,11 +270,11 @@ impl SharedObject {
         let reported = reported.filter(|copy| copy.content.object.object_generation >= spec.object.object_generation);
         let stamps = reported.map(|copy| &copy.stamp).into_iter().chain(annotated);
         let stamps = stamps.filter(|stamp| stamp.hash == *hash && Some(*stamp) != self.outdated.as_ref());
-        stamps.max_by_key(|stamp| (stamp.version, stamp.lost_to.is_some())).cloned()
+        Some(tombstones::read_stamp(&spec.key, stamps.max_by_key(|stamp| (stamp.version, stamp.lost_to.is_some()))?))
     }
 }
 
-/// Returns the stamp that the local copy's annotation should have. `superseded` is set if the copy has lost, and
+/// Returns the stamp that the local copy's annotation should have. `superseded` is set if a Drain has lost, and
 /// names the winner.
 fn desired_stamp(own: &Stamp, winner: Option<&Stamp>, superseded: Option<&Stamp>, tombstone: Option<&Stamp>) -> Stamp {
     match winner {

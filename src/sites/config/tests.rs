@@ -1,7 +1,13 @@
 //! Tests with three servers and real engines. The fixture simulates the hosts, and delivers the reports.
 
+mod drains;
+mod selection;
+
 use mcdns_engine::Options;
-use mcdns_model::{DomainFact, DomainRules, IngressRecordFact, InvalidRule, Origin, RecordId, Restored};
+use mcdns_model::{
+    DomainFact, DomainRules, IngressRecordFact, InvalidRule, Origin, RecordId, Restored, check::Reason,
+    site::config::SiteCopy,
+};
 
 use super::*;
 
@@ -11,6 +17,8 @@ const ALL: [usize; 3] = [0, 1, 2];
 type Report = BTreeMap<Key, Statement>;
 
 struct Server {
+    /// The object that the test edits.
+    key: ObjectKey,
     links: LinkState,
     host: BTreeMap<ObjectKey, Arc<Object>>,
     /// The reports in its host.
@@ -45,12 +53,13 @@ fn domain(apex: &str) -> Resource {
 impl Server {
     fn new(index: usize) -> Self {
         let mut server = Self {
+            key: key("web"),
             links: LinkState {
                 name: NAMES[index].into(),
                 is_server: false,
                 has_joined: index > 0,
                 unread: Some([].into()),
-                read: BTreeSet::new(),
+                precedence: Precedence::default(),
             },
             host: BTreeMap::new(),
             reports: BTreeMap::new(),
@@ -100,7 +109,8 @@ impl Server {
     }
 
     fn apply(&mut self, ttl: i64) {
-        self.observe(vec![self.edited(key("web"), record(ttl))]);
+        let spec = if self.key.kind == ResourceKind::Drain { drains::drain(ttl) } else { record(ttl) };
+        self.observe(vec![self.edited(self.key.clone(), spec)]);
     }
 
     fn apply_domain(&mut self, apex: &str, rules: Option<DomainRules>) {
@@ -110,7 +120,7 @@ impl Server {
     }
 
     fn delete(&mut self) {
-        self.observe(vec![Observation { key: key("web"), object: None }]);
+        self.observe(vec![Observation { key: self.key.clone(), object: None }]);
     }
 
     fn restart(&mut self, has_state: bool) {
@@ -121,7 +131,7 @@ impl Server {
         if !has_state {
             self.config.await_host();
         }
-        self.links.read.retain(|site| self.reports.contains_key(site));
+        self.links.precedence.read.retain(|site| self.reports.contains_key(site));
         for (site, report) in &self.reports {
             for (key, statement) in report {
                 self.config.receive(site, key, Some(statement));
@@ -165,21 +175,29 @@ impl Server {
         for key in before.keys().chain(report.keys()).filter(|key| before.get(key) != report.get(key)) {
             self.config.receive(&NAMES[site].into(), key, report.get(key));
         }
-        self.links.read.extend((*self.links.name != *NAMES[site]).then(|| NAMES[site].into()));
+        self.links.precedence.read.extend((*self.links.name != *NAMES[site]).then(|| NAMES[site].into()));
         self.resolve();
         before != *report
     }
 
     fn web(&self) -> Option<&Arc<Object>> {
-        self.engine.guard().existing_object(&key("web"))
+        self.engine.guard().existing_object(&self.key)
     }
 
     fn ttl(&self) -> Option<i64> {
-        if let Resource::IngressRecord(record) = &self.web()?.resource { Some(record.ttl) } else { None }
+        match &self.web()?.resource {
+            Resource::IngressRecord(record) => Some(record.ttl),
+            Resource::Drain(drain) => drain.over.as_secs().try_into().ok(),
+            _ => None,
+        }
+    }
+
+    fn sole_copy(&self, leaving: &str) -> Option<SiteCopy> {
+        self.links.precedence.sole_copy(leaving, &self.key, &self.config.objects[&self.key].reported)
     }
 
     fn conflict(&self) -> Option<(&str, &str)> {
-        self.config.superseded(&key("web")).map(|(_, conflict)| (conflict.reason(), &*conflict.winner))
+        self.config.superseded(&self.key).map(|(_, conflict)| (conflict.reason(), &*conflict.winner))
     }
 }
 
@@ -213,12 +231,28 @@ fn settle(servers: &mut [Server; 3], reachable: &[usize]) {
     assert!(is_idle, "the servers keep writing");
 }
 
+/// Applies each TTL at its site, after the previous one has reached all servers.
+fn apply_in_order(servers: &mut [Server; 3], edits: &[(usize, i64)]) {
+    for &(site, ttl) in edits {
+        servers[site].apply(ttl);
+        settle(servers, &ALL);
+    }
+}
+
+/// Sets `site.copies: own` at exactly these sites.
+fn prefer_own(servers: &mut [Server; 3], sites: &[usize]) {
+    for server in servers {
+        server.links.precedence.prefer_own = sites.iter().map(|&site| NAMES[site].into()).collect();
+        server.resolve();
+    }
+}
+
 /// Returns the TTL that all servers agree on.
 #[track_caller]
 fn agreed_ttl(servers: &mut [Server; 3]) -> Option<i64> {
     settle(servers, &ALL);
     let views =
-        servers.each_ref().map(|server| (server.ttl(), server.web().map(|web| web.created), server.config.findings()));
+        servers.each_ref().map(|server| (server.ttl(), server.web().map(|web| web.created), &server.config.conflicts));
     assert!(views.iter().all(|view| *view == views[0]), "{views:#?}");
     servers[0].ttl()
 }
@@ -307,93 +341,6 @@ fn the_newest_remaining_copy_applies_once_a_restore_undoes_the_winning_edit() {
 }
 
 #[test]
-fn a_loser_applies_while_a_restore_has_removed_the_winner() {
-    for is_running in [false, true] {
-        let mut servers = linked();
-        for (site, ttl) in [(2, 5), (0, 10)] {
-            servers[site].apply(ttl);
-            settle(&mut servers, &ALL);
-        }
-        servers[1].clock += 5000;
-        let (reports, saved) = (servers[1].reports.clone(), Timestamp(servers[1].clock));
-        servers[1].apply(20);
-        assert_eq!(agreed_ttl(&mut servers), Some(20));
-        let host = servers[1].host.clone();
-        if is_running {
-            servers[1].delete();
-            settle(&mut servers, &ALL);
-            servers[1].config.note_rollback(&(saved..saved.plus_seconds(1)));
-        } else {
-            (servers[1].host, servers[1].reports) = (BTreeMap::new(), reports);
-            servers[1].restart(false);
-        }
-        assert_eq!(agreed_ttl(&mut servers), Some(10));
-        servers[1].host = host;
-        servers[1].restart(false);
-        assert_eq!(agreed_ttl(&mut servers), Some(20));
-
-        // Rebuilding the site does not undo the deletion.
-        servers[1].delete();
-        settle(&mut servers, &ALL);
-        servers[1].reports.clear();
-        servers[1].restart(false);
-        assert_eq!(agreed_ttl(&mut servers), None);
-    }
-}
-
-#[test]
-fn a_loser_applies_although_the_restored_site_reads_no_report() {
-    let mut servers = linked();
-    for (site, ttl) in [(0, 10), (1, 20)] {
-        servers[site].apply(ttl);
-        settle(&mut servers, &ALL);
-    }
-    (servers[1].host, servers[1].reports) = Default::default();
-    servers[1].restart(false);
-    let report = servers[1].report();
-    for site in [0, 2] {
-        servers[site].read(1, &report);
-        assert_eq!(servers[site].ttl(), Some(10));
-        settle(&mut servers, &[0, 2]);
-        servers[site].restart(false);
-        assert_eq!(servers[site].ttl(), Some(10));
-    }
-    let statements = &servers[0].config.objects[&key("web")].reported;
-    assert!(
-        precedence::sole_copy("tokyo", statements, &servers[0].links.read).is_some(),
-        "an unlink must keep it in force"
-    );
-    assert_eq!(agreed_ttl(&mut servers), Some(10));
-}
-
-#[test]
-fn a_loser_applies_until_the_winner_or_its_deletion_arrives() {
-    let mut servers = linked();
-    servers[0].apply(10);
-    settle(&mut servers, &ALL);
-    servers[1].apply(20);
-    settle(&mut servers, &[1, 2]);
-    settle(&mut servers, &[0, 2]);
-    assert_eq!(servers[0].ttl(), Some(10));
-    servers[1].delete();
-    assert_eq!(agreed_ttl(&mut servers), None);
-}
-
-#[test]
-fn a_copy_can_be_superseded_again_after_a_restore_removes_its_winner() {
-    let mut servers = linked();
-    for (site, ttl) in [(0, 10), (1, 20), (2, 20)] {
-        servers[site].apply(ttl);
-        settle(&mut servers, &ALL);
-    }
-    (servers[1].host, servers[1].reports) = Default::default();
-    servers[1].restart(false);
-    assert_eq!(agreed_ttl(&mut servers), Some(20));
-    servers[2].delete();
-    assert_eq!((agreed_ttl(&mut servers), servers[0].conflict()), (None, Some(("WinnerGone", "paris"))));
-}
-
-#[test]
 fn deleting_an_equal_copy_changes_neither_spec_nor_age() {
     let mut servers = linked();
     servers[0].apply(10);
@@ -409,28 +356,6 @@ fn deleting_an_equal_copy_changes_neither_spec_nor_age() {
     servers[1].delete();
     assert_eq!(agreed_ttl(&mut servers), None);
     assert!(servers.iter().all(|server| server.config.objects.is_empty()));
-}
-
-#[test]
-fn a_copy_stays_superseded_until_it_is_edited() {
-    for (reachable, may_stamp) in [(&ALL[..], true), (&ALL[1..], true), (&ALL[..], false)] {
-        let mut servers = linked();
-        servers[0].may_stamp = may_stamp;
-        servers[0].apply(10);
-        settle(&mut servers, &ALL);
-        servers[1].apply(20);
-        settle(&mut servers, reachable);
-        servers[1].delete();
-        settle(&mut servers, reachable);
-        for server in &mut servers {
-            server.restart(false);
-        }
-        assert_eq!(agreed_ttl(&mut servers), None);
-        assert_eq!(servers[0].conflict(), Some(("WinnerGone", "tokyo")));
-        servers[0].apply(11);
-        assert_eq!((agreed_ttl(&mut servers), servers[0].conflict()), (Some(11), None));
-        assert!(servers[1].report().is_empty(), "the edit ends the tombstone");
-    }
 }
 
 #[test]
@@ -484,95 +409,6 @@ fn a_restore_does_not_count_as_an_edit() {
 }
 
 #[test]
-fn a_superseded_copy_stays_superseded_after_a_restore() {
-    for case in 0..16 {
-        let [is_stamped, is_older, is_recreated, is_rebuilt] = [1, 2, 4, 8].map(|bit| case & bit != 0);
-        let mut servers = linked();
-        servers[0].apply(10);
-        if is_stamped {
-            settle(&mut servers, &ALL);
-        }
-        let (mut backup, reports) = (Object::clone(&servers[0].host[&key("web")]), servers[0].reports.clone());
-        for (site, ttl) in [(0, 10 + i64::from(is_older)), (1, 20)] {
-            servers[site].apply(ttl);
-            settle(&mut servers, &ALL);
-        }
-        servers[1].delete();
-        if is_rebuilt {
-            servers[0].delete();
-        }
-        settle(&mut servers, &ALL);
-        let server = &mut servers[0];
-        if is_recreated {
-            (backup.uid, backup.created) = (Some("new".into()), Some(Timestamp(server.clock)));
-            let (uid, created) = (backup.uid.clone(), backup.created);
-            let label = Restored { key: key("web"), uid, created, restore: "nightly".into() };
-            server.observe(vec![label.into(), Observation { key: key("web"), object: Some(backup.into()) }]);
-        } else {
-            (server.host, server.reports) = ([(key("web"), backup.into())].into(), reports);
-            server.restart(false);
-        }
-        assert_eq!(agreed_ttl(&mut servers), None, "case {case}");
-        assert!(servers[0].host[&key("web")].stamp().unwrap().lost_to.is_some(), "case {case}");
-
-        servers[0].delete();
-        settle(&mut servers, &ALL);
-        servers[0].clock = 0;
-        servers[0].apply(10);
-        assert_eq!(agreed_ttl(&mut servers), Some(10), "case {case}: a new object is a change");
-    }
-}
-
-#[test]
-fn a_tombstone_survives_unlinking_its_site() {
-    let mut servers = linked();
-    servers[0].apply(10);
-    settle(&mut servers, &ALL);
-    let backup = servers[0].host.clone();
-    servers[1].apply(20);
-    settle(&mut servers, &ALL);
-    servers[1].delete();
-    for server in &mut servers[1..] {
-        server.read(0, &Report::new());
-    }
-    settle(&mut servers, &ALL[1..]);
-    servers[0] = Server { host: backup, ..Server::new(0) };
-    for server in &mut servers {
-        server.restart(false);
-    }
-    link(&mut servers);
-    assert_eq!((agreed_ttl(&mut servers), servers[0].conflict()), (None, Some(("WinnerGone", "tokyo"))));
-    servers[0].apply(11);
-    assert_eq!(agreed_ttl(&mut servers), Some(11));
-}
-
-#[test]
-fn a_remaining_server_takes_over_the_tombstones_of_a_leaving_one() {
-    for has_file in [false, true] {
-        let mut servers = linked();
-        servers[0].apply(10);
-        if has_file {
-            let file = Object { origin: Some(Origin { file: "web.yaml".into(), line: 1 }), ..Object::new(record(5)) };
-            servers[2].observe(vec![Observation { key: key("web"), object: Some(file.into()) }]);
-        }
-        settle(&mut servers, &ALL);
-        servers[1].apply(20);
-        settle(&mut servers, &[1]);
-        servers[1].delete();
-        for (reachable, is_sole) in [(&[1][..], true), (&[1, 2], false)] {
-            settle(&mut servers, reachable);
-            assert_eq!(
-                precedence::has_sole_tombstone("tokyo", &servers[1].config.objects[&key("web")].reported),
-                is_sole
-            );
-        }
-        servers[2].read(1, &Report::new());
-        settle(&mut servers, &[0, 2]);
-        assert_eq!(servers[0].ttl(), None);
-    }
-}
-
-#[test]
 fn explain_shows_the_superseded_copies_that_concern_a_name() {
     let mut servers = linked();
     servers[2].apply_domain("example.com", None);
@@ -580,15 +416,13 @@ fn explain_shows_the_superseded_copies_that_concern_a_name() {
         servers[site].apply(ttl);
         settle(&mut servers, &ALL);
     }
-    servers[1].delete();
-    settle(&mut servers, &ALL);
     for Server { config, engine, .. } in servers {
         let mut sites = crate::Sites::default();
         sites.config = config;
         let hints = |name: &str| {
             sites.explain(&engine.inspect(), engine.inspect().explain(&name.parse().unwrap())).hints.concat()
         };
-        for words in ["IngressDNSRecord shop/web: no copy is in force", "at site ohio, edit this copy"] {
+        for words in ["IngressDNSRecord shop/web: the copy at site tokyo is in force", "at site ohio, edit or"] {
             assert!(hints("web.example.com").contains(words) && !hints("blog.example.com").contains(words));
         }
     }
@@ -718,9 +552,7 @@ fn the_sole_copy_of_a_leaving_site_replaces_a_loser() {
         servers[site].apply(ttl);
         settle(&mut servers, &ALL);
     }
-    let sole = |server: &Server, site| {
-        precedence::sole_copy(site, &server.config.objects[&key("web")].reported, &server.links.read)
-    };
+    let sole = Server::sole_copy;
     assert_eq!(sole(&servers[0], "ohio"), None);
     let copy = sole(&servers[0], "tokyo").unwrap();
     let object = servers[0].edited(key("web"), record(20)).object.unwrap().with_stamp(copy.stamp);
@@ -734,13 +566,15 @@ fn the_sole_copy_of_a_leaving_site_replaces_a_loser() {
 
 #[test]
 fn all_servers_agree_and_become_idle_after_any_history() {
-    for seed in 1..=60_u64 {
+    for seed in 1..=120_u64 {
         let mut state = seed;
         let mut random = |limit: u8| {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             state.to_be_bytes()[0] % limit
         };
-        let (mut servers, mut backups) = (linked(), ALL.map(|_| BTreeMap::new()));
+        let is_drain = seed > 60;
+        let mut servers = if is_drain { drains::sharing_a_drain() } else { linked() };
+        let mut backups = ALL.map(|_| BTreeMap::new());
         // Without deletions and restores, some copy always applies.
         let actions = if seed % 2 == 0 { 10 } else { 13 };
         servers[0].apply(1);
@@ -767,6 +601,7 @@ fn all_servers_agree_and_become_idle_after_any_history() {
         }
         let ttl = agreed_ttl(&mut servers);
         assert!(ttl.is_some() || actions > 10, "seed {seed}");
+        assert!(is_drain || ttl.is_some() == servers.iter().any(|server| !server.host.is_empty()), "seed {seed}");
         for server in &mut servers {
             server.restart(false);
         }

@@ -12,7 +12,10 @@ use crate::Roster;
 
 /// Returns this site's name server addresses for the header of its report.
 pub fn own_name_servers(roster: &Roster, engine: &Engine) -> NameServers {
-    NameServers { addresses: engine.facts().options().advertise.clone(), has_joined: roster.options().join }
+    // Links of older releases mark no first server. It is then the one without `site.join`.
+    let has_joined = !roster.own_link().is_some_and(|link| link.is_first)
+        && (roster.options().join || roster.servers().any(|(_, peer)| peer.link.is_first));
+    NameServers { addresses: engine.facts().options().advertise.clone(), has_joined }
 }
 
 pub(super) fn of_all_sites(roster: &Roster, engine: &Engine) -> SiteServers {
@@ -44,6 +47,20 @@ mod tests {
     };
 
     use super::*;
+
+    #[test]
+    fn site_join_decides_who_is_ns1_only_if_no_site_is_marked() {
+        for (first, expected) in [("ohio", [false, false]), ("tokyo", [true, true]), ("", [false, true])] {
+            let has_joined = |join| {
+                let mut roster = Roster::default();
+                (roster.options.name, roster.options.join) = ("ohio".into(), join);
+                let link = |site| Link { is_first: site == first, ..Link::default() };
+                roster.set_links(["ohio", "tokyo"].map(|site| (SiteName::from(site), link(site))).into());
+                own_name_servers(&roster, &Engine::new(Options::default())).has_joined
+            };
+            assert_eq!([false, true].map(has_joined), expected, "{first}");
+        }
+    }
 
     #[test]
     fn a_host_only_server_has_the_name_servers_of_its_site_whichever_is_the_coordinator() {

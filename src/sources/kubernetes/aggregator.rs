@@ -448,9 +448,12 @@ impl Aggregator {
                 self.sync_members(Vec::new());
             }
             Message::Identity(from, uid) => {
+                let is_site = self.common.is_site;
                 let Some((name, member)) = self.member(&from) else { return };
-                member.identity = Some(uid.into());
+                member.identity = is_site.then(|| uid.as_str().into());
                 self.update_cluster(&name);
+                self.inventories.set_uid(&name, uid);
+                self.sync_members(Vec::new());
             }
             Message::Probed(from, outcome, at) => {
                 let Some((name, member)) = self.member(&from) else { return };

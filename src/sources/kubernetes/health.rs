@@ -33,7 +33,6 @@ pub(super) async fn follow(
     name: ClusterName,
     link: watch::Receiver<Link>,
     options: HealthOptions,
-    identifies: bool,
     sender: Sender,
     signals: Arc<Signals>,
 ) {
@@ -45,7 +44,7 @@ pub(super) async fn follow(
             // Another cluster may be behind a new client, or return from an outage.
             let is_ready = prober.probe().await == Some(ProbeOutcome::Ready);
             identified.take_if(|(known, at)| !is_ready || *known != epoch || at.elapsed() >= IDENTITY_PERIOD);
-            if identifies && is_ready && identified.is_none() && prober.identify().await {
+            if is_ready && identified.is_none() && prober.identify().await {
                 identified = Some((epoch, Instant::now()));
             }
         };

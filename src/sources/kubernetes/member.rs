@@ -366,14 +366,7 @@ impl Member {
         cluster.spawn(resource::within(&common.resources, &spec.reach), adopted, &start, &mut tasks);
         let keeper = Keeper::new(name, common, &link, sender);
         tasks.spawn(keeper.run(reaches, Arc::clone(&signals)));
-        tasks.spawn(health::follow(
-            name.clone(),
-            links,
-            common.health,
-            common.is_site,
-            sender.clone(),
-            Arc::clone(&signals),
-        ));
+        tasks.spawn(health::follow(name.clone(), links, common.health, sender.clone(), Arc::clone(&signals)));
         let thresholds =
             Thresholds { failure: common.health.failure_threshold, success: common.health.success_threshold };
         Self {

@@ -96,12 +96,13 @@ fn new_labels_of_a_node_move_its_cluster_to_another_region_at_once() {
 }
 
 #[test]
-fn a_changed_domain_moves_every_name_of_its_records_and_a_deleted_one_withdraws_them() {
+fn after_a_release_a_changed_domain_has_moved_its_names_and_a_deleted_one_has_none() {
     let world = galactic();
     let mcdns = Mcdns::start(&world);
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     world.host().patch(kinds::DOMAIN, &format!("{SYSTEM}/galactic"), "", &json!({"domain": "example.net"}));
     mcdns.until_data("nginx.test.galactic.svc.example.net", &[ONE, TWO]);
+    crate::holds::release(&world, &mcdns, "1 edited Domain");
     mcdns.until_code(GLOBAL, "REFUSED");
     let renamed = ENDPOINTS.map(|line| line.replace("example.com", "example.net"));
     world.until_endpoints("test/service-nginx", &renamed.each_ref().map(String::as_str));
@@ -110,6 +111,7 @@ fn a_changed_domain_moves_every_name_of_its_records_and_a_deleted_one_withdraws_
     });
 
     world.host().delete(kinds::DOMAIN, &format!("{SYSTEM}/galactic"));
+    crate::holds::release(&world, &mcdns, "1 Domain");
     mcdns.until_code("nginx.test.galactic.svc.example.net", "REFUSED");
     world.until_condition(kinds::SERVICE_RECORD, "test/nginx", "Accepted", "False", "DomainMissing");
     world.until_endpoints("test/service-nginx", &[]);

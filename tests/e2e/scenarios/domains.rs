@@ -23,6 +23,7 @@ fn without_a_domain_everything_is_refused_and_the_first_one_is_served_at_once() 
     mcdns.until_data(GLOBAL, &[ONE]);
     world.until_condition(kinds::DOMAIN, &format!("{SYSTEM}/galactic"), "Ready", "True", "Served");
     world.host().delete(kinds::DOMAIN, &format!("{SYSTEM}/galactic"));
+    crate::holds::release(&world, &mcdns, "1 Domain");
     mcdns.until_code(GLOBAL, "REFUSED");
 }
 

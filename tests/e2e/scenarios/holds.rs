@@ -43,6 +43,12 @@ pub(crate) fn until_shared(world: &World, text: &str) -> String {
     })
 }
 
+/// Waits for the hold with this text, and releases it.
+pub(crate) fn release(world: &World, mcdns: &Mcdns, text: &str) {
+    let (succeeded, _, stderr) = command(&["release", &until_shared(world, text), "--admin", &mcdns.admin.to_string()]);
+    assert!(succeeded, "{stderr}");
+}
+
 /// Starts a replica with empty state, whose first answer when it is ready must include the held name.
 fn start_agreeing(wanted: Wanted, checksum: &str) -> Mcdns {
     let mut mcdns = wanted.start();
@@ -98,6 +104,29 @@ fn a_hold_survives_the_replacement_of_all_replicas_and_is_released_on_any() {
     until_equal("its DNSEndpoint is deleted", &true, || {
         world.host().read(kinds::DNS_ENDPOINT, "test/service-many-0").is_err()
     });
+}
+
+#[test]
+fn a_mistyped_zone_is_held_for_new_replicas_until_it_is_undone() {
+    let world = galactic();
+    let mut first = Wanted::new(&world).start();
+    first.until_data(GLOBAL, &[ONE, TWO]);
+    world.until_endpoints("test/service-nginx", &ENDPOINTS);
+    let (name, mistyped) = (format!("{SYSTEM}/galactic"), GLOBAL.replace("example", "exmaple"));
+    let asker = Asker::start(&[first.server], &[(GLOBAL, &[&[ONE, TWO]])]);
+    world.host().patch(kinds::DOMAIN, &name, "", &json!({"domain": "exmaple.com"}));
+    first.until_data(&mistyped, &[ONE, TWO]);
+    let checksum = until_shared(&world, "1 edited Domain");
+    assert!(world.until_condition(kinds::DOMAIN, &name, "Held", "True", "ManyObjectsGone").contains(&checksum));
+    asker.finish(0);
+
+    first.stop();
+    let second = Wanted::new(&world).start();
+    second.until_data(GLOBAL, &[ONE, TWO]);
+    assert!(at_host(&world, &["explain", GLOBAL]).contains(&checksum));
+    world.host().patch(kinds::DOMAIN, &name, "", &json!({"domain": "example.com"}));
+    second.until_code(&mistyped, "REFUSED");
+    world.until_endpoints("test/service-nginx", &ENDPOINTS);
 }
 
 #[test]

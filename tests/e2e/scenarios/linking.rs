@@ -38,10 +38,13 @@ fn two_installations_and_one_link_survive_the_loss_of_the_first_region() {
         sites[name].deploy("shop/web", address);
         Backend::start(SocketAddr::new(address.parse().expect("an address"), port))
     });
+    for name in ["ohio", "tokyo"] {
+        sites[name].mcdns.until_page("/readyz", |code, body| code == 503 && body.contains("site.join"));
+    }
+    sites.run(link);
     sites["ohio"].mcdns.until_ready();
-    sites["ohio"].mcdns.until_data(NAME, &[&ohio]);
-    assert_eq!(sites["tokyo"].mcdns.page("/readyz").expect("a page").0, 503);
-    // There is no Pod to forward a port to. The key from before the link must stay valid.
+    assert_eq!(coordinators(&sites, "tokyo"), ["ohio"]);
+    // There is no Pod to forward a port to.
     let ds = sites.run(&print_ds.replace("--context ohio", &format!("--admin {}", sites["ohio"].mcdns.admin)));
     let assert_serves = |site: &e2e::sites::Site, addresses: &[&str]| {
         site.mcdns.until_data(NAME, addresses);
@@ -49,7 +52,6 @@ fn two_installations_and_one_link_survive_the_loss_of_the_first_region() {
         assert_delv_validates(site.mcdns.server, ds.trim(), &[NAME, MISSING]);
     };
 
-    sites.run(link);
     assert!(sites.run(list).contains("ohio"));
     sites["tokyo"].mcdns.until_ready();
     sites.servers().for_each(|site| assert_serves(site, &[&ohio, &tokyo]));
@@ -112,6 +114,9 @@ fn an_agent_is_linked_from_printed_objects_limited_and_unlinked() {
 
     for object in parse(&sites.run(&format!("{LINK} --namespaces blog --dry-run -o yaml"))) {
         assert_ne!(object["kind"], "Secret");
+        let annotations = &object["metadata"]["annotations"];
+        assert_eq!(annotations["argocd.argoproj.io/sync-options"], "Prune=false,Delete=false");
+        assert_eq!(annotations["kustomize.toolkit.fluxcd.io/prune"], "disabled");
         let site = &sites[object["metadata"]["labels"]["mcdns.io/apply-at"].as_str().expect("a site")];
         match object["kind"].as_str() {
             Some("Site") => drop(site.api().apply(kinds::SITE, &object)),
@@ -146,6 +151,14 @@ fn an_agent_is_linked_from_printed_objects_limited_and_unlinked() {
         let (code, body) = request(ohio.mcdns.admin, "POST", &path, None).expect("a response");
         assert!(code == 502 && body.contains("kubefedclusters"), "{code} {body}");
     }
+
+    // Without any Site, the agent still reports and keeps its limits.
+    sites.all().iter().for_each(|site| site.api().clear(kinds::SITE).expect("deleted Sites"));
+    ohio.mcdns.until_log_has("site factory stays linked");
+    factory.deploy("shop/web", &factory.address(2));
+    ohio.mcdns.until_data(NAME, &[&factory.address(2)]);
+    assert_says(&sites, LINK, "namespaces: shop");
+    assert_refused(&sites, "join twin --cluster-context ohio --host-cluster-context ohio", "a member for this cluster");
 
     sites.run("unlink factory");
     ohio.mcdns.until_code(NAME, "NXDOMAIN");

@@ -39,6 +39,7 @@ mod site_clusters;
 mod site_configuration;
 mod site_operations;
 mod site_proofs;
+mod site_repairs;
 mod site_transport;
 mod sources;
 mod tokens;

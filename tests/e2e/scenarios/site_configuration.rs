@@ -6,46 +6,53 @@ use e2e::{
     sites::{Site, Sites},
     until_equal,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 
-const WEB: &str = "shop/web";
+pub(crate) const WEB: &str = "shop/web";
 const REMOTE_ENDPOINT: &str = "kube-federation-system/mcdns.ingressdnsrecord.shop.web";
-const NAME: &str = "web.shop.galactic.svc.example.com";
+pub(crate) const NAME: &str = "web.shop.galactic.svc.example.com";
 
-fn apply(site: &Site, ttl: u32) {
+pub(crate) fn apply(site: &Site, ttl: u32) {
     let policy = traffic_policy(WEB, &json!({"targetRefs": [{"kind": "Service", "name": "web"}], "ttl": ttl}));
     site.api().apply(kinds::TRAFFIC_POLICY, &policy);
     site.api().apply(kinds::INGRESS_RECORD, &ingress_record(WEB, &["www.example.com"], ttl));
 }
 
-fn until_ttl(sites: &Sites, ttl: u32) {
+pub(crate) fn until_ttl(sites: &Sites, ttl: u32) {
     for site in sites.servers() {
         until_equal("the TTL", &Some(ttl), || site.mcdns.ask(&format!("{NAME} A")).ok()?.ttl);
     }
 }
 
-/// Waits until both objects are stamped, with this reason of `Superseded` and this winner in the stamp.
-fn until_loss(site: &Site, expected: &Value) {
+/// Waits until both objects are stamped, with this reason of `Superseded`.
+pub(crate) fn until_loss(site: &Site, expected: Option<&str>) {
     let loss = |kind: Kind| {
         let object = site.api().read(kind, WEB).ok()?;
-        let stamp: Value =
-            serde_json::from_str(object["metadata"]["annotations"]["mcdns.io/version"].as_str()?).ok()?;
+        object["metadata"]["annotations"].get("mcdns.io/version")?;
         let condition = object["status"]["conditions"].as_array()?.iter().find(|one| one["type"] == "Superseded");
-        Some(json!([condition.map(|one| &one["reason"]), stamp["lostTo"]["site"]]))
+        Some(json!(condition.map(|one| &one["reason"])))
     };
     for kind in [kinds::TRAFFIC_POLICY, kinds::INGRESS_RECORD] {
-        until_equal("condition and stamp", &Some(expected.clone()), || loss(kind));
+        until_equal("condition and stamp", &Some(json!(expected)), || loss(kind));
     }
 }
 
+/// Waits until a command prints these words, whatever its exit code.
+pub(crate) fn until_printed(sites: &Sites, command: &str, words: &str) {
+    until_equal(words, &Ok(()), || {
+        let (Ok(output) | Err(output)) = sites.try_run(command);
+        if output.contains(words) { Ok(()) } else { Err(output) }
+    });
+}
+
 #[test]
-fn the_newest_copy_applies_everywhere_and_a_loser_waits_for_an_edit() {
+fn the_newest_copy_applies_everywhere_and_the_remaining_one_after_its_deletion() {
     let mut sites = Sites::linked(&["ohio", "tokyo"], &[], &json!({}));
     let (ohio, tokyo) = (&sites["ohio"], &sites["tokyo"]);
     ohio.deploy(WEB, &ohio.address(1));
     apply(ohio, 11);
     until_ttl(&sites, 11);
-    until_loss(ohio, &json!([null, null]));
+    until_loss(ohio, None);
     let explanation = sites.run(&format!("explain {NAME} --context tokyo"));
     assert!(explanation.contains("TrafficPolicy shop/web (site ohio)"), "{explanation}");
     assert!(tokyo.api().read(kinds::DNS_ENDPOINT, "shop/ingress-web").is_err());
@@ -56,27 +63,30 @@ fn the_newest_copy_applies_everywhere_and_a_loser_waits_for_an_edit() {
 
     apply(tokyo, 22);
     until_ttl(&sites, 22);
-    until_loss(ohio, &json!(["NewerCopy", "tokyo"]));
+    until_loss(ohio, Some("NewerCopy"));
     until_equal("its removal", &false, has_remote_endpoint);
     let read = |kind, name| ohio.api().read(kind, name).expect("an object");
     assert_eq!(read(kinds::TRAFFIC_POLICY, WEB)["status"]["lastValid"]["spec"]["ttl"], 11);
     let endpoint = read(kinds::DNS_ENDPOINT, "shop/ingress-web");
     assert_eq!(endpoint["metadata"]["ownerReferences"][0]["uid"], read(kinds::INGRESS_RECORD, WEB)["metadata"]["uid"]);
 
+    let hint = "TrafficPolicy shop/web: the copy at site tokyo is in force; the one at site ohio is superseded";
+    until_printed(&sites, &format!("explain {NAME} --context ohio"), hint);
+    until_printed(&sites, &format!("status --admin {}", ohio.mcdns.admin), hint);
+    assert!(read(kinds::TRAFFIC_POLICY, WEB)["status"].to_string().contains("edit or recreate this copy"));
+
     tokyo.api().delete(kinds::TRAFFIC_POLICY, WEB);
     tokyo.api().delete(kinds::INGRESS_RECORD, WEB);
-    sites["ohio"].replace_pod();
-    until_loss(&sites["ohio"], &json!(["WinnerGone", "tokyo"]));
-    let records = sites.run("records --context ohio");
-    assert!(records.contains(NAME) && !records.contains("www.example.com"), "{records}");
-    for source in ["--context ohio".to_owned(), format!("--admin {}", sites["tokyo"].mcdns.admin)] {
-        let hint = "TrafficPolicy shop/web: no copy is in force: the one at site ohio";
-        until_equal("the hint", &true, || sites.run(&format!("explain {NAME} {source}")).contains(hint));
+    until_ttl(&sites, 11);
+    until_loss(ohio, None);
+    for site in [ohio, tokyo] {
+        until_printed(&sites, &format!("findings --admin {}", site.mcdns.admin), "the copy at site tokyo is gone");
+        until_equal("an Event for each object", &2, || {
+            site.api().list(kinds::EVENT).iter().flatten().filter(|event| event["reason"] == "CopyFallback").count()
+        });
     }
-
-    apply(&sites["ohio"], 12);
-    until_ttl(&sites, 12);
-    until_loss(&sites["ohio"], &json!([null, null]));
+    sites["ohio"].replace_pod();
+    until_ttl(&sites, 11);
 
     // Without a local Domain, the serial goes through the report.
     let (ohio, tokyo) = (&sites["ohio"], &sites["tokyo"]);

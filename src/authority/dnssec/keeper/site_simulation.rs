@@ -3,6 +3,8 @@
 //! Each site has a host, and a leader, another replica and a host-only server that run the real [`Keeper`]. Offers arrive
 //! at any time or never. `MCDNS_SEEDS` sets the number of runs.
 
+mod mistakes;
+
 use std::{collections::BTreeMap, rc::Rc, sync::Arc};
 
 use futures::future::LocalBoxFuture;
@@ -40,6 +42,10 @@ struct Site {
     histories: BTreeMap<SiteName, Arc<KeyHistory>>,
     inbox: BTreeMap<SiteName, Offer>,
     sent: BTreeMap<SiteName, Option<Offer>>,
+    /// What the site is while it has no Sites.
+    unlinked: Option<Membership>,
+    /// Its Pods run no keeper.
+    omits_dnssec: bool,
 }
 
 struct World {
@@ -69,7 +75,13 @@ impl Site {
             histories: BTreeMap::new(),
             inbox: BTreeMap::new(),
             sent: BTreeMap::new(),
+            unlinked: None,
+            omits_dnssec: false,
         }
+    }
+
+    fn shares_keys(&self) -> bool {
+        self.unlinked.is_none() && !self.omits_dnssec
     }
 
     /// Runs alone, which creates a key.
@@ -106,9 +118,13 @@ impl World {
 
     /// Returns a keeper with what its site knows now. Its previous operation is cut short.
     fn keeper(&mut self, own: usize, replica: usize) -> Rc<Keeper<Machine>> {
-        let Site { replicas, coordinator, servers, histories, inbox, sent } = &mut self.sites[own];
+        let Site { replicas, coordinator, servers, histories, inbox, sent, unlinked, .. } = &mut self.sites[own];
         let Replica { keeper, task } = &mut replicas[replica];
         *task = None;
+        if let Some(membership) = unlinked.clone() {
+            keeper.set_peers(Peers { view: SiteView { membership, ..SiteView::default() }, ..Peers::default() });
+            return Rc::clone(keeper);
+        }
         let membership =
             if *coordinator == own { Membership::Coordinator } else { Membership::Follower(Some(name(*coordinator))) };
         let (servers, histories, leads) = (servers.clone(), histories.clone(), replica == 0);
@@ -130,6 +146,9 @@ impl World {
 
     /// A leader writes its report and its offer to other sites.
     fn deliver(&mut self, from: usize, targets: impl IntoIterator<Item = usize>) {
+        if !self.sites[from].shares_keys() {
+            return;
+        }
         let keeper = self.keeper(from, 0);
         let result = finish(keeper.refresh(self.now));
         let state = keeper.key_state(&result);
@@ -169,7 +188,7 @@ impl World {
 
     /// The periodic step of a replica, which at the coordinator's leader advances a rollover.
     fn step(&mut self, site: usize, replica: usize) -> LocalBoxFuture<'static, ()> {
-        let advances = replica == 0 && self.sites[site].coordinator == site;
+        let advances = replica == 0 && self.sites[site].coordinator == site && self.sites[site].shares_keys();
         let (keeper, now, ds) = (self.keeper(site, replica), self.now, self.ds.clone());
         Box::pin(async move {
             let Ok(current) = keeper.refresh(now).await else { return };
@@ -437,6 +456,9 @@ impl World {
 
     fn assert_all_sites_validate(&mut self) {
         for site in 0..SITES {
+            if !self.sites[site].shares_keys() {
+                continue;
+            }
             let keys = self.refresh(site, 1).expect("keys");
             assert!(keys.has(&self.ds), "site {site} lacks the key of the DS");
         }

@@ -141,6 +141,10 @@ impl ForeignEndpoints {
         self.objects.get(key).is_some_and(|object| object.names.is_empty())
     }
 
+    pub(super) fn names_by_object(&self) -> impl Iterator<Item = (&EndpointId, &[OwnerName])> {
+        self.objects.iter().map(|(key, object)| (key, &*object.names))
+    }
+
     pub(crate) fn has(&self, name: &OwnerName) -> bool {
         self.by_name.contains_key(name)
     }

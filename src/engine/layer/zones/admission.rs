@@ -43,13 +43,16 @@ impl Zones {
         let Some(zone) = self.zone_of(name) else { return Ok(()) };
         let Admission { governing, enclosing } = &*self.list[zone].admission;
         self.admit_namespace(namespace, name)?;
-        let is_reserved =
-            |domain: &&DomainInfo| domain.rules.reserve_service_names && domain.reserves(name, namespace, &self.levels);
+        let reserves = |version: &DomainInfo| version.rules.reserve_service_names;
+        let is_reserved = |domain: &&DomainInfo| {
+            domain.versions().any(reserves)
+                && domain.versions_for(namespace).all(reserves)
+                && domain.reserves(name, namespace, &self.levels)
+        };
         deny(enclosing.iter().find(is_reserved), DeniedBy::Reservation)?;
         let is_own = || enclosing.iter().any(|domain| domain.is_service_name_of(name, namespace, &self.levels));
         let forbids = |domain: &&DomainInfo| {
-            let rules = domain.rules.namespace_rules.as_ref();
-            rules.is_some_and(|rules| !rules.iter().any(|rule| rule.allows(namespace, name)) && !is_own())
+            !domain.versions_for(namespace).any(|version| version.has_rule_for(namespace, name)) && !is_own()
         };
         deny(governing.iter().find(forbids), DeniedBy::NamespaceRules)
     }
@@ -57,10 +60,15 @@ impl Zones {
     /// Checks that objects in `namespace` may claim anything in the zone of `name`.
     pub(crate) fn admit_namespace(&self, namespace: &str, name: &OwnerName) -> Result<(), Denial> {
         let mut governing = self.zone_of(name).into_iter().flat_map(|zone| &self.list[zone].admission.governing);
-        let forbids = |domain: &&DomainInfo| {
-            domain.allowed_namespaces.as_ref().is_some_and(|allowed| !allowed.contains(namespace))
-        };
+        let forbids = |domain: &&DomainInfo| domain.versions_for(namespace).next().is_none();
         deny(governing.find(forbids), DeniedBy::AllowedNamespaces)
+    }
+
+    /// Whether one version of a Domain admits a name, whatever other Domains say.
+    pub(crate) fn admits_alone(&self, domain: &DomainInfo, namespace: &str, name: &OwnerName) -> bool {
+        domain.versions_for(namespace).next().is_some()
+            && !(domain.rules.reserve_service_names && domain.reserves(name, namespace, &self.levels))
+            && (domain.has_rule_for(namespace, name) || domain.is_service_name_of(name, namespace, &self.levels))
     }
 
     /// Gives each zone its [`Admission`].
@@ -85,6 +93,20 @@ fn deny(domain: Option<&DomainInfo>, rule: DeniedBy) -> Result<(), Denial> {
 }
 
 impl DomainInfo {
+    fn versions(&self) -> impl Iterator<Item = &Self> {
+        [self].into_iter().chain(&self.alternatives)
+    }
+
+    /// Returns the versions whose `allowedNamespaces` include a namespace.
+    fn versions_for(&self, namespace: &str) -> impl Iterator<Item = &Self> {
+        self.versions().filter(move |one| one.allowed_namespaces.as_ref().is_none_or(|all| all.contains(namespace)))
+    }
+
+    /// Whether `namespaceRules` are absent, or allow a name.
+    fn has_rule_for(&self, namespace: &str, name: &OwnerName) -> bool {
+        self.rules.namespace_rules.as_ref().is_none_or(|rules| rules.iter().any(|rule| rule.allows(namespace, name)))
+    }
+
     /// Whether `name` is, or as a wildcard covers, a service name that does not belong to `namespace`. This includes
     /// regions that no cluster is in yet.
     fn reserves(&self, name: &OwnerName, namespace: &str, levels: &Levels) -> bool {

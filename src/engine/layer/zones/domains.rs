@@ -4,21 +4,29 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    DomainFact, NamespacedName, Object, ObjectKey, Resource, ResourceKind, Scope,
+    NamespacedName, Object, ObjectKey, Resource, ResourceKind, Scope,
     check::{Diagnostic, FindingCode, mistakes::host_correction},
 };
 
 use super::{DomainInfo, default_server};
 use crate::{
     options::{NameServer, Options},
-    store::Model,
+    store::{DomainVersion, Model},
 };
+
+impl DomainInfo {
+    /// Takes the zone and the rules of a version.
+    pub(crate) fn of(version: &DomainVersion) -> Self {
+        let DomainVersion { domain: name, zone: apex, allowed_namespaces, rules, .. } = version.clone();
+        Self { apex, allowed_namespaces, rules, created: None, name, name_server: None, alternatives: Vec::new() }
+    }
+}
 
 pub(super) fn read_domains(
     model: &Model,
     options: &Options,
     findings: &mut Vec<Diagnostic>,
-) -> BTreeMap<Arc<str>, DomainInfo> {
+) -> BTreeMap<Arc<str>, Vec<DomainInfo>> {
     let mut domains = BTreeMap::new();
     for (key, object) in &model.domains {
         let Resource::Domain(fact) = &object.resource else { continue };
@@ -38,7 +46,7 @@ pub(super) fn read_domains(
         }
         match OwnerName::parse_host(&fact.domain, false) {
             Ok(apex) => {
-                let name_server = read_name_server(key, object, fact, &apex, options, findings);
+                let name_server = read_name_server(key, object, fact.name_server.as_deref(), &apex, options, findings);
                 let rules = match model.resource(ResourceKind::DomainRules, &Scope::Host, key) {
                     Some((_, Resource::DomainRules(rules))) => rules.clone(),
                     _ => Arc::default(),
@@ -46,9 +54,33 @@ pub(super) fn read_domains(
                 let allowed_namespaces =
                     fact.allowed_namespaces.as_ref().map(|all| Arc::new(all.iter().cloned().collect()));
                 let (created, name) = (object.created, key.name.clone());
-                let domain = DomainInfo { apex, allowed_namespaces, rules, created, name, name_server };
+                let domain = DomainInfo {
+                    apex,
+                    allowed_namespaces,
+                    rules,
+                    created,
+                    name,
+                    name_server,
+                    alternatives: Vec::new(),
+                };
                 findings.extend(domain.rule_findings().into_iter().map(|finding| locate(finding, key, object)));
-                domains.insert(key.name.clone(), domain);
+                let mut by_zone = vec![domain];
+                for held in model.held_domains.iter().filter(|held| held.domain == key.name) {
+                    let name_server = read_name_server(
+                        key,
+                        object,
+                        held.name_server.as_deref(),
+                        &held.zone,
+                        options,
+                        &mut Vec::new(),
+                    );
+                    let held = DomainInfo { created, name_server, ..DomainInfo::of(held) };
+                    match by_zone.iter_mut().find(|other| other.apex == held.apex) {
+                        Some(other) => other.alternatives.push(held),
+                        None => by_zone.push(held),
+                    }
+                }
+                domains.insert(key.name.clone(), by_zone);
             }
             Err(error) => {
                 let message = format!("`{}` is not a valid zone name: {error}", fact.domain);
@@ -68,12 +100,12 @@ fn bad_name(key: &NamespacedName, object: &Object, written: &str, message: &str)
 fn read_name_server(
     key: &NamespacedName,
     object: &Object,
-    fact: &DomainFact,
+    written: Option<&str>,
     apex: &OwnerName,
     options: &Options,
     findings: &mut Vec<Diagnostic>,
 ) -> Option<NameServer> {
-    let written = fact.name_server.as_deref().filter(|written| !written.is_empty())?;
+    let written = written.filter(|written| !written.is_empty())?;
     if let Ok(address) = written.parse::<IpAddr>() {
         return Some(default_server(apex, vec![address.to_canonical()]));
     }

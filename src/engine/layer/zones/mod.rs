@@ -42,6 +42,8 @@ pub(crate) struct DomainInfo {
     created: Option<Timestamp>,
     pub(crate) name: Arc<str>,
     name_server: Option<NameServer>,
+    /// Other versions with the same apex, while an edit is held. It is enough if one version admits a name.
+    alternatives: Vec<Self>,
 }
 
 /// One zone.
@@ -81,7 +83,8 @@ pub(crate) struct Zones {
     by_apex: NameMap<usize>,
     /// How many zones each name server has.
     server_uses: NameMap<usize>,
-    domains: BTreeMap<Arc<str>, DomainInfo>,
+    /// Each Domain with its zone, and then with the other zones of its held versions.
+    domains: BTreeMap<Arc<str>, Vec<DomainInfo>>,
     levels: Levels,
     /// The zones that are signed online, whether they exist or not.
     pub(crate) signed: BTreeSet<OwnerName>,
@@ -102,7 +105,7 @@ impl Zones {
         let configured = options.zones.iter().filter(|zone| !zone.is_lost);
         let mut apexes: BTreeMap<OwnerName, Vec<DomainInfo>> =
             configured.map(|zone| (zone.apex.clone(), Vec::new())).collect();
-        for domain in domains.values() {
+        for domain in domains.values().flatten() {
             apexes.entry(domain.apex.clone()).or_default().push(domain.clone());
         }
         let settings: BTreeMap<&OwnerName, &ZoneOptions> =
@@ -143,9 +146,15 @@ impl Zones {
         room.is_some_and(|room| room >= SIGNATURE_ROOM || !is_signed())
     }
 
-    /// The Domain that a record refers to.
-    pub(crate) fn domain(&self, name: &str) -> Option<&DomainInfo> {
-        self.domains.get(name)
+    /// Returns a Domain once for each of its zones: the current one, and then those of held versions, oldest first.
+    pub(crate) fn domain(&self, name: &str) -> &[DomainInfo] {
+        self.domains.get(name).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the zones of Domains at and above a name, the nearest first.
+    pub(super) fn with_domains_above(&self, name: &OwnerName) -> impl Iterator<Item = &ZoneInfo> {
+        let above = std::iter::successors(Some(name.clone()), OwnerName::parent);
+        above.filter_map(|apex| self.by_apex(&apex)).filter(|zone| !zone.domains.is_empty())
     }
 
     /// The zone that a name is in: the deepest whose apex is at or above it.

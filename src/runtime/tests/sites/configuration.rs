@@ -2,8 +2,7 @@
 
 use mcdns_dns::Serial;
 use mcdns_model::{
-    NamespacedName, ObjectKey, ResourceKind,
-    discovery::SYSTEM_NAMESPACE,
+    NamespacedName, ResourceKind,
     site::{SiteHeader, StatementKey, config::Key},
     traffic::AddressVerdict,
 };
@@ -14,16 +13,12 @@ use mcdns_runtime::{
 };
 use mcdns_sites::SiteEvent;
 
-use super::{Federation, SETTLE, SITES, Step, apex, policy_key, replica};
+use super::{Federation, SETTLE, SITES, Step, apex, policy_key, replica, world::domain_key};
 
 const OHIO: usize = 0;
 const PARIS: usize = 1;
 const TOKYO: usize = 2;
 const NEW_POD: Step = Step::Start { site: TOKYO, has_state: false };
-
-fn domain_key() -> ObjectKey {
-    ObjectKey::host(ResourceKind::Domain, SYSTEM_NAMESPACE, "galactic")
-}
 
 impl Federation {
     pub(super) fn state(&self, site: usize) -> &State {

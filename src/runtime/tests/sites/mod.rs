@@ -8,6 +8,7 @@
 //! 5. With views, no answer, transfer or publisher has an address of another view.
 
 mod configuration;
+mod operator;
 mod process;
 mod restores;
 mod scenarios;
@@ -124,10 +125,7 @@ impl Federation {
     }
 
     fn with_views(has_views: bool) -> Self {
-        let (backup, blocked, processes, directories, established, newest) = Default::default();
-        let (world, provider, responder) = (World::new(has_views), Store::new([apex()]), replica::responder());
-        let mut this =
-            Self { world, backup, provider, blocked, processes, directories, responder, established, newest };
+        let mut this = Self::stopped(World::new(has_views));
         (0..4).for_each(|site| this.start(site, false));
         this.wait(ROUND);
         assert_eq!((this.published("web"), this.holder()), ([this.world.address(0)].into(), None));
@@ -137,6 +135,13 @@ impl Federation {
         this.check_agreement();
         this.backup = this.world.hosts.clone();
         this
+    }
+
+    /// No process runs yet.
+    fn stopped(world: World) -> Self {
+        let (backup, blocked, processes, directories, established, newest) = Default::default();
+        let (provider, responder) = (Store::new([apex()]), replica::responder());
+        Self { world, backup, provider, blocked, processes, directories, responder, established, newest }
     }
 
     fn run(&mut self, steps: &[Step]) {

@@ -8,10 +8,10 @@ use std::{
 };
 
 use futures::FutureExt as _;
-use mcdns_engine::Options;
+use mcdns_engine::{Options, SharedHolds};
 use mcdns_memory::{Memory, Store};
 use mcdns_model::{
-    InventoryReport, Object, ObjectKey, Resource, ResourceKind, Scope,
+    InventoryReport, Object, ObjectKey, Observation, Resource, ResourceKind, Scope,
     discovery::{DiscoveryOptions, SourceKind},
     report::{ListId, ListState, Lists},
     site::{Contact, Links, SiteOptions},
@@ -26,13 +26,13 @@ use mcdns_runtime::{
 };
 use mcdns_serve::SnapshotStore;
 use mcdns_sites::{
-    SiteEvent,
+    LinkMemory, SiteEvent,
     transport::{Collector, Heartbeat, ReceivedVersion},
 };
 use mcdns_state::{HistoryLimits, StateDirectory};
 use tokio::sync::watch;
 
-use super::world::{AGENT, SITES, World, apex, epoch, policy_key, role, site_of};
+use super::world::{AGENT, SITES, Values, World, apex, cluster_key, epoch, role, site_of};
 use crate::{
     site::replica::{Desired, event},
     views,
@@ -45,7 +45,13 @@ pub(super) struct Process {
     pub(super) is_host_only: bool,
     /// The state directory has the member.
     is_saved: bool,
+    discovers: bool,
     collector: Collector,
+    link_memory: LinkMemory,
+    /// The servers that reject the token.
+    rejecting: BTreeSet<usize>,
+    /// The versions of the own report that wait for the end of the start.
+    own_versions: Vec<Version>,
     /// The events that wait for the end of the start.
     events: Vec<SiteEvent>,
     /// The servers whose copy of the own report has been read.
@@ -60,6 +66,9 @@ pub(super) struct Process {
     /// What the watches have delivered; the copies by server and author.
     links: Option<Links>,
     objects: BTreeMap<ObjectKey, Arc<Object>>,
+    /// The objects in the state directory, until the first list shows which of them are gone.
+    saved_keys: Vec<ObjectKey>,
+    holds: SharedHolds,
     copies: BTreeMap<(usize, usize), Objects>,
     memory: Arc<Memory>,
     leads: watch::Sender<bool>,
@@ -80,14 +89,21 @@ impl Process {
         });
         let member = ObjectKey::observed_member(&SITES[site].into());
         let is_saved = state.iter().flat_map(|(_, saved)| &saved.objects).any(|(key, _)| *key == member);
-        let (mut collector, mut reader) = (Collector::new(saved_sites(state.as_ref()).1), Reader::new(COPY_NAME));
+        let (saved_links, saved_copies) = saved_sites(state.as_ref());
+        let mut link_memory = LinkMemory::new(saved_links);
+        let (mut collector, mut reader) = (Collector::new(saved_copies), Reader::new(COPY_NAME));
         let report = reader.read(&saved_report(state.as_ref())).ok().flatten();
+        let report = report.inspect(|saved| _ = link_memory.note_report(&saved.report));
         let report = report.inspect(|saved| collector.note_own_report(&saved.report)).map(Change::Report);
         let sources = [SourceKind::Labels].into();
+        let saved_keys = state.iter().flat_map(|(_, saved)| &saved.objects).map(|(key, _)| key.clone());
+        let saved_keys = saved_keys.collect();
+        let Values { join, discovers, copies } = world.values[site];
+        let discovery = DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() };
         let setup = Setup {
             options: Some(Options::default()),
-            discovery: DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() },
-            site: SiteOptions { name: SITES[site].into(), role: role(site), join: site != 0, ..SiteOptions::default() },
+            discovery: if discovers { discovery } else { DiscoveryOptions::default() },
+            site: SiteOptions { name: SITES[site].into(), role: role(site), join, copies, ..SiteOptions::default() },
             events: vec![event(report.into_iter().collect(), false, true)],
             state,
             replicated: true,
@@ -106,7 +122,11 @@ impl Process {
             store,
             is_host_only: false,
             is_saved,
+            discovers,
             collector,
+            link_memory,
+            rejecting: BTreeSet::new(),
+            own_versions: Vec::new(),
             events: Vec::new(),
             reached: BTreeSet::new(),
             lists: Lists::default(),
@@ -116,6 +136,8 @@ impl Process {
             version,
             links,
             objects,
+            saved_keys,
+            holds: SharedHolds::default(),
             copies,
             memory,
             leads,
@@ -144,14 +166,22 @@ impl Process {
 
     /// Delivers what the watches and the probes find.
     pub(super) fn read(&mut self, world: &World) {
-        let (site, events) = (self.site, self.read_sites(world));
+        let site = self.site;
+        let own = self.reader.read(&world.hosts[site].reports[site]).ok().flatten();
+        self.own_versions.extend(own.inspect(|own| _ = self.link_memory.note_report(&own.report)));
+        let events = self.read_sites(world);
         self.events.extend(events);
         if !self.state.has_read_links() && self.collector.awaits_renewal(world.elapsed) {
             return self.process(Input::Tick, world);
         }
+        let holds = &world.hosts[site].holds;
+        if std::mem::replace(&mut self.holds, holds.clone()) != *holds && *holds != SharedHolds::default() {
+            self.process(Input::SharedHolds(holds.clone().for_server(self.is_host_only)), world);
+        }
         let mut changes: Vec<_> = self.events.drain(..).map(Change::Site).collect();
-        let own = self.reader.read(&world.hosts[site].reports[site]).ok().flatten();
-        changes.extend(own.inspect(|own| self.collector.note_own_report(&own.report)).map(Change::Report));
+        changes.extend(
+            self.own_versions.drain(..).inspect(|own| self.collector.note_own_report(&own.report)).map(Change::Report),
+        );
         changes.extend(self.read_objects(world));
         let mut event = event(changes, true, false);
         event.status.as_mut().unwrap().gaps.extend(self.collector.server_ahead().map(|_| Gap::Sites));
@@ -164,21 +194,36 @@ impl Process {
         let hidden = if self.is_host_only { Some(&false) } else { world.hidden.get(&self.site) };
         let reads = |kind: ResourceKind| hidden.is_none_or(|is_partial| *is_partial && kind.is_for_records());
         let mut objects = world.objects(self.site);
-        objects.retain(|one| one.key.scope == Scope::Host || reads(one.key.kind));
+        let (host, cluster) = (&world.hosts[self.site].objects, cluster_key(self.site));
+        let (has_member, mut inventory) = (host.contains_key(&cluster), InventoryReport::default());
+        let watches = |kind: ResourceKind| has_member && (self.discovers || !kind.is_discovered());
+        objects.retain(|one| one.key.scope == Scope::Host || watches(one.key.kind) && reads(one.key.kind));
+        self.objects.retain(|key, _| key.scope == Scope::Host || has_member);
+        let is_gone = |key: &ObjectKey| {
+            key.scope == Scope::Host && !host.contains_key(key) || key.kind.is_discovered() && !self.discovers
+        };
+        let gone = self.objects.extract_if(.., |key, _| is_gone(key)).map(|(key, _)| key);
+        let gone: Vec<_> = gone.chain(self.saved_keys.drain(..).filter(is_gone)).collect();
+        inventory.unwatched.extend(gone.contains(&cluster).then_some(cluster.name));
         objects.retain(|one| self.objects.insert(one.key.clone(), one.object.clone().unwrap()) != one.object);
+        objects.extend(gone.into_iter().map(|key| Observation { key, object: None }));
         let states = [ResourceKind::DiscoveredService, ResourceKind::Service, ResourceKind::Ingress].map(|kind| {
             let list = ListId { scope: Scope::Member(SITES[self.site].into()), kind };
             let is_known = self.is_saved || self.lists.states.get(&list).is_some_and(|one| *one != ListState::Unread);
             let unreadable = if is_known { ListState::Stale } else { ListState::Unread };
             (list, if reads(kind) { ListState::Current } else { unreadable })
         });
-        self.lists = Lists { states: states.into(), is_host_only: self.is_host_only };
-        let objects = (!objects.is_empty()).then(|| Change::Objects(objects, Some(InventoryReport::default())));
+        self.lists = Lists {
+            states: states.into_iter().filter(|(list, _)| watches(list.kind)).collect(),
+            is_host_only: self.is_host_only,
+        };
+        let objects = (!objects.is_empty()).then(|| Change::Objects(objects, Some(inventory)));
         [Change::Lists(self.lists.clone())].into_iter().chain(objects).collect()
     }
 
     fn read_sites(&mut self, world: &World) -> Vec<SiteEvent> {
-        let (links, now, mut events) = (&world.hosts[self.site].links, world.now(self.site), Vec::new());
+        let links = &self.link_memory.complete(SITES[self.site], world.hosts[self.site].sites());
+        let (now, mut events) = (world.now(self.site), Vec::new());
         let before = self.links.replace(links.clone());
         if before.as_ref() != Some(links) {
             self.collector.set_links(SITES[self.site], links);
@@ -189,9 +234,11 @@ impl Process {
             self.planner.take_if(|_| before.is_none_or(|before| before.is_empty() != links.is_empty()));
             events.push(SiteEvent::Links(links.clone()));
         }
-        for server in
-            world.servers_of(self.site).into_iter().filter(|server| !self.is_host_only || *server == self.site)
-        {
+        let rejecting = (0..AGENT).filter(|server| world.is_rejected(self.site, *server)).collect();
+        for server in std::mem::replace(&mut self.rejecting, rejecting).symmetric_difference(&self.rejecting) {
+            events.push(SiteEvent::TokenRejected(SITES[*server].into(), self.rejecting.contains(server)));
+        }
+        for server in self.servers(world) {
             let (host, at) = (&world.hosts[server], SITES[server].into());
             if server != self.site && self.reached.insert(server) {
                 let copy = Reader::new(COPY_NAME).read(&host.reports[self.site]).ok().flatten();
@@ -211,10 +258,18 @@ impl Process {
         events
     }
 
+    /// The servers in reach whose links are in force.
+    fn servers(&self, world: &World) -> Vec<usize> {
+        let is_linked = |server: &usize| self.links.as_ref().is_some_and(|links| links.contains_key(SITES[*server]));
+        let servers = world.servers_of(self.site).into_iter().filter(is_linked);
+        servers.filter(|server| !self.is_host_only || *server == self.site).collect()
+    }
+
     /// Former addresses pass too, so that no probe hides an old report.
     fn probe(&mut self, world: &World) {
         let results = self.state.engine().probe_results().filter_map(|(probe, known)| {
-            let is_lost = matches!(probe.key.address, IpAddr::V4(address) if world.lost.contains(&site_of(address)));
+            let fails = |site| world.lost.contains(&site) || world.failing == Some(site);
+            let is_lost = matches!(probe.key.address, IpAddr::V4(address) if fails(site_of(address)));
             let result = ProbeResult::new(if is_lost { AddressVerdict::Failing } else { AddressVerdict::Passing });
             known.is_none_or(|known| known.verdict != result.verdict).then(|| (probe.clone(), result))
         });
@@ -222,26 +277,28 @@ impl Process {
         self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)), world);
     }
 
-    /// Writes stamps, statuses and the report to the own host.
+    /// Writes holds, stamps, statuses and the report to the own host.
     pub(super) fn write_host(&mut self, world: &mut World) {
         let (now, engine, sites) = (world.now(self.site), self.state.engine(), self.state.sites());
         let host = &mut world.hosts[self.site];
+        host.holds = engine.inspect().shared_holds().merged(host.holds.clone(), |_| false);
         for (key, _, stamp) in sites.config.due_stamps() {
             host.objects.entry(key.clone()).and_modify(|object| *object = object.with_stamp(stamp.clone()).into());
         }
-        if let Some(status) =
-            engine.policy_health(&policy_key().namespaced_name()).filter(|_| host.objects.contains_key(&policy_key()))
-        {
-            let key = ObjectKey { kind: ResourceKind::PolicyStatus, ..policy_key() };
+        let policies = host.objects.keys().filter(|key| key.kind == ResourceKind::TrafficPolicy);
+        for policy in policies.cloned().collect::<Vec<_>>() {
+            let Some(status) = engine.policy_health(&policy.namespaced_name()) else { continue };
+            let key = ObjectKey { kind: ResourceKind::PolicyStatus, ..policy };
             host.objects.insert(key, Object::new(Resource::PolicyStatus(status)).into());
         }
-        for (name, peer) in sites.roster.peers() {
+        for (name, peer) in sites.roster.peers().iter().filter(|(name, _)| !host.deleted_sites.contains(*name)) {
             host.links.entry(name.clone()).and_modify(|link| link.has_reported |= peer.report.is_some());
         }
         let ready =
             sites.roster.peers().iter().filter(|(_, one)| one.report.is_some() && one.contact == Contact::Heard);
         host.ready = ready.map(|(name, _)| name.clone()).collect();
         let report = &mut host.reports[self.site];
+        self.planner.take_if(|_| report.is_empty());
         let planner = self.planner.get_or_insert_with(|| {
             let mut planner = Planner::resume(COPY_NAME, report, self.state.report_sequence().max(self.copied));
             for key in engine.exporters() {
@@ -260,19 +317,24 @@ impl Process {
         if !writes.is_empty() {
             report.extend(writes);
             self.version = Encoded::read(report, COPY_NAME).ok();
+            host.ending.take_if(|_| !sites.roster.is_linked());
         }
     }
 
     /// Writes the report and the heartbeat to every server in reach.
     pub(super) fn deliver(&mut self, world: &mut World) {
         let (site, renewed) = (self.site, world.now(self.site));
-        let Some((version, epoch)) = self.version.clone().zip(epoch(&world.hosts[site].links, site)) else { return };
-        for server in world.servers_of(site) {
+        let Some((version, epoch)) = self.version.clone().zip(epoch(self.links.as_ref().unwrap(), site)) else {
+            return;
+        };
+        for server in self.servers(world) {
             let (stored, reported) = (Some(world.now(server)), Some((version.sequence(), renewed)));
             let peer = self.state.sites().roster.peers().get(SITES[server]);
             let seen = peer.and_then(|peer| peer.report.as_deref()).map(ReceivedVersion::of);
             let host = &mut world.hosts[server];
-            if host.heartbeats[site].and_then(|last| last.reported).is_none_or(|(at, _)| at != version.sequence()) {
+            if host.reports[site].is_empty()
+                || host.heartbeats[site].and_then(|last| last.reported).is_none_or(|(at, _)| at != version.sequence())
+            {
                 if let Some(report) = version.merged_with_copy(&host.reports[site]) {
                     let changes = vec![Change::Report(Version { report, objects: Vec::new() })];
                     self.process(Input::Source(SourceEvent::new(SourceId("site-writer"), changes, None)), world);

@@ -8,12 +8,13 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
+use mcdns_engine::SharedHolds;
 use mcdns_model::{
-    ClusterFact, Condition, ConditionStatus, DomainFact, NamespacedName, Object, ObjectKey, Observation, RecordId,
-    Resource, ResourceKind, Timestamp, WorkloadKind, WorkloadRef,
+    ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, NamespacedName, Object, ObjectKey,
+    Observation, RecordId, Resource, ResourceKind, Timestamp, WorkloadKind, WorkloadRef,
     discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact},
     report::Entry,
-    site::{Link, Links, SiteName, SiteRole},
+    site::{CopyMode, Link, Links, SiteName, SiteRole},
     traffic::{HealthCheck, Policy, Protocol, TrafficPolicy},
 };
 use mcdns_report::{COPY_NAME, Objects, Reader};
@@ -25,12 +26,28 @@ use crate::views::load_balancer;
 pub(super) const SITES: [&str; 4] = ["ohio", "paris", "tokyo", "factory"];
 /// The sites before it are servers.
 pub(super) const AGENT: usize = 3;
+/// The namespace and name of each Service for record objects; see [`World::has_records`].
+pub(super) const RECORDS: [(&str, &str); 2] = [("shop", "api"), ("blog", "news")];
+
+/// The chart values that a new Pod of a site gets.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Values {
+    pub(super) join: bool,
+    /// `domain.name` is set, so labelled Services are read.
+    pub(super) discovers: bool,
+    pub(super) copies: CopyMode,
+}
 
 /// What a backup of an API server has.
 #[derive(Clone, Default)]
 pub(super) struct Host {
     pub(super) objects: BTreeMap<ObjectKey, Arc<Object>>,
     pub(super) links: Links,
+    /// The links whose Site object is missing. Their namespaces and credentials remain.
+    pub(super) deleted_sites: BTreeSet<SiteName>,
+    /// The own Site with the record of its unlink. `unlink` deletes it once the report has no header.
+    pub(super) ending: Option<(SiteName, Link)>,
+    pub(super) holds: SharedHolds,
     /// The Sites with the condition Ready.
     pub(super) ready: Vec<SiteName>,
     /// By author, including the own site.
@@ -38,8 +55,26 @@ pub(super) struct Host {
     pub(super) heartbeats: [Option<Heartbeat>; 4],
 }
 
+impl Host {
+    pub(super) fn delete_site(&mut self, site: usize) {
+        self.deleted_sites.insert(SITES[site].into());
+        self.links.get_mut(SITES[site]).unwrap().has_reported = false;
+    }
+
+    /// The Site objects.
+    pub(super) fn sites(&self) -> Links {
+        self.ending
+            .clone()
+            .into_iter()
+            .chain(self.links.clone())
+            .filter(|(name, _)| !self.deleted_sites.contains(name))
+            .collect()
+    }
+}
+
 #[derive(Default)]
 pub(super) struct World {
+    pub(super) values: [Values; 4],
     pub(super) hosts: [Host; 4],
     /// The links that the operator has made. A host that was lost or restored has others.
     pub(super) links: Links,
@@ -53,6 +88,12 @@ pub(super) struct World {
     pub(super) moves: [u8; 4],
     pub(super) elapsed: Duration,
     pub(super) has_views: bool,
+    /// Every member also has the Services of [`RECORDS`], without a label, and an Ingress for each.
+    pub(super) has_records: bool,
+    /// A running site whose backends fail their health checks.
+    pub(super) failing: Option<usize>,
+    /// A site whose tokens have expired, in both directions.
+    pub(super) expired: Option<usize>,
     counter: u64,
 }
 
@@ -60,8 +101,13 @@ pub(super) fn apex() -> OwnerName {
     OwnerName::parse("example.com").unwrap()
 }
 
+/// The global name of a Service. A host name stands for itself.
 pub(super) fn name_of(service: &str) -> OwnerName {
-    OwnerName::parse(&format!("{service}.shop.galactic.svc.example.com")).unwrap()
+    if service.contains('.') {
+        return OwnerName::parse(service).unwrap();
+    }
+    let namespace = RECORDS.iter().find(|(_, name)| *name == service).map_or("shop", |(namespace, _)| namespace);
+    OwnerName::parse(&format!("{service}.{namespace}.galactic.svc.example.com")).unwrap()
 }
 
 pub(super) fn services() -> impl Iterator<Item = &'static str> {
@@ -84,37 +130,54 @@ pub(super) fn policy_key() -> ObjectKey {
     ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "all")
 }
 
-/// A health check for all Services. Versions differ in a field that changes no answer.
-pub(super) fn policy(version: u64) -> Resource {
+pub(super) fn domain_key() -> ObjectKey {
+    ObjectKey::host(ResourceKind::Domain, SYSTEM_NAMESPACE, "galactic")
+}
+
+pub(super) fn cluster_key(site: usize) -> ObjectKey {
+    ObjectKey::host(ResourceKind::Cluster, SYSTEM_NAMESPACE, SITES[site])
+}
+
+/// The labelled Services.
+pub(super) fn workloads() -> impl Iterator<Item = RecordId> {
     let workload = |name| WorkloadRef { kind: WorkloadKind::Service, name: NamespacedName::new("shop", name) };
+    services().map(move |name| RecordId::of_workload(&workload(name), None))
+}
+
+pub(super) fn policy(version: u64) -> Resource {
+    policy_for(workloads().collect(), version)
+}
+
+/// A health check. Versions differ in a field that changes no answer.
+pub(super) fn policy_for(records: Vec<RecordId>, version: u64) -> Resource {
     let spec = TrafficPolicy {
         health_check: Some(Arc::new(HealthCheck::new(Protocol::Tcp, 80))),
         max_stale: Some(Duration::from_secs(86_400 + version)),
         ..TrafficPolicy::default()
     };
-    let records = services().map(|name| RecordId::of_workload(&workload(name), None));
     let retry_interval = Some(Duration::from_millis(300));
-    Resource::TrafficPolicy(Policy { retry_interval, ..Policy::new(records.collect(), spec) }.into())
+    Resource::TrafficPolicy(Policy { retry_interval, ..Policy::new(records, spec) }.into())
 }
 
 impl World {
     pub(super) fn new(has_views: bool) -> Self {
         let mut this = Self { has_views, ..Self::default() };
-        for (site, name) in SITES.into_iter().enumerate() {
-            let ready = Some(Condition { status: ConditionStatus::True, since: Some(Timestamp(0)), reason: None });
-            let fact = ClusterFact { ready, identity: Some(name.into()), ..ClusterFact::default() };
-            this.put(
-                site,
-                ObjectKey::host(ResourceKind::Cluster, SYSTEM_NAMESPACE, name),
-                Resource::Cluster(fact.into()),
-            );
+        for site in 0..SITES.len() {
+            this.add_cluster(site);
+            this.values[site] = Values { join: site != 0, discovers: true, ..Values::default() };
         }
         for site in 0..AGENT {
             let domain = Resource::Domain(DomainFact { domain: apex().to_string(), ..DomainFact::default() }.into());
-            this.put(site, ObjectKey::host(ResourceKind::Domain, SYSTEM_NAMESPACE, "galactic"), domain);
+            this.put(site, domain_key(), domain);
             this.put(site, policy_key(), policy(0));
         }
         this
+    }
+
+    pub(super) fn add_cluster(&mut self, site: usize) {
+        let ready = Some(Condition { status: ConditionStatus::True, since: Some(Timestamp(0)), reason: None });
+        let fact = ClusterFact { ready, identity: Some(SITES[site].into()), ..ClusterFact::default() };
+        self.put(site, cluster_key(site), Resource::Cluster(fact.into()));
     }
 
     /// The clocks of the sites are a second apart.
@@ -168,7 +231,21 @@ impl World {
             all.push(Observation::new(key(ResourceKind::DiscoveredService), Resource::Service(service.into())));
             all.push(Observation::new(key(ResourceKind::DiscoveredSlice), Resource::Slice(slice.into())));
         }
+        for (namespace, name) in RECORDS.into_iter().filter(|_| self.has_records) {
+            let service = Resource::LoadBalancer(load_balancer(self.address(site), self.has_views));
+            let slice =
+                EndpointsFact { service: name.into(), endpoints: [Endpoint { address: None, ready: true }].into() };
+            let key = |kind| ObjectKey::member(&member, kind, namespace, name);
+            all.push(Observation::new(key(ResourceKind::Ingress), service.clone()));
+            all.push(Observation::new(key(ResourceKind::Service), service));
+            all.push(Observation::new(key(ResourceKind::EndpointSlice), Resource::Endpoints(slice)));
+        }
         all
+    }
+
+    /// Whether the token of a site for a server has expired.
+    pub(super) fn is_rejected(&self, site: usize, server: usize) -> bool {
+        site != server && self.expired.is_some_and(|expired| expired == site || expired == server)
     }
 
     /// The servers that a site reaches and has a valid token for.
@@ -176,6 +253,7 @@ impl World {
         let reaches = |&server: &usize| {
             let (own, other) = (&self.hosts[site].links, &self.hosts[server].links);
             [site, server].iter().all(|&one| epoch(own, one).is_some() && epoch(own, one) == epoch(other, one))
+                && !self.is_rejected(site, server)
                 && (site == server || !self.lost.contains(&server) && !self.cuts.contains(&(site, server)))
         };
         (0..AGENT).filter(reaches).collect()
@@ -207,7 +285,8 @@ impl World {
 
     pub(super) fn link(&mut self, site: usize) {
         let (epoch, clusters) = (self.next_number(), [SITES[site].into()].into());
-        self.links.entry(SITES[site].into()).or_insert(Link { role: role(site), epoch, clusters, ..Link::default() });
+        let link = Link { role: role(site), epoch, clusters, is_first: self.links.is_empty(), ..Link::default() };
+        self.links.entry(SITES[site].into()).or_insert(link);
         self.write_links();
     }
 
@@ -225,6 +304,10 @@ impl World {
                 } else if let Some(link) = links.get_mut(name) {
                     link.has_reported = host.links[name].has_reported;
                 }
+            }
+            if let Some((name, mut own)) = host.links.remove_entry(SITES[site]).filter(|_| links.is_empty()) {
+                own.unlinked.insert(name.clone(), own.epoch);
+                host.ending = Some((name, own));
             }
             host.links = links;
         }

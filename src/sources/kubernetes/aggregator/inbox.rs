@@ -54,7 +54,7 @@ pub(in crate::kubernetes) enum Message {
     Secrets(Vec<String>),
     /// Whether the connection settings of a member can be used, and if not, why.
     SettingsChecked(SenderId, Option<String>),
-    /// The UID of the namespace `kube-system` in a member, for the site's report.
+    /// The UID of the namespace `kube-system` in a member, for the site's report and to find twins.
     Identity(SenderId, String),
     /// The same, to recognise duplicates in Argo CD before anything is read from them.
     Identified(SenderId, String),

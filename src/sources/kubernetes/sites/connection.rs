@@ -55,6 +55,8 @@ pub(super) struct Connection {
     /// When the watches reconnect, unless a Lease changes first.
     reconnect_at: Instant,
     is_quiet: bool,
+    /// The last value of [`SiteEvent::TokenRejected`].
+    is_rejected: Option<bool>,
     tasks: JoinSet<()>,
 }
 
@@ -77,6 +79,7 @@ impl Connection {
             watches: None,
             reconnect_at: Instant::now() + ISOLATION,
             is_quiet: false,
+            is_rejected: None,
             tasks: JoinSet::new(),
         }
     }
@@ -140,6 +143,13 @@ impl Connection {
     /// Gives the collector the own report at this `server`, once it has been read.
     pub(super) fn collect_own(&mut self, server: &SiteName, collector: &mut Collector) -> Option<SiteEvent> {
         collector.set_own_copy(server, self.own_copy.as_mut()?.try_recv().ok()?)
+    }
+
+    /// Returns an event if this `server` has begun or ceased to reject the token.
+    pub(super) fn check_token(&mut self, server: &SiteName) -> Option<SiteEvent> {
+        let is_rejected = self.watches.as_ref()?.0.is_unauthorized();
+        let is_changed = self.is_rejected.replace(is_rejected) != Some(is_rejected);
+        is_changed.then(|| SiteEvent::TokenRejected(server.clone(), is_rejected))
     }
 
     /// Why the server cannot be read.

@@ -100,6 +100,11 @@ impl<T: Send + Sync + 'static> Mirror<T> {
         self.failures() > 0 || self.table().is_listed
     }
 
+    /// Whether the server answered the last request with 401.
+    pub(super) fn is_unauthorized(&self) -> bool {
+        self.meter.report().error.is_some_and(|error| error.reason == Fault::Unauthorized(String::new()).reason())
+    }
+
     /// Why the objects cannot be read now.
     pub(super) fn problem(&self) -> Option<String> {
         let report = self.meter.report();

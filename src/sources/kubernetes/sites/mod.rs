@@ -29,7 +29,7 @@ use mcdns_model::{
 };
 use mcdns_report::Objects;
 use mcdns_runtime::internal::{Gap, SourceStatus};
-use mcdns_sites::{SiteEvent, transport::Collector};
+use mcdns_sites::{LinkMemory, SiteEvent, transport::Collector};
 use tokio::{
     sync::{Notify, watch},
     time::{Instant, timeout_at},
@@ -64,6 +64,11 @@ pub struct SiteReader {
     directory: Option<Directory>,
     /// The directory without Sites.
     unlinked: Directory,
+    memory: LinkMemory,
+    /// The own report has changed the memory since the directory was built.
+    is_memory_changed: bool,
+    /// The host's objects, which include the own report, have been read.
+    is_host_read: bool,
     connections: BTreeMap<SiteName, Connection>,
     collector: Collector,
     listener: Box<Listener>,
@@ -126,6 +131,9 @@ impl SiteReader {
             sites,
             directory: None,
             unlinked,
+            memory: LinkMemory::new(saved.0.clone()),
+            is_memory_changed: false,
+            is_host_read: false,
             connections: BTreeMap::new(),
             collector: Collector::new(saved.1),
             listener,
@@ -153,7 +161,9 @@ impl SiteReader {
 
     /// Begins a wait. Unlisted Sites are requested again, because a starting API server denies kinds that it has.
     pub(crate) fn begin_catch_up(&mut self, is_host_read: bool) -> CatchUp {
+        self.update();
         self.awaits_host &= !is_host_read;
+        self.is_host_read |= is_host_read;
         let (failures, sites_limit) =
             (self.sites.failures(), if is_host_read { CATCH_UP_LIMIT } else { UNREAD_HOST_LIMIT });
         self.host.send_if_modified(|_| self.directory.is_none());
@@ -183,6 +193,10 @@ impl SiteReader {
     pub(crate) fn note_own_report(&mut self, report: &SiteReport) {
         self.has_linked_report = report.site.is_some();
         self.collector.note_own_report(report);
+        if self.memory.note_report(report) {
+            self.is_memory_changed = true;
+            self.wake.notify_one();
+        }
     }
 
     /// Returns what has changed, and whether the status has.
@@ -237,6 +251,7 @@ impl SiteReader {
             .listed_at
             .is_some_and(|at| at.elapsed() >= CATCH_UP_LIMIT || self.connections.values().all(Connection::is_tried));
         for (server, connection) in &mut self.connections {
+            self.events.extend(connection.check_token(server));
             self.events.extend(connection.collect_own(server, &mut self.collector));
             connection.collect(server, directory, &added, &mut self.collector, self.started.elapsed());
         }
@@ -250,18 +265,22 @@ impl SiteReader {
     /// Applies changed Sites. Returns the namespaces whose author is new.
     fn update_directory(&mut self) -> BTreeSet<String> {
         let mut table = self.sites.table();
-        if !table.is_listed || take(&mut table.changed).is_empty() && self.directory.is_some() {
+        let is_memory_changed = take(&mut self.is_memory_changed);
+        if !table.is_listed || take(&mut table.changed).is_empty() && !is_memory_changed && self.directory.is_some() {
             return BTreeSet::new();
         }
         let before = self.directory.take();
-        let directory = before.as_ref().unwrap_or(&self.unlinked).with_sites(&table.objects);
+        let directory = before.as_ref().unwrap_or(&self.unlinked).with_sites(&table.objects, &mut self.memory);
         drop(table);
         self.events.extend(directory.events_since(before.as_ref()));
         self.collector.set_links(&directory.own, &directory.links());
-        if before.is_none() {
+        // The report may arrive after the Sites, and add deleted ones whose servers have not been tried.
+        if before.as_ref().is_none_or(|before| !self.is_host_read && before.sites.len() < directory.sites.len()) {
             self.listed_at = Some(Instant::now());
             for (name, site) in &directory.sites {
-                if site.status.conditions.iter().any(|one| one.kind == "Ready" && one.status == "True") {
+                if site.link.is_deleted
+                    || site.status.conditions.iter().any(|one| one.kind == "Ready" && one.status == "True")
+                {
                     self.collector.note_ready_status(name);
                 }
             }

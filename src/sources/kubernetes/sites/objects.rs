@@ -20,11 +20,11 @@ use mcdns_model::{
 };
 use mcdns_report::{COPY_NAME, Objects};
 use mcdns_sites::{
-    SiteEvent, operations,
+    LinkMemory, SiteEvent, operations,
     transport::{Collector, Heartbeat, ReceivedVersion},
 };
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::mirror::Namespaces;
 use crate::kubernetes::{member_spec::Reach, now, resource::Resource, site_report};
@@ -64,15 +64,39 @@ impl Site {
             role: if spec.role == site::Role::Agent { SiteRole::Agent } else { SiteRole::Server },
             epoch: spec.epoch,
             coordinator_term: spec.coordinator_term,
+            is_first: object["metadata"]["annotations"][site::FIRST_SERVER_ANNOTATION] == "true",
             unlinked: site::unlinked(unlinked).map(|(name, epoch)| (name.into(), epoch)).collect(),
             clusters: spec.clusters.iter().map(|name| name.as_str().into()).collect(),
             namespaces: spec.namespaces.as_ref().map(|all| all.iter().map(|name| name.as_str().into()).collect()),
             has_reported: status.epoch == spec.epoch && status.first_report_time.is_some(),
+            manifest: Some(manifest(object, spec.clone()).into()),
+            is_deleted: false,
         };
         let reach = Reach { is_site: true, ..Reach::deserialize(&object["spec"]).unwrap_or_default() };
         let orders = orders(&BTreeMap::deserialize(&object["metadata"]["annotations"]).unwrap_or_default());
         Ok(Self { spec, status, link, reach, orders })
     }
+
+    /// Rebuilds a deleted Site.
+    fn of_link(link: Link) -> Option<Self> {
+        let site = Self::parse(&serde_json::from_str(link.manifest.as_ref()?).ok()?).ok()?;
+        Some(Self { link, ..site })
+    }
+}
+
+/// Returns [`Link::manifest`].
+fn manifest(object: &Value, mut spec: SiteSpec) -> String {
+    let metadata = &object["metadata"];
+    let mut kept = vec!["mcdns.io/context", "mcdns.io/host", site::FIRST_SERVER_ANNOTATION, site::UNLINKED_ANNOTATION];
+    if spec.proxy_url.contains('@') {
+        // The password of a proxy must not reach other sites, and a connection must not bypass the proxy.
+        (spec.proxy_url, spec.api_endpoint) = Default::default();
+    } else {
+        kept.push("mcdns.io/joined-server");
+    }
+    let annotations: BTreeMap<_, _> =
+        kept.into_iter().filter_map(|key| Some((key, metadata["annotations"].get(key)?))).collect();
+    json!({"metadata": {"name": metadata["name"], "annotations": annotations}, "spec": spec}).to_string()
 }
 
 impl Directory {
@@ -80,8 +104,8 @@ impl Directory {
         Self { configured: own.clone(), own, namespace: namespace.to_owned(), ..Self::default() }
     }
 
-    /// Returns the next directory. An invalid Site keeps its last valid version.
-    pub(super) fn with_sites(&self, objects: &Namespaces<Result<Site, String>>) -> Self {
+    /// Returns the next directory. An invalid or deleted Site keeps its last valid version.
+    pub(super) fn with_sites(&self, objects: &Namespaces<Result<Site, String>>, memory: &mut LinkMemory) -> Self {
         let mut next = Self::new(self.configured.clone(), &self.namespace);
         for (name, parsed) in objects.values().flatten() {
             let (name, mut problem) = (SiteName::from(name.as_str()), parsed.as_ref().err().cloned());
@@ -100,7 +124,18 @@ impl Directory {
             // A server has credentials for all servers but itself, and an agent knows no other agent.
             let local = next.sites.iter().filter(|(_, site)| site.reach.secret_ref.name.is_empty());
             let own = local.min_by_key(|(_, site)| site.link.role == SiteRole::Agent);
-            next.own = own.map(|(name, _)| name.clone()).unwrap_or_default();
+            next.own = memory.name().or(own.map(|(name, _)| name)).cloned().unwrap_or_default();
+        }
+        let links = memory.complete(&next.own, next.links());
+        next.sites.retain(|name, _| links.contains_key(name));
+        for (name, link) in links.into_iter().filter(|(_, link)| link.is_deleted) {
+            let Some(mut site) = Site::of_link(link) else { continue };
+            site.link.is_deleted = !objects.values().any(|sites| sites.contains_key(&*name));
+            if let Some(known) = self.sites.get(&name).filter(|known| known.link.manifest == site.link.manifest) {
+                (site.reach, site.status) = (known.reach.clone(), known.status.clone());
+            }
+            next.inboxes.entry(site.spec.namespace.clone()).or_insert_with(|| name.clone());
+            next.sites.insert(name, site);
         }
         next
     }

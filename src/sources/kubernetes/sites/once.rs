@@ -8,9 +8,10 @@ use kube::{Client, client::Body};
 use mcdns_model::{
     Timestamp,
     check::{Diagnostic, Reason},
+    report::SiteReport,
     site::SiteRole,
 };
-use mcdns_sites::{SiteEvent, transport::Collector};
+use mcdns_sites::{LinkMemory, SiteEvent, transport::Collector};
 use serde_json::Value;
 
 use super::{
@@ -26,14 +27,22 @@ use crate::kubernetes::{
     wire,
 };
 
-/// Returns the links, reports and contacts that a host has, and what is wrong with them. `is_linked` says that the
-/// site's own report is that of a linked site; otherwise, Sites that cannot be listed count as absent.
-pub async fn read_sites(client: &Client, namespace: &str, is_linked: bool) -> (Vec<SiteEvent>, Vec<Diagnostic>) {
+/// Returns the links, reports and contacts that a host has, and what is wrong with them. Unless the site's `own`
+/// report is that of a linked site, Sites that cannot be listed count as absent.
+pub async fn read_sites(
+    client: &Client,
+    namespace: &str,
+    own: Option<&SiteReport>,
+) -> (Vec<SiteEvent>, Vec<Diagnostic>) {
+    let (mut memory, is_linked) = (LinkMemory::default(), own.is_some_and(|report| report.site.is_some()));
+    if let Some(report) = own {
+        memory.note_report(report);
+    }
     let sites = match list(client, objects::sites(namespace), |site| Site::parse(&site)).await {
         Err(finding) if is_linked => return (Vec::new(), vec![*finding]),
         sites => sites.unwrap_or_default(),
     };
-    let directory = Directory::new("".into(), namespace).with_sites(&sites);
+    let directory = Directory::new("".into(), namespace).with_sites(&sites, &mut memory);
     let (mut events, mut findings) = (directory.events_since(None), directory.findings.clone());
     if directory.own_site().is_some_and(|site| site.link.role == SiteRole::Server) {
         let reports = list(client, objects::reports(), objects::parse_report).await;
@@ -111,7 +120,7 @@ mod tests {
                 Ok::<_, kube::Error>(answer)
             }
         });
-        let (events, findings) = read_sites(&Client::new(service, "default"), "system", true).await;
+        let (events, findings) = read_sites(&Client::new(service, "default"), "system", None).await;
         assert!(findings.is_empty(), "{findings:?}");
         assert_eq!(events.iter().any(|event| matches!(event, SiteEvent::Contact(_, Contact::Silent(_)))), age > 30);
     }

@@ -3,6 +3,8 @@
 mod agent;
 mod lost_region;
 pub(crate) mod monitor;
+mod own_copies;
 mod partition;
 mod paused_writer;
 mod proof;
+mod reinstall;

@@ -109,6 +109,21 @@ async fn a_duplicate_is_ignored_until_the_other_member_leaves() {
 }
 
 #[tokio::test]
+async fn a_cluster_that_was_joined_twice_gets_a_finding() {
+    let world = crate::world::World::new(&["ohio-1", "ohio-2"]);
+    for member in ["ohio-1", "ohio-2"].map(|name| world.member(name)) {
+        member.add_resource(Resource { api_version: "v1", kind: "Namespace", plural: "namespaces" });
+        member.put_yaml("{apiVersion: v1, kind: Namespace, metadata: {name: kube-system, uid: same}}");
+    }
+    let mut view = world.observe();
+    let is_twin = |finding: &mcdns_core::check::Finding| finding.message.contains("the same cluster as ohio-1");
+    let report = view.report("the finding", |report| report.findings.iter().any(is_twin)).await;
+    assert_eq!(report.members.len(), 2);
+    world.host.delete("kubefedclusters", SYSTEM, "ohio-2");
+    view.report("its end", |report| !report.findings.iter().any(is_twin)).await;
+}
+
+#[tokio::test]
 async fn only_the_namespaces_of_a_secret_are_read() {
     let world = world(&[], &["one"]);
     let member = world.member("one");

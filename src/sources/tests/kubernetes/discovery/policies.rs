@@ -114,6 +114,29 @@ fn a_target_of_kind_ingress_also_governs_the_record_object() {
 }
 
 #[test]
+fn a_record_object_takes_a_discovered_name_only_once_it_matches_a_backend() {
+    let mut files = federation();
+    for (kind, spec, name) in
+        [("Service", "domainRef: galactic", GLOBAL), ("Ingress", "hosts: [a.example.com]", "a.example.com")]
+    {
+        let record = format!(
+            "{{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: {kind}DNSRecord,
+              metadata: {{name: web, namespace: shop}}, spec: {{{spec}}}}}"
+        );
+        files.put("host/record.yaml", &record);
+        assert_eq!(files.addresses(name), [OHIO, PARIS]);
+        let (findings, owner) = (files.findings(), format!("belongs to {kind} shop/web"));
+        assert!(findings.contains(&owner) && findings.contains("kubefed.io/managed=true"), "{findings}");
+    }
+    let metadata = "metadata: {name: web, namespace: shop, labels: {kubefed.io/managed: 'true'}}";
+    let managed = format!("{{apiVersion: networking.k8s.io/v1, kind: Ingress, {metadata}, {}}}", status(OHIO));
+    files.put("members/ohio/shop-web-3.yaml", &managed);
+    assert_eq!(files.addresses("a.example.com"), [OHIO]);
+    files.remove("members/ohio/shop-web-3.yaml");
+    assert_eq!(files.addresses("a.example.com"), [PARIS]);
+}
+
+#[test]
 fn weights_follow_the_endpoints_of_the_exports() {
     let mut files = federation();
     put_policy(&mut files, "a", "Service web", "weights: {from: ReadyEndpoints}");
@@ -251,7 +274,7 @@ fn a_region_without_coordinates_is_reported_where_proximity_needs_a_distance() {
 fn a_name_that_passes_to_a_drained_workload_is_steered() {
     let mut files = Files::new(&[SourceKind::Labels]);
     let record = "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: IngressDNSRecord,
-        metadata: {name: old, namespace: shop}, spec: {hosts: [a.example.com]}}";
+        metadata: {name: old, namespace: blog}, spec: {hosts: [a.example.com]}}";
     files.put("host/record.yaml", record);
     put_ingress(&mut files, "ohio", "web", &["a.example.com"], OHIO);
     files.put(

@@ -1,0 +1,120 @@
+//! Finds the zones that this site has signed, and whose settings now omit `dnssec`.
+//!
+//! The parent may still have their DS records, so unsigned answers fail validation. Each such zone gets an error. At a
+//! linked site, a starting server also stays unready, which stops a rollout and leaves the queries to the other sites.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use k8s_openapi::api::core::v1::ConfigMap;
+use mcdns_config::Settings;
+use mcdns_control::named::NamedObject;
+use mcdns_dns::OwnerName;
+use mcdns_model::check::{Diagnostic, Reason, Severity};
+use mcdns_runtime::{
+    RuntimeHandle, SourceId, State,
+    internal::{Gap, Setup, SourceEvent, SourceStatus},
+};
+use tokio::time::sleep;
+
+use super::marker::Marker;
+use crate::store::{Document, RETRY, StoreError, markers_in, object_name, request};
+
+const SOURCE: SourceId = SourceId("signing settings");
+/// How often the markers are read after the start, as long as the settings omit one of their zones.
+const PERIOD: Duration = Duration::from_secs(10);
+
+/// Compares the markers in the host with the settings.
+pub(crate) struct OmittedSigning {
+    markers: NamedObject<ConfigMap>,
+    /// The prefix of the markers' names.
+    prefix: String,
+    /// The markers of the zones that set `dnssec.enabled`, to either value.
+    configured: BTreeSet<String>,
+    /// Whether the site has a name, which a link requires. Only then does readiness wait for the first read.
+    may_be_linked: bool,
+}
+
+/// Whether a starting server that does not sign the zone of this marker stays unready.
+pub(super) fn blocks_start(marker: &Marker) -> bool {
+    marker.linked
+}
+
+impl OmittedSigning {
+    pub(crate) fn open(settings: &Settings, host: &kube::Client, setup: &mut Setup) -> Self {
+        let prefix = settings.kubernetes.lease_name.value.clone();
+        let zones = settings.signing.keys().chain(&settings.signing_disabled);
+        let configured = zones.map(|apex| object_name(&prefix, Document::Keys, apex)).collect();
+        let may_be_linked = !setup.site.name.is_empty();
+        setup.events.push(SourceEvent::new(SOURCE, Vec::new(), Some(status(may_be_linked, Vec::new()))));
+        Self { markers: markers_in(host, settings), prefix, configured, may_be_linked }
+    }
+
+    /// Runs until the settings cover all markers, which is normally so at the first read.
+    pub(crate) async fn run(self, runtime: RuntimeHandle) {
+        let (mut omitted, mut has_passed, mut reported) = (None, false, (self.may_be_linked, Vec::new()));
+        while let Some(is_starting) = runtime.view(State::is_unready_apart_from_signing).await {
+            match self.read().await {
+                Ok(markers) => omitted = Some(markers),
+                // The roles of older releases allow this read only with `dnssec` or `update`.
+                Err(StoreError::Refused(_)) if omitted.is_none() => break,
+                Err(_) => {}
+            }
+            if omitted.as_ref().is_some_and(BTreeMap::is_empty) {
+                break;
+            }
+            let served = omitted.as_ref().map(|markers| self.served(markers, &runtime)).unwrap_or_default();
+            // Until the start is over, any zone may still appear.
+            let may_block = omitted.as_ref().map_or(self.may_be_linked, |markers| markers.values().any(blocks_start));
+            let blocks = is_starting && may_block || served.values().any(|marker| blocks_start(marker));
+            has_passed |= !is_starting && !blocks;
+            let next = (blocks && !has_passed, served.keys().map(|apex| self.finding(apex)).collect());
+            if next != reported {
+                reported = next;
+                runtime.report_status(SOURCE, status(reported.0, reported.1.clone()));
+            }
+            sleep(if is_starting { RETRY } else { PERIOD }).await;
+        }
+        if reported != (false, Vec::new()) {
+            runtime.report_status(SOURCE, SourceStatus::default());
+        }
+    }
+
+    /// Reads the markers of the signed zones that the settings omit.
+    async fn read(&self) -> Result<BTreeMap<String, Marker>, StoreError> {
+        let (object, _) = request(self.markers.read()).await?;
+        let prefix = format!("{}-{}-", self.prefix, Document::Keys.name());
+        let entries = object.and_then(|object| object.data).into_iter().flatten();
+        let omitted = entries.filter(|(name, _)| name.starts_with(&prefix) && !self.configured.contains(name));
+        Ok(omitted.map(|(name, text)| (name, Marker::parse(&text))).filter(|(_, marker)| !marker.creating).collect())
+    }
+
+    /// Returns the zones of these markers that are served.
+    fn served<'a>(
+        &self,
+        markers: &'a BTreeMap<String, Marker>,
+        runtime: &RuntimeHandle,
+    ) -> BTreeMap<OwnerName, &'a Marker> {
+        let with_marker =
+            |apex: &OwnerName| Some((apex.clone(), markers.get(&object_name(&self.prefix, Document::Keys, apex))?));
+        runtime.store().load().zones().filter_map(|zone| with_marker(zone.apex())).collect()
+    }
+
+    fn finding(&self, apex: &OwnerName) -> Diagnostic {
+        let message = format!(
+            "this site has signed {apex} (ConfigMap {}), but serve.zones now omits its dnssec; unsigned answers fail \
+             validation while the parent has a DS record",
+            self.markers.name
+        );
+        let help = "restore the settings, such as the values file of `helm upgrade`; to stop signing, remove the DS \
+                    record, set dnssec: {enabled: false} and restart";
+        Diagnostic::new(Reason::SigningOmitted, message).with_severity(Severity::Error).help(help)
+    }
+}
+
+fn status(is_unready: bool, findings: Vec<Diagnostic>) -> SourceStatus {
+    let gaps = is_unready.then_some(Gap::Signing { is_omitted: !findings.is_empty() }).into_iter().collect();
+    SourceStatus { gaps, ..SourceStatus::with_findings(findings) }
+}

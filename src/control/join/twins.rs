@@ -1,0 +1,55 @@
+//! Refuses to join a cluster that is already a member under another name.
+//!
+//! Both members would supply the same addresses, so a cordon or a drain of one would withdraw nothing.
+
+use kube::{
+    Api, ResourceExt,
+    api::{DynamicObject, ListParams},
+};
+
+use super::{
+    Clients, ControlError, JoinRequest, Place,
+    objects::{self, HOST_ANNOTATION, MEMBER_ANNOTATION},
+};
+use crate::cordon;
+
+/// Fails if a KubeFedCluster leads to the cluster of a new member. `host` is the identity of the host.
+pub(super) async fn refuse_twin(clients: &Clients, request: &JoinRequest, host: &str) -> Result<(), ControlError> {
+    let clusters = list(cordon::clusters(&clients.host, &request.namespace), &ListParams::default()).await;
+    let clusters = clusters.map_err(ControlError::api("list the KubeFedClusters", Place::Host))?;
+    if clusters.is_empty() {
+        return Ok(());
+    }
+    let is_host = objects::identity(&clients.member, Place::Member).await? == host;
+    // The roles of an earlier join identify the cluster at any of its addresses.
+    let kind = objects::resource("rbac.authorization.k8s.io/v1", "ClusterRole");
+    let ours = ListParams::default().labels("app.kubernetes.io/managed-by=mcdns");
+    let roles = list(Api::all_with(clients.member.clone(), &kind), &ours).await;
+    let mut roles = roles.map_err(ControlError::api("list the ClusterRoles", Place::Member))?;
+    roles.retain(|role| has_annotation(role, HOST_ANNOTATION, host));
+    let is_twin = |cluster: &&DynamicObject| {
+        let (spec, endpoint) = (&cluster.data["spec"], &request.endpoint);
+        is_host && has_annotation(cluster, "mcdns.io/in-cluster", "true")
+            || roles.iter().any(|role| has_annotation(role, MEMBER_ANNOTATION, &cluster.name_any()))
+            || spec["apiEndpoint"] == *endpoint.url && spec["proxyURL"].as_str() == endpoint.proxy.as_deref()
+    };
+    let Some(twin) = clusters.iter().find(is_twin) else { return Ok(()) };
+    Err(ControlError::Exists {
+        object: format!("a member for this cluster, KubeFedCluster {}/{},", request.namespace, twin.name_any()),
+        place: Place::Host,
+        ours: true,
+        help: "check --cluster-context; to rename the member, join with --error-on-existing=false and then unjoin the \
+               old name",
+    })
+}
+
+async fn list(api: Api<DynamicObject>, params: &ListParams) -> kube::Result<Vec<DynamicObject>> {
+    match api.list(params).await {
+        Err(kube::Error::Api(status)) if status.code == 404 => Ok(Vec::new()),
+        other => other.map(|list| list.items),
+    }
+}
+
+fn has_annotation(object: &DynamicObject, key: &str, value: &str) -> bool {
+    object.annotations().get(key).is_some_and(|found| found == value)
+}

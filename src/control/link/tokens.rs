@@ -1,0 +1,97 @@
+//! Gives each site a valid token for each other server.
+
+use std::time::Duration;
+
+use data_encoding::BASE64;
+use kube::{
+    Api, ResourceExt,
+    api::{DynamicObject, PostParams},
+};
+use mcdns_api::{
+    site::inbox,
+    token::{EXPIRES_ANNOTATION, NEVER_EXPIRES},
+};
+use serde_json::json;
+
+use super::{
+    Host, LinkError,
+    objects::{ACCOUNT, Objects},
+    refuse,
+};
+use crate::join::{ControlError, Planned, Token, objects::resource, request_token, token_of_secret};
+
+/// How long a token controller may take to fill a Secret.
+const CONTROLLER_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// The token of one site for one server. Each is given by its host and its name.
+pub(super) struct SiteToken<'a> {
+    pub(super) holder: (&'a Host, &'a str),
+    pub(super) server: (&'a Host, &'a str),
+}
+
+impl SiteToken<'_> {
+    /// Whether the server has issued a non-expiring token. The holder's Secret is no proof, as an agent can edit it.
+    pub(super) async fn is_non_expiring(&self) -> Result<bool, LinkError> {
+        self.server.0.has(&Objects { system: &self.server.0.namespace, name: self.holder.1 }.token_source()).await
+    }
+
+    /// Stores a new token, unless the stored one is valid and of this kind. Returns when the token expires.
+    pub(super) async fn ensure(&self, non_expiring: bool) -> Result<String, LinkError> {
+        let ((host, name), (server, _)) = (self.holder, self.server);
+        let (objects, stored) = (Objects { system: &host.namespace, name }, self.stored().await?);
+        let mut expires = stored.as_ref().and_then(expiry).unwrap_or_default().to_owned();
+        if (expires == NEVER_EXPIRES) != non_expiring || !accepts(server, &objects.account(), stored.as_ref()).await? {
+            let token = if non_expiring {
+                non_expiring_token(server, &objects.token_source()).await?
+            } else {
+                request_token(&server.client, &inbox(name), ACCOUNT).await.map_err(|error| server.in_context(error))?
+            };
+            host.apply(&self.secret(&token)).await?;
+            expires = token.expires;
+        }
+        if !non_expiring {
+            server.delete(&objects.token_source()).await?;
+        }
+        Ok(expires)
+    }
+
+    async fn stored(&self) -> Result<Option<DynamicObject>, LinkError> {
+        self.holder.0.get(&self.secret(&Token::placeholder())).await
+    }
+
+    fn secret(&self, token: &Token) -> Planned {
+        Objects { system: &self.holder.0.namespace, name: self.server.1 }.secret(self.holder.1, token)
+    }
+}
+
+fn expiry(secret: &DynamicObject) -> Option<&str> {
+    secret.annotations().get(EXPIRES_ANNOTATION).map(String::as_str)
+}
+
+async fn non_expiring_token(server: &Host, source: &Planned) -> Result<Token, LinkError> {
+    // An existing Secret may have the token of a deleted ServiceAccount.
+    server.check_available(source).await?;
+    server.delete(source).await?;
+    server.apply(source).await?;
+    match token_of_secret(&server.client, source, CONTROLLER_TIMEOUT).await {
+        Err(ControlError::Shape { .. }) => refuse(
+            format!("context {} wrote no token into {source}", server.context),
+            "check that kube-controller-manager runs its token controller, or link with --non-expiring-token=false",
+        ),
+        other => other.map_err(|error| server.in_context(error)),
+    }
+}
+
+/// Whether a server accepts the token in a Secret as that of a ServiceAccount.
+async fn accepts(server: &Host, account: &Planned, secret: Option<&DynamicObject>) -> Result<bool, LinkError> {
+    let token = secret.and_then(|secret| BASE64.decode(secret.data["data"]["token"].as_str()?.as_bytes()).ok());
+    let Some(token) = token.filter(|token| !token.is_empty()) else { return Ok(false) };
+    let kind = resource("authentication.k8s.io/v1", "TokenReview");
+    let mut review = DynamicObject::new("", &kind).data(json!({"spec": {"token": String::from_utf8_lossy(&token)}}));
+    review.metadata.name = None;
+    let reviews = Api::<DynamicObject>::all_with(server.client.clone(), &kind);
+    let review = reviews.create(&PostParams::default(), &review).await.map_err(server.failed("review a token"))?;
+    // API servers cache authentications, so the token of a deleted account can still pass.
+    let (status, uid) = (&review.data["status"], server.get(account).await?.and_then(|found| found.metadata.uid));
+    Ok(status["authenticated"] == true && status["user"]["uid"].as_str() == uid.as_deref())
+}

@@ -1,0 +1,112 @@
+//! Holds the previous version of a Domain whose edit would remove most of its names.
+//!
+//! The edit itself applies at once, and the Domain has the names of all its versions. A further edit can add another
+//! held version. Returning to a held version undoes the edits since then, so their names go without a hold.
+
+use std::{collections::BTreeMap, mem::take, sync::Arc};
+
+use mcdns_model::{ObjectKey, ResourceKind, hold::version_checksums};
+use serde::{Deserialize, Serialize};
+
+use super::{Guard, Holds, NameLoss, PreviousNames};
+use crate::{facts::Facts, store::DomainVersion};
+
+/// An earlier version of a Domain whose names are still served.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct HeldVersion {
+    pub(super) checksum: String,
+    pub(super) version: DomainVersion,
+}
+
+impl HeldVersion {
+    pub(super) fn key(&self, system_namespace: &str) -> ObjectKey {
+        ObjectKey::host(ResourceKind::Domain, system_namespace, &self.version.domain)
+    }
+
+    pub(super) fn message(&self, system_namespace: &str) -> String {
+        format!(
+            "an edit of {} would remove most of its names in {}; they are still served, also for namespaces that the \
+             edit excludes, until you undo or release it",
+            self.key(system_namespace),
+            self.version.zone
+        )
+    }
+}
+
+impl Guard {
+    /// Compares the stored Domains with those of the previous step, whose names `names` still has. Returns the held
+    /// versions, oldest first, if they differ from those in `facts`.
+    pub(crate) fn review_edits(
+        &mut self,
+        facts: &Facts,
+        names: &dyn PreviousNames,
+        domains_touched: bool,
+    ) -> Option<Vec<DomainVersion>> {
+        let (holds, model) = (&mut self.holds, facts.model());
+        if domains_touched {
+            let own = model.domains.keys().filter(|name| name.namespace == facts.options().system_namespace);
+            let current = own.filter_map(|name| Some((name.name.clone(), model.domain_version(name)?))).collect();
+            for (name, old) in std::mem::replace(&mut self.domains, current) {
+                match self.domains.get(&name) {
+                    Some(new) if *new == old => {}
+                    Some(new) => holds.note_edit(old, new, |version| names.lost_by_edit(version, new, facts)),
+                    None => holds.end_versions(|held| held.version.domain == name),
+                }
+            }
+        }
+        holds.end_undone(&self.domains);
+        holds.versions.retain(|held| !holds.released.contains(&held.checksum));
+        let versions = holds.versions.iter().map(|held| &held.version);
+        versions.clone().ne(&model.held_domains).then(|| {
+            holds.transient.revision += 1;
+            versions.cloned().collect()
+        })
+    }
+}
+
+impl Holds {
+    /// Takes over the versions that other replicas hold.
+    pub(super) fn adopt_versions(&mut self, shared: Vec<HeldVersion>) {
+        let is_over =
+            |held: &HeldVersion| [&self.released, &self.transient.ended].iter().any(|all| all.contains(&held.checksum));
+        let mut own = take(&mut self.versions);
+        let is_adopted = |held: &HeldVersion| own.contains(held) || !is_over(held);
+        // The shared checksums and their order take precedence, so that all replicas agree.
+        self.versions.extend(shared.into_iter().filter(is_adopted));
+        own.retain(|held| self.versions.iter().all(|other| other.version != held.version));
+        self.versions.append(&mut own);
+    }
+
+    /// `loss` counts the names of a version that `new` does not have.
+    fn note_edit(&mut self, old: DomainVersion, new: &DomainVersion, loss: impl Fn(&DomainVersion) -> NameLoss) {
+        let is_held = |version: &DomainVersion| self.versions.iter().any(|held| held.version == *version);
+        if is_held(new) {
+            return;
+        }
+        let (threshold, was_held) = (self.transient.thresholds.threshold(), is_held(&old));
+        // A version without known names stays, because they may not have been read yet.
+        let is_restored = |loss: NameLoss| loss.total > 0 && !loss.is_most(threshold);
+        self.end_versions(|held| held.version.domain == new.domain && is_restored(loss(&held.version)));
+        let mut checksums = version_checksums(serde_json::to_string(&old).unwrap_or_default());
+        let checksum = checksums.find(|checksum| !self.released.contains(checksum)).unwrap_or_default();
+        // A starting replica may see its own site's unedited copy first, and the edit before any name.
+        let loss = loss(&old);
+        let resumes = loss.total == 0 && self.transient.ended.contains(&checksum);
+        if !was_held && (loss.is_most(threshold) || resumes) {
+            self.versions.push(HeldVersion { checksum, version: old });
+        }
+    }
+
+    /// Ends the hold of each version that is current again, and of the later versions of its Domain.
+    fn end_undone(&mut self, current: &BTreeMap<Arc<str>, DomainVersion>) {
+        let mut undone = Vec::new();
+        self.end_versions(|HeldVersion { version, .. }| {
+            undone.extend((current.get(&version.domain) == Some(version)).then(|| version.domain.clone()));
+            undone.contains(&version.domain)
+        });
+    }
+
+    fn end_versions(&mut self, mut ends: impl FnMut(&HeldVersion) -> bool) {
+        self.transient.ended.extend(self.versions.extract_if(.., |held| ends(held)).map(|held| held.checksum));
+    }
+}

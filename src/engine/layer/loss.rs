@@ -1,0 +1,53 @@
+//! Tells the deletion guard which names the previous step had.
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{EndpointId, RecordId};
+
+use super::{Layer, zones::DomainInfo};
+use crate::{
+    facts::Facts,
+    guard::{NameLoss, PreviousNames},
+    store::DomainVersion,
+};
+
+impl PreviousNames for Layer {
+    fn has_no_claims(&self, record: &RecordId) -> bool {
+        self.records.get(record).is_some_and(|state| state.claims.is_empty())
+    }
+
+    fn has_no_names(&self, endpoint: &EndpointId) -> bool {
+        self.foreign.has_no_names(endpoint)
+    }
+
+    fn lost_by_edit(&self, old: &DomainVersion, new: &DomainVersion, facts: &Facts) -> NameLoss {
+        let (zones, system) = (&self.scope.zones, &facts.options().system_namespace);
+        let (old, new, mut loss) = (DomainInfo::of(old), DomainInfo::of(new), NameLoss::default());
+        // Without a namespace, admission does not apply. Service names move with their Domain's zone.
+        let mut count = |name: &OwnerName, namespace: Option<&str>, moves: bool| {
+            let admits = |domain| namespace.is_none_or(|namespace| zones.admits_alone(domain, namespace, name));
+            let mut above = zones.with_domains_above(name).peekable();
+            if above.peek().is_some_and(|zone| zone.apex == old.apex) && admits(&old) {
+                let is_kept = match name.is_at_or_below(&new.apex) {
+                    _ if moves && old.apex != new.apex => false,
+                    true => admits(&new),
+                    false => above.flat_map(|zone| &zone.domains).any(|other| other.name != old.name),
+                };
+                loss.add(!is_kept);
+            }
+        };
+        let model = self.scope.model(facts);
+        for (key, state) in &self.records {
+            let template = model.workload(key).and_then(|workload| workload.claim()?.names.template());
+            let moves = template.is_some_and(|template| *template.domain_ref == old.name);
+            // The service names of another Domain in the same zone depend only on this one's rules.
+            if template.is_none() || moves || old.apex == new.apex {
+                state.claims.iter().for_each(|claim| count(&claim.name, Some(&key.name.namespace), moves));
+            }
+        }
+        for (key, names) in self.foreign.names_by_object() {
+            let tenant = Some(&*key.name.namespace).filter(|one| **one != **system && !key.is_from_webhook(system));
+            names.iter().for_each(|name| count(name, tenant, false));
+        }
+        loss
+    }
+}

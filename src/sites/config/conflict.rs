@@ -1,0 +1,108 @@
+//! Describes copies that differ, and fallbacks to a remaining copy, each with a remedy for the operator.
+
+use std::fmt;
+
+use mcdns_model::{
+    ObjectKey, Timestamp,
+    check::{Diagnostic, Reason, Severity},
+    site::SiteName,
+};
+
+/// How long a fallback has a finding. The deletion may be intended, so the finding must end without a command.
+const FALLBACK_SECONDS: i64 = 3600;
+
+/// A copy that differs from the newest.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Conflict {
+    /// The site of the copy.
+    pub site: SiteName,
+    /// The site of the newest copy. That of a Drain may have been deleted since.
+    pub winner: SiteName,
+    pub(super) cause: Cause,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    Older,
+    Invalid,
+    /// It is older, but applies at its site because of `site.copies: own`.
+    Preferred,
+    /// It is a Drain, and the copy that superseded it is gone.
+    DrainEnded,
+}
+
+impl Conflict {
+    /// Whether the copy is out of force at its own site.
+    pub fn is_superseded(&self) -> bool {
+        self.cause != Cause::Preferred
+    }
+
+    /// The reason of the condition `Superseded`.
+    pub fn reason(&self) -> &'static str {
+        match self.cause {
+            Cause::Older | Cause::Preferred => "NewerCopy",
+            Cause::Invalid => "ValidCopy",
+            Cause::DrainEnded => "WinnerGone",
+        }
+    }
+
+    /// Says how to end the conflict.
+    pub fn remedy(&self) -> String {
+        let Self { site, winner, cause } = self;
+        match cause {
+            Cause::Older | Cause::DrainEnded => format!(
+                "at site {site}, edit or recreate this copy to put it in force, or delete it; applying it unchanged \
+                 has no effect"
+            ),
+            Cause::Invalid => format!("at site {site}, correct or delete this copy"),
+            Cause::Preferred => format!("apply the change at site {site} too, or revert it at site {winner}"),
+        }
+    }
+
+    pub(super) fn finding(&self, key: &ObjectKey) -> Diagnostic {
+        let reason = if self.is_superseded() { Reason::CopySuperseded } else { Reason::CopiesDiffer };
+        Diagnostic::new(reason, self.to_string()).with_subject(key).with_severity(Severity::Warning).help(self.remedy())
+    }
+}
+
+impl fmt::Display for Conflict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { site, winner, cause } = self;
+        match cause {
+            Cause::Older => write!(f, "the copy at site {winner} is in force; the one at site {site} is superseded"),
+            Cause::Invalid => write!(f, "the copy at site {winner} is in force; the one at site {site} is invalid"),
+            Cause::Preferred => {
+                write!(f, "site {site} uses its own copy; the one at site {winner} differs and is newer")
+            }
+            Cause::DrainEnded => {
+                write!(f, "no copy is in force: the one at site {site} has lost to one at site {winner}, which is gone")
+            }
+        }
+    }
+}
+
+/// A deletion of the winning copy that has put a different copy in force.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Fallback {
+    /// The site of the deleted copy.
+    pub(super) from: SiteName,
+    /// The site of the copy that applies instead.
+    pub(super) to: SiteName,
+    /// When the finding ends.
+    pub(super) until: Timestamp,
+}
+
+impl Fallback {
+    pub(super) fn new(from: SiteName, to: SiteName, now: Timestamp) -> Self {
+        Self { from, to, until: now.plus_seconds(FALLBACK_SECONDS) }
+    }
+
+    pub(super) fn finding(&self, key: &ObjectKey) -> Diagnostic {
+        let Self { from, to, .. } = self;
+        let message = format!("the copy at site {from} is gone, so the different one at site {to} is in force");
+        Diagnostic::new(Reason::CopyFallback, message).with_subject(key).with_severity(Severity::Warning).help(format!(
+            "if that is not intended, apply your own copy, or delete the one at site {to}; if that site is gone for \
+             good, run `mcdns unlink {to} --no-copy`"
+        ))
+    }
+}
