@@ -33,6 +33,8 @@ use crate::{
 pub(crate) struct Discovery {
     pub(crate) options: DiscoveryOptions,
     pub(crate) imports: Imports,
+    /// The result of [`Discovery::choose_domain`].
+    domain: Arc<str>,
     /// By object whose adapter has produced or read anything.
     derived: BTreeMap<ObjectKey, Derived>,
     readers: BTreeMap<Dependency, SmallSet<ObjectKey>>,
@@ -142,6 +144,7 @@ impl Discovery {
         options: &Options,
         now: Option<Timestamp>,
     ) -> BTreeMap<RecordId, ObjectKey> {
+        self.choose_domain(model, &options.system_namespace);
         let due = self.deadlines.iter().take_while(|(at, _)| now.is_none_or(|now| *at <= now));
         self.stale.extend(due.map(|(_, key)| (key.clone(), key.clone())));
         let mut changed = BTreeMap::new();

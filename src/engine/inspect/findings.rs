@@ -28,6 +28,7 @@ impl Inspector<'_> {
         );
         findings.extend(self.facts.unknown_finding());
         findings.extend(self.facts.left_out_findings());
+        findings.extend(self.facts.discovery().domain_finding());
         findings.extend(self.cluster_set_findings());
         findings.extend(self.policy_findings());
         findings.extend(self.drain_findings());

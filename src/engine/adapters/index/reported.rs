@@ -6,7 +6,8 @@ use std::{
 };
 
 use mcdns_model::{
-    Object, ObjectKey, Resource,
+    NamespacedName, Object, ObjectKey, Resource,
+    check::{Diagnostic, FindingCode},
     export::ClientPolicy,
     report::{Entry, Exporter, ListId, SiteReport},
 };
@@ -15,20 +16,43 @@ use super::{Discovery, Output};
 use crate::store::Model;
 
 impl Discovery {
-    /// The Domain of three-level names. A server without discovery settings uses that of the report.
+    /// The Domain of three-level names.
     pub(crate) fn domain(&self) -> &Arc<str> {
-        if self.options.domain.is_empty() { &self.report.domain } else { &self.options.domain }
+        if self.domain.is_empty() { &self.options.domain } else { &self.domain }
+    }
+
+    /// Uses the Domain in the settings if it exists, and otherwise the one in the report. A misspelt setting therefore
+    /// removes no name, and a server without discovery settings follows its site.
+    pub(super) fn choose_domain(&mut self, model: &Model, system_namespace: &str) {
+        let (wanted, reported) = (&self.options.domain, &self.report.domain);
+        let exists = || model.domains.contains_key(&NamespacedName::new(system_namespace, wanted));
+        let chosen = if reported.is_empty() || reported == wanted || exists() { wanted } else { reported };
+        if *chosen != self.domain {
+            self.domain = chosen.clone();
+            self.stale.extend(self.derived.keys().map(|key| (key.clone(), key.clone())));
+        }
+    }
+
+    /// Returns a finding if the Domain in the settings is not in use.
+    pub(crate) fn domain_finding(&self) -> Option<Diagnostic> {
+        let (wanted, used) = (&self.options.domain, self.domain());
+        (!wanted.is_empty() && wanted != used).then(|| {
+            let message = format!(
+                "sources.discovery.domain is `{wanted}`, but no such Domain exists; services keep Domain {used}"
+            );
+            Diagnostic::new(FindingCode::DomainMissing, message)
+                .help("correct the setting, or create that Domain to rename all discovered services")
+        })
     }
 
     /// Takes the lists in `model.reported` from a report. `before` are those that were taken from the previous one.
     pub(crate) fn use_report(&mut self, report: Arc<SiteReport>, before: &BTreeSet<ListId>, model: &Model) {
         let (previous, lists) = (std::mem::replace(&mut self.report, report), &model.reported.lists);
-        let is_new_domain = previous.domain != self.report.domain;
-        let visits_all = is_new_domain || before != lists;
+        let visits_all = before != lists;
         let mut gone = exporters(&previous, before, Some(&self.report).filter(|_| !visits_all));
         let mut stale = Vec::new();
         for (key, entry) in exporters(&self.report, lists, Some(&previous).filter(|_| !visits_all)) {
-            if gone.remove(key) != Some(entry) || is_new_domain {
+            if gone.remove(key) != Some(entry) {
                 self.substitutes.insert(key.clone(), Arc::clone(entry));
                 stale.push(key.clone());
             }

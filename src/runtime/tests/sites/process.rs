@@ -98,11 +98,12 @@ impl Process {
         let sources = [SourceKind::Labels].into();
         let saved_keys = state.iter().flat_map(|(_, saved)| &saved.objects).map(|(key, _)| key.clone());
         let saved_keys = saved_keys.collect();
-        let Values { join, discovers, copies } = world.values[site];
-        let discovery = DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() };
+        let Values { join, domain, copies } = world.values[site];
+        let discovery =
+            domain.map(|name| DiscoveryOptions { sources, domain: name.into(), ..DiscoveryOptions::default() });
         let setup = Setup {
             options: Some(Options::default()),
-            discovery: if discovers { discovery } else { DiscoveryOptions::default() },
+            discovery: discovery.unwrap_or_default(),
             site: SiteOptions { name: SITES[site].into(), role: role(site), join, copies, ..SiteOptions::default() },
             events: vec![event(report.into_iter().collect(), false, true)],
             state,
@@ -122,7 +123,7 @@ impl Process {
             store,
             is_host_only: false,
             is_saved,
-            discovers,
+            discovers: domain.is_some(),
             collector,
             link_memory,
             rejecting: BTreeSet::new(),

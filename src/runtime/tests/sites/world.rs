@@ -33,8 +33,8 @@ pub(super) const RECORDS: [(&str, &str); 2] = [("shop", "api"), ("blog", "news")
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Values {
     pub(super) join: bool,
-    /// `domain.name` is set, so labelled Services are read.
-    pub(super) discovers: bool,
+    /// `sources.discovery.domain`. Without it, labelled Services are not read.
+    pub(super) domain: Option<&'static str>,
     pub(super) copies: CopyMode,
 }
 
@@ -164,7 +164,7 @@ impl World {
         let mut this = Self { has_views, ..Self::default() };
         for site in 0..SITES.len() {
             this.add_cluster(site);
-            this.values[site] = Values { join: site != 0, discovers: true, ..Values::default() };
+            this.values[site] = Values { join: site != 0, domain: Some("galactic"), ..Values::default() };
         }
         for site in 0..AGENT {
             let domain = Resource::Domain(DomainFact { domain: apex().to_string(), ..DomainFact::default() }.into());

@@ -30,6 +30,8 @@ pub(super) enum Mistake {
     MisspellNamespaces,
     MisspellRules,
     MisspellDomainRef,
+    /// Misspells `sources.discovery.domain`.
+    MisspellSetting,
     /// Applies a Domain from before the namespace `blog` was admitted.
     ApplyOldDomain,
     /// Applies a policy from before it had a health check.
@@ -129,6 +131,7 @@ impl Mistake {
                 world.put(site, domain_key(), manifests()[&domain_key()].clone());
             }
             Self::MisspellDomainRef => world.put(site, record_key(0), record("galatic")),
+            Self::MisspellSetting => world.values[site].domain = Some("galatic"),
             Self::ApplyOldDomain => world.put(site, domain_key(), domain("example.com", &["shop"])),
             Self::ApplyOldPolicy => {
                 let policy = Policy::new(shop_records(), TrafficPolicy::default());

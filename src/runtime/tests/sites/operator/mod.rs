@@ -70,7 +70,7 @@ impl Case {
     }
 
     fn values(self) -> Values {
-        Values { join: true, discovers: true, copies: self.copies }
+        Values { join: true, domain: Some("galactic"), copies: self.copies }
     }
 
     /// Whether the effect of the mistake applies at a server.
@@ -170,6 +170,9 @@ impl Run {
         if matches!(mistake, Mistake::MisspellZone | Mistake::MisspellNamespaces | Mistake::MisspellRules) {
             assert!(self.is_held(), "answers: the edit is not held");
         }
+        if mistake == Mistake::MisspellSetting {
+            assert!(self.findings().iter().any(|text| text.contains("`galatic`")), "findings: none names the typo");
+        }
         if mistake == Mistake::ExpireTokens {
             assert_eq!(self.sites.query(site, "newer"), None, "answers: a name that other sites may have is denied");
         }
@@ -183,8 +186,8 @@ impl Run {
         }
         self.wait(UNDO, if mistake.affects_links() { TAKEOVER } else { 2 * SPREAD });
         self.check_result("recovery", false);
-        for server in 0..AGENT {
-            assert_eq!(self.sites.query(server, "unknown"), Some([].into()), "recovery: {}", SITES[server]);
+        for (server, name) in SITES.into_iter().enumerate().take(AGENT) {
+            assert_eq!(self.sites.query(server, "unknown"), Some([].into()), "recovery: {name}");
         }
     }
 
@@ -320,7 +323,7 @@ fn old_versions() {
 
 #[test]
 fn reinstalls() {
-    simulate(&[Mistake::UseDefaultValues, Mistake::Rebuild]);
+    simulate(&[Mistake::UseDefaultValues, Mistake::Rebuild, Mistake::MisspellSetting]);
 }
 
 #[test]
