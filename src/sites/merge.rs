@@ -28,7 +28,7 @@ use crate::{
 /// A change that concerns linked sites.
 #[derive(Debug, Clone)]
 pub enum SiteEvent {
-    /// The name of this site, for a process whose settings do not include it.
+    /// The name with which this site is linked. The settings may omit or misspell it.
     Name(SiteName),
     /// The links in force; see [`LinkMemory`](crate::LinkMemory).
     Links(Links),
@@ -110,9 +110,7 @@ impl Sites {
         if links.is_empty() {
             return;
         }
-        if self.roster.name().is_empty() {
-            self.handle(SiteEvent::Name(name));
-        }
+        self.handle(SiteEvent::Name(name));
         self.handle(SiteEvent::Links(links));
         for (site, contact) in contacts {
             let version = reports.get(&site).and_then(|objects| Reader::new(COPY_NAME).read(objects).ok()?);

@@ -97,7 +97,7 @@ reasons! {
         ReportUnusable = "report-unusable",
         /// The API server of a linked site cannot be read or written.
         SiteUnreachable = "site-unreachable",
-        /// A Site has an invalid spec, or the namespace of another Site.
+        /// A Site has an invalid spec or the namespace of another Site, or `site.name` does not match it.
         SiteInvalid = "site-invalid",
         /// The heartbeats of a linked site have stopped, or no longer confirm its report.
         SiteSilent = "site-silent",

@@ -1,4 +1,4 @@
-//! Deleted Sites and invalid tokens deny no name, and `mcdns link` repairs both.
+//! Misspelt settings, deleted Sites and invalid tokens deny no name.
 
 use std::fs;
 
@@ -14,6 +14,7 @@ const PAIRS: [(&str, &str); 2] = [("ohio", "tokyo"), ("tokyo", "ohio")];
 fn links_outlast_deleted_sites_and_invalid_tokens_until_an_unlink() {
     let mut sites = Sites::linked(&["ohio", "tokyo"], &[], &json!({"site": {"join": true}}));
     delete_sites(&mut sites);
+    misspell_settings(&mut sites);
     invalidate_tokens(&mut sites);
 
     // The leaving site has neither Sites nor a running Pod.
@@ -59,6 +60,22 @@ fn delete_sites(sites: &mut Sites) {
     sites.run("link tokyo ohio");
     assert_eq!(specs(sites), before);
     sites["tokyo"].mcdns.until_page("/api/v1/findings", |code, body| code == 200 && !body.contains("stays linked"));
+    recorder.finish().assert_never_denied(WEB);
+}
+
+fn misspell_settings(sites: &mut Sites) {
+    let recorder = Recorder::start(&sites["tokyo"].mcdns, &[WEB]);
+    for (host, name, domain) in [(5, "tokio", "galatic"), (6, "tokyo", "galactic")] {
+        sites["tokyo"].mcdns.reload(&json!({"site": {"name": name}, "sources": {"discovery": {"domain": domain}}}));
+        sites["tokyo"].replace_pod();
+        sites["tokyo"].mcdns.until_ready();
+        let address = sites["ohio"].address(host);
+        sites["ohio"].deploy("shop/web", &address);
+        sites["tokyo"].mcdns.until_data(WEB, &[&address]);
+        sites["tokyo"].mcdns.until_page("/api/v1/findings", |code, body| {
+            code == 200 && ["`tokio`", "`galatic`"].iter().all(|typo| body.contains(typo) == (name == "tokio"))
+        });
+    }
     recorder.finish().assert_never_denied(WEB);
 }
 

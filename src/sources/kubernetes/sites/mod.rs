@@ -274,8 +274,9 @@ impl SiteReader {
         drop(table);
         self.events.extend(directory.events_since(before.as_ref()));
         self.collector.set_links(&directory.own, &directory.links());
-        // The report may arrive after the Sites, and add deleted ones whose servers have not been tried.
-        if before.as_ref().is_none_or(|before| !self.is_host_read && before.sites.len() < directory.sites.len()) {
+        // The report may arrive after the Sites, and show links whose servers have not been tried.
+        let is_wider = |before: &Directory| before.sites.len() < directory.sites.len() || before.own != directory.own;
+        if before.as_ref().is_none_or(|before| !self.is_host_read && is_wider(before)) {
             self.listed_at = Some(Instant::now());
             for (name, site) in &directory.sites {
                 if site.link.is_deleted

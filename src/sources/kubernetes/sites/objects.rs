@@ -120,12 +120,7 @@ impl Directory {
                 finding.help("correct the Site, or run `mcdns link` again")
             }));
         }
-        if next.own.is_empty() {
-            // A server has credentials for all servers but itself, and an agent knows no other agent.
-            let local = next.sites.iter().filter(|(_, site)| site.reach.secret_ref.name.is_empty());
-            let own = local.min_by_key(|(_, site)| site.link.role == SiteRole::Agent);
-            next.own = memory.name().or(own.map(|(name, _)| name)).cloned().unwrap_or_default();
-        }
+        next.own = next.own_name(memory);
         let links = memory.complete(&next.own, next.links());
         next.sites.retain(|name, _| links.contains_key(name));
         for (name, link) in links.into_iter().filter(|(_, link)| link.is_deleted) {
@@ -137,7 +132,31 @@ impl Directory {
             next.inboxes.entry(site.spec.namespace.clone()).or_insert_with(|| name.clone());
             next.sites.insert(name, site);
         }
+        next.findings.extend(next.name_finding());
         next
+    }
+
+    /// Returns the name of this site. A linked site keeps the name in its report, so that a typo ends no link.
+    fn own_name(&self, memory: &LinkMemory) -> SiteName {
+        // A server has credentials for all servers but itself, and an agent knows no other agent.
+        let local = self.sites.iter().filter(|(_, site)| site.reach.secret_ref.name.is_empty());
+        let local = local.min_by_key(|(_, site)| site.link.role == SiteRole::Agent).map(|(name, _)| name);
+        let name = if self.configured.is_empty() {
+            memory.name().or(local)
+        } else {
+            memory.name().filter(|_| local != Some(&self.configured))
+        };
+        name.unwrap_or(&self.configured).clone()
+    }
+
+    fn name_finding(&self) -> Option<Diagnostic> {
+        let Self { own, configured, namespace, .. } = self;
+        (!configured.is_empty() && own != configured).then(|| {
+            let message = format!("site.name is `{configured}`, but this site is linked as {own}, and keeps that name");
+            Diagnostic::new(Reason::SiteInvalid, message)
+                .about(format!("Site {namespace}/{own}"))
+                .help(format!("set site.name to {own}; to rename the site, run `mcdns unlink {own}` and link it again"))
+        })
     }
 
     pub(super) fn own_site(&self) -> Option<&Site> {
@@ -155,7 +174,7 @@ impl Directory {
     /// Returns the differences from an earlier directory.
     pub(super) fn events_since(&self, before: Option<&Self>) -> Vec<SiteEvent> {
         let (links, orders) = (self.links(), self.own_site().map(|site| &site.orders));
-        let is_named = orders.is_some() && before.is_none_or(|before| before.own != self.own);
+        let is_named = !self.own.is_empty() && before.is_none_or(|before| before.own != self.own);
         let has_orders = before.and_then(Self::own_site).map(|site| &site.orders) != orders;
         let events = [
             is_named.then(|| SiteEvent::Name(self.own.clone())),
