@@ -97,6 +97,7 @@ fn a_target_covers_the_hosts_of_its_workload_as_they_come_and_go() {
     let taken = "Ingress shop/web (b.example.com) is governed by TrafficPolicy shop/a";
     assert_has(&files.findings(), &[taken, "no enabled source has found HTTPRoute shop/web"]);
     files.remove("host/policy-a.yaml");
+    files.wait(1);
     assert_eq!(files.addresses("b.example.com"), [OHIO]);
 }
 
@@ -215,6 +216,9 @@ fn a_missing_name_has_a_reason() {
         "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: Domain, domain: example.org, nameServer: 192.0.2.53,
           metadata: {name: renamed, namespace: kube-federation-system}}",
     );
+    files.wait(1);
+    let checksum = files.engine.guard().holds().remove(0).checksum;
+    files.engine.release(&checksum, None).expect("a hold");
     assert_has(&explain(&files, "example.org"), &["has no usable address", "no enabled source has found it in this"]);
     assert_has(&explain(&files, "web.shop.galactic.svc.example.org"), &["set sources.discovery.domain"]);
 
