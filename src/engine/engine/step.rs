@@ -63,8 +63,7 @@ impl Engine {
             }
             let update = self.patch(AffectedNames::All);
             // `all_records` does not cover deleted records.
-            let records =
-                touched.into_iter().filter_map(|one| if let Touched::Record(key) = one { Some(key) } else { None });
+            let records = touched.iter().filter_map(Touched::record).cloned();
             Update { records: records.collect(), all_records: true, ..update }
         } else {
             // The status of every record has an entry for each cluster.

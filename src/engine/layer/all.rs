@@ -147,7 +147,7 @@ impl Layers {
         touched: &BTreeSet<Touched>,
         clusters: &[ClusterName],
     ) -> Recomputed {
-        let records = touched.iter().filter_map(|one| if let Touched::Record(key) = one { Some(key) } else { None });
+        let records = touched.iter().filter_map(Touched::record);
         self.requesters.update(records, facts.model());
         let has_views = !self.views.is_empty();
         let mut step =

@@ -46,7 +46,9 @@ impl PreviousNames for Layer {
         }
         for (key, names) in self.foreign.names_by_object() {
             let tenant = Some(&*key.name.namespace).filter(|one| **one != **system && !key.is_from_webhook(system));
-            names.iter().for_each(|name| count(name, tenant, false));
+            for name in names {
+                count(name, tenant, false);
+            }
         }
         loss
     }

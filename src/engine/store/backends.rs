@@ -96,6 +96,10 @@ impl Model {
 }
 
 impl Touched {
+    pub(crate) fn record(&self) -> Option<&RecordId> {
+        if let Self::Record(record) = self { Some(record) } else { None }
+    }
+
     /// Returns what depends on the entry of a member, a Service or an Ingress.
     pub(crate) fn by_entry(key: &ObjectKey) -> Self {
         match (&key.scope, key.kind) {

@@ -67,8 +67,7 @@ impl Traffic {
         let is_due = |at: &Timestamp| is_set_back || facts.now().is_none_or(|now| *at <= now);
         for layer in self.layers() {
             records.extend(layer.deadlines.iter().take_while(|(at, _)| is_due(at)).map(|(_, key)| key.clone()));
-            let services =
-                touched.iter().filter_map(|one| if let Touched::Record(key) = one { Some(key) } else { None });
+            let services = touched.iter().filter_map(Touched::record);
             records.extend(services.filter_map(|key| layer.backend_users.get(&key.name)).flatten().cloned());
         }
         self.drains.review_due(is_due);

@@ -20,8 +20,7 @@ fn in_zone(zone: &str) -> Observation {
 }
 
 fn small() -> Federation {
-    let record =
-        ServiceRecordFact { domain_ref: "galactic".into(), dns_prefix: "shop".into(), ..Default::default() };
+    let record = ServiceRecordFact { domain_ref: "galactic".into(), dns_prefix: "shop".into(), ..Default::default() };
     let federation = Federation::of("c1 us/us1: 10.0.0.1; c2 eu/eu1: 10.0.0.2; c3 ap/ap1: -");
     federation.service_record(record).ingress_record(&["www.example.com"], 0)
 }
