@@ -3,7 +3,9 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    mcdns.io/crd-version: "8"
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
+    mcdns.io/crd-version: "9"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -41,6 +43,15 @@ spec:
     - description: All that is missing
       jsonPath: .status.conditions[?(@.type=="Degraded")].message
       name: Missing
+      priority: 1
+      type: string
+    - description: Whether this copy is out of force because of one at a linked site
+      jsonPath: .status.conditions[?(@.type=="Superseded")].status
+      name: Superseded
+      type: string
+    - description: Which site's copy is in force, and how to change that
+      jsonPath: .status.conditions[?(@.type=="Superseded")].message
+      name: Copies
       priority: 1
       type: string
     - description: When the object was created

@@ -343,6 +343,14 @@ rules:
   - watch
   - update
 - apiGroups:
+  - ""
+  resourceNames:
+  - mcdns-zones
+  resources:
+  - configmaps
+  verbs:
+  - list
+- apiGroups:
   - core.kubefed.io
   resources:
   - kubefedclusters

@@ -425,6 +425,14 @@ rules:
   - watch
   - update
 - apiGroups:
+  - ""
+  resourceNames:
+  - mcdns-zones
+  resources:
+  - configmaps
+  verbs:
+  - list
+- apiGroups:
   - core.kubefed.io
   resources:
   - kubefedclusters
@@ -679,7 +687,9 @@ domain: example.com
 kind: Domain
 metadata:
   annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/managed-by: Helm
@@ -695,7 +705,9 @@ apiVersion: core.kubefed.io/v1beta1
 kind: KubeFedCluster
 metadata:
   annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
     mcdns.io/in-cluster: "true"
   labels:
     app.kubernetes.io/instance: mcdns

@@ -142,7 +142,7 @@ data:
         {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":55},"id":27,"panels":[],"title":"Sites","type":"row"},
         {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":56},"id":28,"targets":[{"expr":"max by (site) (mcdns_site_up{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}","refId":"A"}],"title":"Sites with a current report","type":"timeseries"},
         {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":56},"id":29,"targets":[{"expr":"max by (site, publisher, zone) (mcdns_site_publishing{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}: {{zone}} to {{publisher}}","refId":"A"}],"title":"Who publishes","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":56},"id":30,"targets":[{"expr":"max by (site) (mcdns_site_differences{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}: settings","refId":"A"},{"expr":"max by (site) (mcdns_site_config_conflicts{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}: superseded objects","refId":"B"}],"title":"Differences between sites","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":56},"id":30,"targets":[{"expr":"max by (site) (mcdns_site_differences{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}: settings","refId":"A"},{"expr":"max by (site) (mcdns_site_config_conflicts{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}: superseded objects","refId":"B"},{"expr":"max by (site) (mcdns_site_config_diverged{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}: diverged objects","refId":"C"}],"title":"Differences between sites","type":"timeseries"},
         {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":64},"id":31,"panels":[],"title":"Publishers","type":"row"},
         {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":65},"id":32,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_in_sync{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"In sync","type":"timeseries"},
         {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":65},"id":33,"targets":[{"expr":"sum by (publisher, zone) (rate(mcdns_publish_changes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"Changes that were made","type":"timeseries"},
@@ -448,6 +448,14 @@ rules:
   - list
   - watch
   - update
+- apiGroups:
+  - ""
+  resourceNames:
+  - mcdns-zones
+  resources:
+  - configmaps
+  verbs:
+  - list
 - apiGroups:
   - core.kubefed.io
   resources:
@@ -969,7 +977,7 @@ spec:
         severity: warning
     - alert: McdnsSiteDown
       annotations:
-        description: "`mcdns sites` says which. Its last report stays in force. Restore it, or remove it with `mcdns unlink`."
+        description: "`mcdns sites` says which. Its last report stays in force. If it runs, its tokens may have expired: run `mcdns link`. Otherwise restore it, or unlink it if it is gone for good."
         summary: A linked site is silent, has no leader or has never reported
       expr: max by (job, site, role) (mcdns_site_up) == 0
       for: 2m
@@ -997,6 +1005,16 @@ spec:
         summary: A configuration object is out of force, because another site has a newer copy
       expr: max by (job, site) (mcdns_site_config_conflicts) > 0
       for: 15m
+      labels:
+        severity: warning
+    - alert: McdnsSiteCopiesDiffer
+      annotations:
+        description: "`mcdns findings` names the object and the sites. Apply the change at all sites, or revert it."
+        summary: >-
+          Sites use different copies of a configuration object, so their answers may
+          differ
+      expr: max by (job, site) (mcdns_site_config_diverged) > 0
+      for: 30m
       labels:
         severity: warning
     - alert: McdnsSiteNoPublisher

@@ -3,7 +3,9 @@ apiVersion: core.kubefed.io/v1beta1
 kind: KubeFedCluster
 metadata:
   annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
     mcdns.io/in-cluster: "true"
   labels:
     app.kubernetes.io/instance: mcdns

@@ -4,7 +4,9 @@ domain: example.com
 kind: Domain
 metadata:
   annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/name: mcdns

@@ -275,7 +275,7 @@ spec:
         severity: warning
     - alert: McdnsSiteDown
       annotations:
-        description: "`mcdns sites` says which. Its last report stays in force. Restore it, or remove it with `mcdns unlink`."
+        description: "`mcdns sites` says which. Its last report stays in force. If it runs, its tokens may have expired: run `mcdns link`. Otherwise restore it, or unlink it if it is gone for good."
         summary: A linked site is silent, has no leader or has never reported
       expr: max by (job, site, role) (mcdns_site_up) == 0
       for: 2m
@@ -303,6 +303,16 @@ spec:
         summary: A configuration object is out of force, because another site has a newer copy
       expr: max by (job, site) (mcdns_site_config_conflicts) > 0
       for: 15m
+      labels:
+        severity: warning
+    - alert: McdnsSiteCopiesDiffer
+      annotations:
+        description: "`mcdns findings` names the object and the sites. Apply the change at all sites, or revert it."
+        summary: >-
+          Sites use different copies of a configuration object, so their answers may
+          differ
+      expr: max by (job, site) (mcdns_site_config_diverged) > 0
+      for: 30m
       labels:
         severity: warning
     - alert: McdnsSiteNoPublisher
