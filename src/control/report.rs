@@ -193,7 +193,7 @@ impl Writer {
     async fn write_versions(&mut self) -> Result<Infallible, WriteError> {
         // Commits are noted only once the runtime knows of the term.
         let term =
-            |state: &State| state.role().leads.then(|| (state.report_sequence(), state.sites().roster.is_linked()));
+            |state: &State| is_reporting(state).then(|| (state.report_sequence(), state.sites().roster.is_linked()));
         let (seen, is_linked) = self.runtime.view(term).await.flatten().ok_or(WriteError::Changed)?;
         self.changes.lock().is_unusable = false;
         let objects = self.store.list().await?;
@@ -215,7 +215,7 @@ impl Writer {
                 // Taken in the view, so that a version never has only half of a commit.
                 let pending = std::mem::take(&mut *changes.lock());
                 let is_valid =
-                    !pending.is_unusable && state.role().leads && state.sites().roster.is_linked() == is_linked;
+                    !pending.is_unusable && is_reporting(state) && state.sites().roster.is_linked() == is_linked;
                 update(&mut planner, state, pending, is_first);
                 is_valid.then_some(planner)
             });
@@ -251,6 +251,10 @@ impl Writer {
         }
         self.store.write(name, spec).await
     }
+}
+
+fn is_reporting(state: &State) -> bool {
+    state.role().leads && state.may_report()
 }
 
 /// Gives the planner the entries that have changed, or all of them.

@@ -40,6 +40,8 @@ pub enum Gap {
     Signing {
         /// False while the signed and the served zones are being read.
         is_omitted: bool,
+        /// True once the zones of this site's host are known, and none is affected. A zone of another site may still be.
+        may_report: bool,
     },
     /// The host cluster has never been read completely, not even before a restart.
     InitialSync,
@@ -152,7 +154,7 @@ fn readiness(gaps: &[&Gap]) -> Readiness {
         "the DNSSEC keys have not been compared with the other sites yet"
     } else if has(Gap::Lease { is_found: true }) {
         "linked sites have a publishing lease, but this site is not linked; run `mcdns link`"
-    } else if has(Gap::Signing { is_omitted: true }) {
+    } else if gaps.iter().any(|gap| matches!(gap, Gap::Signing { is_omitted: true, .. })) {
         "the settings omit dnssec for a zone that this site has signed; restore it, or set dnssec.enabled to false"
     } else if has(Gap::Startup) && has(Gap::Probes) {
         "the first health checks have not ended"
@@ -160,7 +162,7 @@ fn readiness(gaps: &[&Gap]) -> Readiness {
         "the saved state has not been compared with the sources yet"
     } else if has(Gap::Lease { is_found: false }) {
         "the providers have not been checked for a publishing lease yet"
-    } else if has(Gap::Signing { is_omitted: false }) {
+    } else if gaps.iter().any(|gap| matches!(gap, Gap::Signing { .. })) {
         "the list of signed zones has not been compared with the settings yet"
     } else {
         return if has(Gap::Addresses) { Readiness::AwaitsAddresses } else { Readiness::Ready };

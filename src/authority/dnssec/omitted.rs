@@ -2,6 +2,7 @@
 //!
 //! The parent may still have their DS records, so unsigned answers fail validation. Each such zone gets an error. At a
 //! linked site, a starting server also stays unready, which stops a rollout and leaves the queries to the other sites.
+//! It writes no report either, so the other sites keep the names from before the mistake.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,6 +27,9 @@ const SOURCE: SourceId = SourceId("signing settings");
 /// How often the markers are read after the start, as long as the settings omit one of their zones.
 const PERIOD: Duration = Duration::from_secs(10);
 
+/// The gap until the first comparison.
+const UNREAD: Gap = Gap::Signing { is_omitted: false, may_report: false };
+
 /// Compares the markers in the host with the settings.
 pub(crate) struct OmittedSigning {
     markers: NamedObject<ConfigMap>,
@@ -48,14 +52,20 @@ impl OmittedSigning {
         let zones = settings.signing.keys().chain(&settings.signing_disabled);
         let configured = zones.map(|apex| object_name(&prefix, Document::Keys, apex)).collect();
         let may_be_linked = !setup.site.name.is_empty();
-        setup.events.push(SourceEvent::new(SOURCE, Vec::new(), Some(status(may_be_linked, Vec::new()))));
+        setup.events.push(SourceEvent::new(
+            SOURCE,
+            Vec::new(),
+            Some(status(may_be_linked.then_some(UNREAD), Vec::new())),
+        ));
         Self { markers: markers_in(host, settings), prefix, configured, may_be_linked }
     }
 
     /// Runs until the settings cover all markers, which is normally so at the first read.
     pub(crate) async fn run(self, runtime: RuntimeHandle) {
-        let (mut omitted, mut has_passed, mut reported) = (None, false, (self.may_be_linked, Vec::new()));
-        while let Some(is_starting) = runtime.view(State::is_unready_apart_from_signing).await {
+        let (mut omitted, mut has_passed, mut reported) =
+            (None, false, (self.may_be_linked.then_some(UNREAD), Vec::new()));
+        let progress = |state: &State| (state.is_unready_apart_from_signing(), state.role().may_publish);
+        while let Some((is_starting, has_read_host)) = runtime.view(progress).await {
             match self.read().await {
                 Ok(markers) => omitted = Some(markers),
                 // The roles of older releases allow this read only with `dnssec` or `update`.
@@ -68,16 +78,19 @@ impl OmittedSigning {
             let served = omitted.as_ref().map(|markers| self.served(markers, &runtime)).unwrap_or_default();
             // Until the start is over, any zone may still appear.
             let may_block = omitted.as_ref().map_or(self.may_be_linked, |markers| markers.values().any(blocks_start));
-            let blocks = is_starting && may_block || served.values().any(|marker| blocks_start(marker));
+            let is_omitted = served.values().any(|marker| blocks_start(marker));
+            let blocks = is_starting && may_block || is_omitted;
             has_passed |= !is_starting && !blocks;
-            let next = (blocks && !has_passed, served.keys().map(|apex| self.finding(apex)).collect());
+            // The report must not wait for the end of the start, because the other sites' starts may wait for it.
+            let gap = Gap::Signing { is_omitted, may_report: has_read_host && omitted.is_some() && !is_omitted };
+            let next = ((blocks && !has_passed).then_some(gap), served.keys().map(|apex| self.finding(apex)).collect());
             if next != reported {
                 reported = next;
-                runtime.report_status(SOURCE, status(reported.0, reported.1.clone()));
+                runtime.report_status(SOURCE, status(reported.0.clone(), reported.1.clone()));
             }
             sleep(if is_starting { RETRY } else { PERIOD }).await;
         }
-        if reported != (false, Vec::new()) {
+        if reported != (None, Vec::new()) {
             runtime.report_status(SOURCE, SourceStatus::default());
         }
     }
@@ -114,7 +127,6 @@ impl OmittedSigning {
     }
 }
 
-fn status(is_unready: bool, findings: Vec<Diagnostic>) -> SourceStatus {
-    let gaps = is_unready.then_some(Gap::Signing { is_omitted: !findings.is_empty() }).into_iter().collect();
-    SourceStatus { gaps, ..SourceStatus::with_findings(findings) }
+fn status(gap: Option<Gap>, findings: Vec<Diagnostic>) -> SourceStatus {
+    SourceStatus { gaps: Vec::from_iter(gap), ..SourceStatus::with_findings(findings) }
 }

@@ -22,7 +22,7 @@ fn all() -> Vec<(&'static str, Gap)> {
         ("Token", Gap::Token),
         ("Keys", Gap::Keys),
         ("Lease", Gap::Lease { is_found: false }),
-        ("Signing", Gap::Signing { is_omitted: false }),
+        ("Signing", Gap::Signing { is_omitted: false, may_report: false }),
         ("InitialSync", Gap::InitialSync),
         ("Resync", Gap::Resync),
         ("WriteGate", Gap::WriteGate),

@@ -42,6 +42,12 @@ impl State {
         matches!(Permissions::of(others).readiness, Readiness::Unready(_))
     }
 
+    /// Whether this server may replace its site's report. Settings that have lost `dnssec` may have lost sources too.
+    #[doc(hidden)]
+    pub fn may_report(&self) -> bool {
+        !self.gaps().any(|gap| matches!(gap, Gap::Signing { may_report: false, .. }))
+    }
+
     /// The parts of sources that may have names, but were never read.
     pub fn unread(&self) -> impl Iterator<Item = &str> {
         self.gaps().filter_map(Gap::unread_part)

@@ -7,6 +7,7 @@ use e2e::{
 use serde_json::{Value, json};
 
 const NAME: &str = "web.shop.galactic.svc.example.com";
+const ONLY_IN_OHIO: &str = "cart.shop.galactic.svc.example.com";
 
 fn signing(enabled: bool) -> Value {
     json!({"zones": [{"apex": "example.com", "dnssec": {"enabled": enabled}}]})
@@ -49,8 +50,16 @@ fn a_site_that_lost_its_values_or_its_cluster_is_not_ready() {
     let has_lease = || provider.values_at(0).iter().any(|value| value.to_string().contains("holder"));
     until_equal("the provider has a lease", &true, has_lease);
 
+    sites["ohio"].deploy("shop/cart", &sites["ohio"].address(1));
+    sites["tokyo"].mcdns.until_data(ONLY_IN_OHIO, &[&sites["ohio"].address(1)]);
+
+    // The default values have no sources either, which must not reach Tokyo.
+    sites["ohio"].mcdns.reload(&json!({"sources": {"discovery": {"from": []}}}));
     upgrade(&mut sites, &omitted);
     until_unready(&mut sites, "the settings omit dnssec");
+    sites["ohio"].mcdns.until_page("/metrics", |_, body| body.contains("\nmcdns_leader 1"));
+    sites["tokyo"].mcdns.until_page("/api/v1/findings", |_, body| body.contains("has no leader that reports"));
+    sites["tokyo"].mcdns.until_data(ONLY_IN_OHIO, &[&sites["ohio"].address(1)]);
     upgrade(&mut sites, &signing(false));
     sites["ohio"].mcdns.until_ready();
 
