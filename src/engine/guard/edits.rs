@@ -5,11 +5,14 @@
 
 use std::{collections::BTreeMap, mem::take, sync::Arc};
 
-use mcdns_model::{ObjectKey, ResourceKind, hold::version_checksums};
+use mcdns_model::{NamespacedName, ObjectKey, ResourceKind, check::shorten, hold::version_checksums};
 use serde::{Deserialize, Serialize};
 
 use super::{Guard, Holds, NameLoss, PreviousNames};
-use crate::{facts::Facts, store::DomainVersion};
+use crate::{
+    facts::Facts,
+    store::{DomainVersion, Model},
+};
 
 /// An earlier version of a Domain whose names are still served.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,10 +26,22 @@ impl HeldVersion {
         ObjectKey::host(ResourceKind::Domain, system_namespace, &self.version.domain)
     }
 
-    pub(super) fn message(&self, system_namespace: &str) -> String {
+    pub(super) fn message(&self, system_namespace: &str, model: &Model) -> String {
+        let edit = match model.domain_version(&NamespacedName::new(system_namespace, &self.version.domain)) {
+            Some(new) if new.zone != self.version.zone => format!("its zone is now {}", new.zone),
+            Some(DomainVersion { allowed_namespaces: Some(new), .. })
+                if Some(&new) != self.version.allowed_namespaces.as_ref() =>
+            {
+                format!(
+                    "allowedNamespaces is now [{}]",
+                    shorten(&new.iter().map(|one| &**one).collect::<Vec<_>>().join(", "))
+                )
+            }
+            _ => "its admission rules have changed".to_owned(),
+        };
         format!(
-            "an edit of {} would remove most of its names in {}; they are still served, also for namespaces that the \
-             edit excludes, until you undo or release it",
+            "an edit of {} would remove most of its names in {}, because {edit}; they are still served, also for \
+             namespaces that the edit excludes, until you undo or release it",
             self.key(system_namespace),
             self.version.zone
         )

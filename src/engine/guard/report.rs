@@ -43,8 +43,11 @@ impl<'a> GuardReader<'a> {
         let remote = self.facts.model().reported.remote.holds.iter();
         let remote = remote.map(|hold| HoldSummary::new("objects", &hold.checksum, hold.message.clone()));
         let namespace = &self.facts.options().system_namespace;
-        let edits =
-            self.holds.versions.iter().map(|held| HoldSummary::new("objects", &held.checksum, held.message(namespace)));
+        let edits = self
+            .holds
+            .versions
+            .iter()
+            .map(|held| HoldSummary::new("objects", &held.checksum, held.message(namespace, self.facts.model())));
         holds.chain(edits).chain(remote).chain(self.holds.restores.summaries()).collect()
     }
 
@@ -116,7 +119,7 @@ impl<'a> GuardReader<'a> {
         let (model, namespace) = (self.facts.model(), &self.facts.options().system_namespace);
         let wanted = self.holds.versions.iter().filter(move |held| is_wanted(&held.version));
         wanted.map(|held| {
-            format!("{}; {}", held.message(namespace), help(&held.checksum, Some(&held.key(namespace)), model))
+            format!("{}; {}", held.message(namespace, model), help(&held.checksum, Some(&held.key(namespace)), model))
         })
     }
 
@@ -156,7 +159,7 @@ impl<'a> GuardReader<'a> {
             }
         });
         let edits = self.holds.versions.iter().map(|held| {
-            let finding = Diagnostic::new(check::Reason::DeletionHeld, held.message(system_namespace));
+            let finding = Diagnostic::new(check::Reason::DeletionHeld, held.message(system_namespace, model));
             finding.help(help(&held.checksum, Some(&held.key(system_namespace)), model))
         });
         holds.chain(edits).chain(self.holds.restores.findings())

@@ -152,9 +152,12 @@ impl<'a> DraftModel<'a> {
         if group.1.is_discovered() {
             return guard.is_many(self.discovery.most_users() + removed);
         }
-        guard.is_many(self.count_of(group) + removed) || self.has_many_dependants(guard, group)
-// This visits every dependant, so it comes last, when they are known to be few.
-|| group.1 == ResourceKind::Domain && guard.threshold().is_enabled() && !self.domain_loss(|_| true).by_domain.is_empty()
+        // `domain_loss` visits every dependant, so it comes last, when they are known to be few.
+        guard.is_many(self.count_of(group) + removed)
+            || self.has_many_dependants(guard, group)
+            || group.1 == ResourceKind::Domain
+                && guard.threshold().is_enabled()
+                && !self.domain_loss(|_| true).by_domain.is_empty()
     }
 
     /// Returns why a deletion is held, if it is.
