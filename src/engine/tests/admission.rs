@@ -85,6 +85,7 @@ fn rules(rules: Option<&[(&str, &str)]>, reserve_service_names: bool) -> Observa
 fn is_admitted(objects: &[Observation], name: &str) -> bool {
     let [with_record, with_endpoint] = [true, false].map(|is_record| {
         let mut federation = Federation::of("c1 us/us1: 10.0.0.1");
+        federation.engine.set_deletion_guard(crate::generators::no_guard());
         if is_record {
             federation = federation.ingress_record(&[name], 0);
         } else {

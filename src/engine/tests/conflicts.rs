@@ -182,6 +182,7 @@ fn a_domain_may_say_who_claims_names() {
     let mut federation = Federation::of("c1 us/us1: 10.20.30.1")
         .service_record(ServiceRecordFact::default())
         .ingress_record(&["www.example.com", "www.example.net"], 0);
+    federation.engine.set_deletion_guard(crate::generators::no_guard());
     federation.load(vec![only(&["shop"])]);
     assert!(federation.conditions(RecordKind::Service).starts_with("!Accepted:NamespaceNotAllowed"));
     assert!(federation.conditions(RecordKind::Service).ends_with("!Ready:NotAccepted"));

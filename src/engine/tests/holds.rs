@@ -221,14 +221,9 @@ fn single_deletions_in_a_member_are_not_held() {
 
 /// These single objects are guarded because many names depend on them.
 #[test]
-fn the_last_domain_cluster_member_and_node_stay_while_ten_objects_depend_on_them() {
+fn the_last_cluster_member_and_node_stay_while_ten_objects_depend_on_them() {
     let node = node("c1", "n1", "us", "us1");
-    let dependencies = [
-        domain("galactic", "example.com").key,
-        cluster_at("c1", "us/us1", ConditionStatus::True).key,
-        member("c1").key,
-        node.key.clone(),
-    ];
+    let dependencies = [cluster_at("c1", "us/us1", ConditionStatus::True).key, member("c1").key, node.key.clone()];
     for key in dependencies {
         for (count, stays) in [(9, false), (10, true)] {
             let (mut federation, ingresses) = federation(count);
@@ -247,11 +242,12 @@ fn the_last_domain_cluster_member_and_node_stay_while_ten_objects_depend_on_them
 }
 
 #[test]
-fn a_held_domain_is_removed_once_few_records_depend_on_it() {
-    let (mut federation, _) = federation(10);
+fn a_held_domain_is_removed_with_its_last_record() {
+    let (mut federation, _) = federation(2);
     federation.load(vec![gone(domain("galactic", "example.com").key)]);
-    assert_eq!(federation.served().len(), 10);
     let record = |index: usize| ingress_record(&format!("web{index}"), &[]).key;
+    federation.load(vec![gone(record(0))]);
+    assert_eq!(federation.served().len(), 1);
     let update = federation.load(vec![gone(record(1))]);
     assert_eq!(update.accepted.len(), 2, "a record and the Domain");
     assert_eq!((federation.served(), federation.engine.next_deadline()), (Vec::new(), None));

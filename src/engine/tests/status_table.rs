@@ -163,6 +163,7 @@ fn s12_a_cluster_without_availability_zones_has_global_and_region() {
 fn s13_a_missing_domain_is_reported_and_its_names_are_removed() {
     let mut federation = Federation::of("c1 us/us1: 10.20.30.1").service_record(ServiceRecordFact::default());
     assert!(!federation.served().is_empty());
+    federation.engine.set_deletion_guard(crate::generators::no_guard());
     federation.load(vec![gone(domain("galactic", "example.com").key)]);
     assert_eq!(federation.status(RecordKind::Service), status_lines("no domain", "c1 us/us1: 10.20.30.1"));
     let conditions = federation.conditions(RecordKind::Service);
@@ -174,6 +175,7 @@ fn s13_a_missing_domain_is_reported_and_its_names_are_removed() {
 #[test]
 fn s14_a_changed_domain_moves_all_names() {
     let mut federation = Federation::of("c1 us/us1: 10.20.30.1").service_record(ServiceRecordFact::default());
+    federation.engine.set_deletion_guard(crate::generators::no_guard());
     federation.load(vec![domain("galactic", "example.net")]);
     assert_eq!(federation.status(RecordKind::Service), status_lines("example.net", "c1 us/us1: 10.20.30.1"));
     assert_eq!(federation.served().iter().filter(|line| line.contains("example.com")).count(), 0);

@@ -9,9 +9,10 @@ const FOREIGN: &str = "www.example.com";
 const RESERVED: &str = "web.bank.galactic.svc.us.example.com";
 const RULES: &str = "namespaceRules: [{namespace: '*', names: ['*.{namespace}.example.com']}]";
 
-/// An Ingress of the namespace `shop` asks for all three names.
+/// An Ingress of the namespace `shop` asks for all three names. No edit of the Domain is held.
 fn files() -> Files {
     let mut files = Files::new(&[SourceKind::Labels]);
+    files.engine.set_deletion_guard(DeletionGuard { min_objects: 0, ..DeletionGuard::default() });
     let ingress = format!(
         "{{apiVersion: networking.k8s.io/v1, kind: Ingress,
           metadata: {{name: web, namespace: shop, labels: {{mcdns.io/publish: 'true'}}}},
