@@ -114,4 +114,4 @@ admin:
 history: {changes: 10000, memory: 8MiB, disk: 16MiB}
 log: {format: text, level: info}
 tracing: {endpoint: "http://127.0.0.1:4317", sample: 1}
-site: {name: ohio, role: server, join: false}
+site: {name: ohio, role: server, join: false, copies: newest}

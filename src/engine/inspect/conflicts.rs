@@ -91,7 +91,8 @@ impl Inspector<'_> {
             ""
         };
         lost(Reason::NameClaimed, consequence).help(if rules(winner).is_some_and(|rules| !rules.yields) {
-            "a record object takes precedence over a discovered name; delete it, or use another name"
+            "a record object takes precedence over a discovered name; delete it, or use another name. It uses only \
+             the members whose Service or Ingress matches memberSelector, so label all of them"
         } else if winner.name.namespace == key.name.namespace {
             "the older object takes precedence; give both the same name, load balancer or TrafficPolicy"
         } else {
