@@ -111,7 +111,9 @@ fn a_target_of_kind_ingress_also_governs_the_record_object() {
           metadata: {name: web, namespace: shop}, spec: {hosts: [a.example.com]}}",
     );
     assert_eq!(files.addresses("a.example.com"), ["192.0.2.9"]);
-    assert_has(&files.findings(), &["belongs to IngressDNSRecord shop/web", "a record object takes precedence"]);
+    for part in ["belongs to IngressDNSRecord shop/web", "a record object takes precedence", "matches memberSelector"] {
+        assert!(files.findings().contains(part), "{}", files.findings());
+    }
 }
 
 #[test]
