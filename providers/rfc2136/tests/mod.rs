@@ -2,6 +2,7 @@
 
 mod battery;
 mod failures;
+mod other_writers;
 mod proxy;
 mod records;
 

@@ -222,7 +222,8 @@ impl<'a> NamePlanner<'a> {
         }
         let owner = standing.group.owner();
         let (group, after) = (Group::new(owner.clone(), replaced), Group::new(owner.clone(), after));
-        let is_orphan = is_ours && standing.group.is_empty() && self.frozen.is_empty();
+        // A former owner's marker may belong to a live record, through a prefix that the settings lack.
+        let is_orphan = is_ours && standing.former.is_none() && standing.group.is_empty() && self.frozen.is_empty();
         if group == after && (active.is_empty() && !is_orphan || !after.is_empty() && rewrite.is_none()) {
             return None;
         }

@@ -465,6 +465,11 @@ impl TxtRegistry {
             && found.cut().is_none_or(|cut| self.delegated().contains(&cut))
     }
 
+    /// The owner that a mark names, if it is in `formerOwners`.
+    fn former_owner<'a>(&self, found: &'a Found) -> Option<&'a String> {
+        found.labels.as_ref()?.get("owner").filter(|owner| self.is_ours(found) && *owner != self.manager.as_str())
+    }
+
     /// Why the marks of a name should be rewritten.
     fn legacy(&self, apex: &OwnerName, standing: &Standing) -> Option<String> {
         let step = self.step(apex, Some(standing), Some(&standing.group)).ok()?;
@@ -490,22 +495,26 @@ impl TxtRegistry {
         let decoded = told.or_else(|| namings.into_iter().find_map(|naming| naming.decode(&text)));
         let Some((name, record_type)) = decoded else { return };
         let Some(name) = OwnerName::parse(&name).ok().filter(|name| name.is_at_or_below(apex)) else { return };
+        let former = self.former_owner(found).cloned();
         match zone.names.get_mut(&name) {
             Some(standing) if ours && standing.ownership == Ownership::Ours => {
                 standing.marks.push(found.mark.clone());
+                if standing.group.is_empty() && former.is_some() {
+                    standing.former = former;
+                }
                 let left_over = || format!("{} is left over", found.mark.owner);
                 standing.legacy.get_or_insert_with(left_over);
             }
             // Others have records there, and ours is gone: it can come back beside them. Marks of the old form do not say
             // what they were for.
             Some(standing) if ours && record_type.is_some() => {
-                *standing = Standing { marks: vec![found.mark.clone()], ..standing.of_mark_alone() };
+                *standing = Standing { marks: vec![found.mark.clone()], former, ..standing.of_mark_alone() };
             }
             Some(_) => {}
             None => {
                 let owner = labels.get("owner").cloned().unwrap_or_default();
                 let ownership = if ours { Ownership::Ours } else { Ownership::Foreign(owner) };
-                let mut standing = Standing::new(Group::new(name.clone(), []), ownership);
+                let mut standing = Standing { former, ..Standing::new(Group::new(name.clone(), []), ownership) };
                 standing.marks.push(found.mark.clone());
                 zone.names.insert(name, standing);
             }
@@ -515,11 +524,17 @@ impl TxtRegistry {
     /// Handles an ownership record of somebody else without a matching record: an external-dns may use a prefix or suffix
     /// that is not in the settings. Unowned records with a similar name count as owned by it.
     fn suspect(&self, apex: &OwnerName, found: &Found, zone: &mut CurrentZone) {
-        let Some(labels) = found.labels.as_ref().filter(|_| !self.is_ours(found) && found.cut().is_none()) else {
+        let is_former = self.former_owner(found).is_some();
+        let Some(labels) =
+            found.labels.as_ref().filter(|_| (is_former || !self.is_ours(found)) && found.cut().is_none())
+        else {
             return;
         };
         let who = labels.get("owner").map_or("", String::as_str);
-        let foreign = Ownership::Foreign(format!("{who}, judging by the ownership record at {}", found.mark.owner));
+        let help =
+            if is_former { "; set ownership.prefix or suffix to match it, or delete it if it is unused" } else { "" };
+        let foreign =
+            Ownership::Foreign(format!("{who}, judging by the ownership record at {}{help}", found.mark.owner));
         for name in names_within(&found.mark.owner, apex) {
             let Some(standing) = zone.names.get_mut(&name) else { continue };
             let beside = standing.beside.iter_mut().map(|beside| &mut beside.ownership);

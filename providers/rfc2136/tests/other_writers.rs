@@ -1,0 +1,54 @@
+//! The publishing loop in a zone that others write to.
+
+use std::sync::Arc;
+
+use mcdns_model::Timestamp;
+use mcdns_plan::{GuardOptions, Plan, PlanOptions};
+use mcdns_publish::{PublishedZone, Scope, battery::Wishes};
+use rstest::rstest;
+use serde_json::json;
+use support::primary::{Kind, Primary, SECRET};
+use tokio::sync::watch;
+
+use super::{APEX, keys, manager, name};
+
+const WWW: &str = "www.example.com";
+const OLD_MARKER: &str = "TXT heritage=external-dns,external-dns/owner=old";
+
+/// A publisher that takes over from the owner `old`.
+fn start(bind: &Primary, prefix: &str, adopt: bool) -> PublishedZone {
+    let mut section = bind.section();
+    section["ownership"] = json!({"formerOwners": ["old"], "prefix": prefix});
+    let publisher = crate::publisher("bind", &[], &manager(), &section, keys("hmac-sha256", SECRET), None).unwrap();
+    let (options, leads) = (PlanOptions { adopt, ..PlanOptions::default() }, Arc::new(watch::channel(true).1));
+    PublishedZone::new(publisher, manager(), name(APEX), options, GuardOptions::default(), leads)
+}
+
+/// Publishes these records, and returns the plan afterwards.
+async fn publish(zone: &mut PublishedZone, lines: &[&str]) -> Plan {
+    let wishes = Wishes::of(&name(APEX), lines).unwrap();
+    let step = zone.converge(&wishes, Scope::Zone, Timestamp(0)).await;
+    let plan = zone.preview(&wishes, Timestamp(0)).await.unwrap();
+    assert!(step.error.is_none() && plan.changes.is_empty(), "{step:?} {plan:?}");
+    plan
+}
+
+#[rstest]
+#[tokio::test]
+async fn markers_with_an_unknown_prefix_stay_until_it_is_set(#[values("k8s.", "k8s-", "k8s")] prefix: &str) {
+    let bind = Primary::start(Kind::Bind, &[(APEX, &format!("www A 203.0.113.1\n{prefix}a-www {OLD_MARKER}"))]);
+    let before = bind.records(APEX);
+    let plan = publish(&mut start(&bind, "", false), &["www 60 A 192.0.2.1"]).await;
+    assert_eq!(bind.records(APEX), before);
+    assert!(plan.skipped[0].why.to_string().contains(&format!("{prefix}a-{WWW}; set ownership.prefix")), "{plan:?}");
+
+    publish(&mut start(&bind, prefix, false), &["www 60 A 192.0.2.1"]).await;
+    assert_eq!(bind.data(APEX, WWW, "A"), ["192.0.2.1"]);
+}
+
+#[tokio::test]
+async fn a_former_owners_marker_without_a_record_blocks_no_name() {
+    let bind = Primary::start(Kind::Bind, &[(APEX, &format!("_owner-a.www {OLD_MARKER}"))]);
+    publish(&mut start(&bind, "", false), &["www 60 A 192.0.2.1"]).await;
+    assert_eq!(bind.data(APEX, WWW, "A"), ["192.0.2.1"]);
+}
