@@ -21,6 +21,7 @@ mod desired;
 mod fallbacks;
 mod handover;
 mod health_checks;
+mod name_servers;
 mod outdated;
 mod partial;
 mod queue;

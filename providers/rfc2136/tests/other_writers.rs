@@ -52,3 +52,19 @@ async fn a_former_owners_marker_without_a_record_blocks_no_name() {
     publish(&mut start(&bind, "", false), &["www 60 A 192.0.2.1"]).await;
     assert_eq!(bind.data(APEX, WWW, "A"), ["192.0.2.1"]);
 }
+
+#[rstest]
+#[tokio::test]
+async fn the_zones_own_name_server_keeps_its_address(#[values(false, true)] adopt: bool) {
+    let bind = Primary::start(Kind::Bind, &[(APEX, "")]);
+    let (before, mut zone) = (bind.records(APEX), start(&bind, "", adopt));
+    assert_eq!(publish(&mut zone, &["@ 60 NS ns", "ns 60 A 192.0.2.53"]).await.skipped, []);
+    let plan = publish(&mut zone, &["ns 60 A 192.0.2.53"]).await;
+    assert!(plan.skipped[0].why.to_string().contains("name server"), "{plan:?}");
+    assert_eq!(bind.records(APEX), before);
+
+    // An earlier release has adopted it.
+    bind.update(APEX, "add _owner-a.ns.example.com 300 TXT heritage=external-dns,external-dns/owner=prod");
+    publish(&mut zone, &[]).await;
+    assert_eq!(bind.data(APEX, "ns.example.com", "A"), ["127.0.0.1"]);
+}

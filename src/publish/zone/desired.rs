@@ -189,6 +189,7 @@ impl PublishedZone {
         };
         let publisher = self.publisher.name();
         let plan = plan_with_omissions(publisher, &self.apex, current, records, omissions, names, self.options);
+        let plan = self.spare_name_servers(plan, source, current);
         let deleted = plan.changes.iter().filter(|change| change.after().is_none());
         let deleted: BTreeSet<OwnerName> = deleted.map(|change| change.owner().clone()).collect();
         if !deleted.is_empty() && restrictions.as_ref().is_none_or(Restrictions::knows_all_sites) {
