@@ -6,7 +6,7 @@ use std::{
     str::FromStr,
 };
 
-use mcdns_dns::OwnerName;
+use mcdns_dns::{OwnerName, RecordType};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -177,6 +177,17 @@ impl Standing {
         let is_former = |ownership: &Ownership| matches!(ownership, Ownership::Foreign(owner) if owner == former);
         let is_untouched = || !self.beside.iter().any(|beside| is_former(&beside.ownership));
         (is_former(ownership) || *ownership == Ownership::Ours && is_untouched()).then_some(former)
+    }
+
+    /// Returns AAAA if the A records are ours and another writer has the AAAA records, or the reverse.
+    #[doc(hidden)]
+    pub fn foreign_address_type(&self) -> Option<RecordType> {
+        let is_own = |ownership: &Ownership| *ownership == Ownership::Ours && self.former_owner(ownership).is_none();
+        let has = |kind, own| self.all_sets().any(|(set, whose)| set.record_type == kind && is_own(whose) == own);
+        let pairs = [(RecordType::A, RecordType::AAAA), (RecordType::AAAA, RecordType::A)];
+        pairs
+            .into_iter()
+            .find_map(|(ours, theirs)| (has(ours, true) && has(theirs, false) && !has(theirs, true)).then_some(theirs))
     }
 
     /// Every set at the name, whoever owns it.

@@ -1,5 +1,7 @@
 //! Finds the sets that a takeover would destroy: those of a former owner, or adopted ones, that mcdns does not reproduce.
 
+use mcdns_dns::RecordType;
+
 use super::{Change, Content, Group, Ownership, RecordSet, Standing, type_family};
 
 /// Returns each set that `change` would delete or strip of its routing, with its former owner (empty if it has none).
@@ -15,10 +17,13 @@ pub(super) fn discarded<'a>(
 }
 
 /// True if `after` has a successor of the set with the same routing. Values and TTL may differ.
+///
+/// A CNAME and addresses can succeed each other, but A and AAAA serve different clients.
 fn reproduces(after: &Group, set: &RecordSet) -> bool {
     let is_alias = |set: &RecordSet| matches!(set.content, Content::Alias(_));
     after.sets().iter().any(|new| {
         type_family(new.record_type) == type_family(set.record_type)
+            && (new.record_type == set.record_type || [new.record_type, set.record_type].contains(&RecordType::CNAME))
             && set.identifier.as_ref().is_none_or(|_| new.identifier == set.identifier)
             && (is_alias(new) || !is_alias(set))
             && set.routing_properties().all(|(name, value)| new.properties.get(name) == Some(value))

@@ -68,3 +68,43 @@ async fn the_zones_own_name_server_keeps_its_address(#[values(false, true)] adop
     publish(&mut zone, &[]).await;
     assert_eq!(bind.data(APEX, "ns.example.com", "A"), ["127.0.0.1"]);
 }
+
+#[rstest]
+#[tokio::test]
+async fn our_addresses_fail_over_beside_the_other_family(
+    #[values(false, true)] adopt: bool,
+    #[values(false, true)] is_ipv6: bool,
+) {
+    let (ipv4, ipv6) = (("A", "192.0.2."), ("AAAA", "2001:db8::"));
+    let ((ours, network), (theirs, other_network)) = if is_ipv6 { (ipv6, ipv4) } else { (ipv4, ipv6) };
+    let bind = Primary::start(Kind::Bind, &[(APEX, "")]);
+    let mut zone = start(&bind, "", adopt);
+    publish(&mut zone, &[&format!("www 60 {ours} {network}1")]).await;
+    bind.update(APEX, &format!("add {WWW} 60 {theirs} {other_network}9"));
+    let plan = publish(&mut zone, &[&format!("www 60 {ours} {network}2")]).await;
+    assert_eq!(bind.data(APEX, WWW, ours), [format!("{network}2")]);
+    assert_eq!(bind.data(APEX, WWW, theirs), [format!("{other_network}9")]);
+    assert!(plan.skipped[0].why.to_string().contains("do not fail over"), "{plan:?}");
+}
+
+#[tokio::test]
+async fn an_emptied_region_fails_over_beside_the_other_family() {
+    let (bind, region) = (Primary::start(Kind::Bind, &[(APEX, "")]), "a.b.c.svc.us.example.com");
+    let (mut zone, global) = (start(&bind, "", false), "a.b.c.svc 60 A 192.0.2.2");
+    publish(&mut zone, &[global, "a.b.c.svc.us 60 A 192.0.2.1"]).await;
+    bind.update(APEX, &format!("add {region} 60 AAAA 2001:db8::9"));
+    publish(&mut zone, &[global, "a.b.c.svc.us 60 CNAME a.b.c.svc"]).await;
+    assert_eq!(["A", "AAAA"].map(|kind| bind.data(APEX, region, kind).concat()), ["192.0.2.2", "2001:db8::9"]);
+}
+
+#[tokio::test]
+async fn a_takeover_that_would_delete_an_address_family_is_held() {
+    let records = format!("www A 203.0.113.1\nwww AAAA 2001:db8::9\na-www {OLD_MARKER}\naaaa-www {OLD_MARKER}");
+    let bind = Primary::start(Kind::Bind, &[(APEX, &records)]);
+    let (before, mut zone) = (bind.records(APEX), start(&bind, "", false));
+    let plan = publish(&mut zone, &["www 60 A 192.0.2.1"]).await;
+    assert_eq!(bind.records(APEX), before);
+    zone.release(&plan.held[0].checksum);
+    publish(&mut zone, &["www 60 A 192.0.2.1"]).await;
+    assert_eq!(["A", "AAAA"].map(|kind| bind.data(APEX, WWW, kind).concat()), ["192.0.2.1", ""]);
+}

@@ -154,10 +154,11 @@ async fn what_is_adopted_is_replaced_as_it_is_spelled_whatever_its_routing() {
         guard,
         std::sync::Arc::new(leads),
     );
-    assert_eq!(writer.converge(&wanted).await.done, 3);
-    let weighted = writer.zone.last_plan().held[0].checksum.clone();
-    writer.zone.release(&weighted);
-    assert_eq!(writer.converge(&wanted).await.done, 1);
+    assert_eq!(writer.converge(&wanted).await.done, 2);
+    // The AAAA records and the weights would be lost.
+    let held = writer.zone.last_plan().held[0].checksum.clone();
+    writer.zone.release(&held);
+    assert_eq!(writer.converge(&wanted).await.done, 2);
     assert_eq!(
         place.lines(),
         [

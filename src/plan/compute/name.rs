@@ -141,6 +141,21 @@ impl<'a> NamePlanner<'a> {
             || *ownership == Ownership::Unowned && self.options.adopt
     }
 
+    /// Freezes only the address type that another writer has added beside ours, so that ours still fails over. Returns
+    /// that type, or `None` if there is none or it is taken over.
+    fn freeze_foreign_addresses(&mut self) -> Option<RecordType> {
+        let theirs = self.standing.foreign_address_type().filter(|_| self.wanted.has_address())?;
+        let mut sets = self.standing.all_sets().filter(|(set, _)| set.record_type == theirs);
+        if self.wanted.sets_of(theirs).next().is_some() && sets.all(|(_, ownership)| self.may_replace(ownership)) {
+            return None;
+        }
+        self.frozen.insert(theirs);
+        self.skip(SkipReason::Unpublishable(format!(
+            "{theirs}: another writer has these records, so they do not fail over; delete them at the provider"
+        )));
+        Some(theirs)
+    }
+
     /// Freezes the wanted types that cannot coexist with the sets that stay.
     fn freeze_blocked(&mut self) {
         let standing = self.standing;
@@ -148,10 +163,10 @@ impl<'a> NamePlanner<'a> {
         if standing.group.is_empty() && matches!(standing.ownership, Ownership::Foreign(_)) {
             self.refuse(&SkipReason::NotOurs(standing.ownership.clone()), |_| true);
         }
-        let mut blocked = Vec::new();
+        let (theirs, mut blocked) = (self.freeze_foreign_addresses(), Vec::new());
         while let Some((wanted, set, ownership)) = self.active_types().into_iter().find_map(|wanted| {
             let (set, ownership) = standing.all_sets().find(|(set, ownership)| {
-                if self.may_replace(ownership) {
+                if self.may_replace(ownership) || theirs == Some(set.record_type) {
                     self.frozen.contains(&set.record_type) && is_cname(wanted) != is_cname(set.record_type)
                 } else {
                     conflicts(wanted, set.record_type)

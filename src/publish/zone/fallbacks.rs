@@ -54,7 +54,8 @@ impl PublishedZone {
             Ownership::Unowned => !self.options.adopt,
             Ownership::Foreign(_) => existing.former_owner(ownership).is_none(),
         });
-        staying.map(|(set, _)| set.record_type).find(|kind| type_family(*kind) != RecordType::A)
+        let other = staying.map(|(set, _)| set.record_type).find(|kind| type_family(*kind) != RecordType::A);
+        other.or_else(|| existing.foreign_address_type())
     }
 
     /// Follows the fallback CNAMEs from an empty level to the first wider level that has addresses.
