@@ -63,7 +63,7 @@ impl Default for Timing {
     }
 }
 
-/// The time between the first two comparisons of a new lease holder.
+/// The time between the first two comparisons of a new lease holder, and until the first after an unanswered write.
 const FIRST_RECHECK: Duration = Duration::from_secs(10);
 /// Cause of a retry.
 const RETRY: &str = "a refused change is tried again";
@@ -95,6 +95,7 @@ pub fn start(
         unsure: 0,
         not_before: None,
         next_comparison: None,
+        unanswered: None,
         stale: true,
         reading: None,
         read: None,
@@ -129,6 +130,8 @@ struct Driver {
     unsure: u32,
     not_before: Option<Instant>,
     next_comparison: Option<Instant>,
+    /// When a write last got no answer. It may still take effect after its names were read again.
+    unanswered: Option<Instant>,
     /// The whole zone is to be compared as soon as possible.
     stale: bool,
     /// The next part of a comparison: waiting for the permit, then for the reading.
@@ -496,6 +499,11 @@ impl Driver {
     /// Handles the result of a step.
     fn settle(&mut self, step: Step) {
         let (done, calls) = (step.done as u64, step.calls as u64);
+        if calls > 0 && step.error.as_ref().is_some_and(PublishError::leaves_doubt) {
+            self.unanswered = Some(Instant::now());
+            let soon = Instant::now() + self.jittered();
+            self.next_comparison = self.next_comparison.map(|time| time.min(soon));
+        }
         // Waiting for tokens says nothing about the provider.
         let is_waiting = calls == 0 && step.error.is_none() && self.zone.queued() > 0;
         // The pause would otherwise grow with every batch, and hold up the changes that were never tried.
@@ -612,13 +620,14 @@ impl Driver {
 
     /// The time between comparisons, give or take a tenth, so that zones do not all compare at once.
     ///
-    /// For a new lease holder it starts short and doubles: an earlier writer's request without a condition may still arrive.
+    /// For a new lease holder, and after an unanswered write, it starts short and doubles: a request may still arrive.
     fn jittered(&self) -> Duration {
         let mut hasher = DefaultHasher::new();
         (self.zone.publisher().name(), self.zone.apex(), self.rounds).hash(&mut hasher);
         let share = u32::try_from(hasher.finish() % 201).unwrap_or_default();
         let held = self.zone.lease().and_then(ZoneLease::held_for).unwrap_or(Duration::MAX);
-        self.timing.compare_every.min(held.max(FIRST_RECHECK)) * (900 + share) / 1000
+        let quiet = self.unanswered.map_or(held, |time| held.min(time.elapsed()));
+        self.timing.compare_every.min(quiet.max(FIRST_RECHECK)) * (900 + share) / 1000
     }
 
     /// Milliseconds since the start: a clock that does not jump.

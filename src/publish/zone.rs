@@ -358,11 +358,15 @@ impl PublishedZone {
             self.forget();
             return failed_step(PublishError::NotLeader, scope);
         }
-        let was_unread = self.current.is_none();
-        if let Err(error) = self.read(&scope).await {
-            return failed_step(error, scope);
+        match self.read(&scope).await {
+            // A new listing may show that any name has changed, as after a restore of the provider.
+            Ok(true) => match self.plan_and_enqueue(source, Scope::Zone, now).await {
+                Step { error: Some(error), .. } => failed_step(error, scope),
+                step => step,
+            },
+            Ok(false) => self.plan_and_enqueue(source, scope, now).await,
+            Err(error) => failed_step(error, scope),
         }
-        self.plan_and_enqueue(source, if was_unread { Scope::Zone } else { scope }, now).await
     }
 
     /// Plans the scope against the cached records, and queues the changes.

@@ -108,3 +108,15 @@ async fn a_takeover_that_would_delete_an_address_family_is_held() {
     publish(&mut zone, &["www 60 A 192.0.2.1"]).await;
     assert_eq!(["A", "AAAA"].map(|kind| bind.data(APEX, WWW, kind).concat()), ["192.0.2.1", ""]);
 }
+
+#[tokio::test]
+async fn a_transfer_for_one_name_repairs_all_names() {
+    let bind = Primary::start(Kind::Bind, &[(APEX, "")]);
+    let (mut zone, lines) = (start(&bind, "", false), ["www 60 A 192.0.2.1", "shop 60 A 192.0.2.2"]);
+    publish(&mut zone, &lines).await;
+    let before = bind.records(APEX);
+    bind.update(APEX, "delete www.example.com\ndelete shop.example.com\ndelete _owner-a.shop.example.com");
+    zone.doubt(name(WWW));
+    zone.converge(&Wishes::of(&name(APEX), &lines).unwrap(), Scope::Names([name(WWW)].into()), Timestamp(0)).await;
+    assert_eq!(bind.records(APEX), before);
+}

@@ -131,14 +131,14 @@ impl PublishedZone {
         }
     }
 
-    /// Reads the invalidated names of the scope, or the whole zone if necessary.
-    pub(super) async fn read(&mut self, scope: &Scope) -> Result<(), PublishError> {
+    /// Reads the invalidated names of the scope, or the whole zone if necessary. Returns true for the latter.
+    pub(super) async fn read(&mut self, scope: &Scope) -> Result<bool, PublishError> {
         let invalidated: BTreeSet<OwnerName> = match scope {
             Scope::Names(names) if self.current.is_some() => names & &self.invalidated,
-            _ => return self.reload_zone().await,
+            _ => return self.reload_zone().await.map(|()| true),
         };
         if invalidated.len() > MAX_SINGLE_READS {
-            return self.reload_zone().await;
+            return self.reload_zone().await.map(|()| true);
         }
         let colocated = colocated_zones(&*self.publisher, &self.apex, &self.child_zones).await?;
         for owner in invalidated {
@@ -149,7 +149,7 @@ impl PublishedZone {
             let (ReadName::Standing(existing), Some(current)) =
                 (self.publisher.read_name(&self.apex, &owner).await?, &mut self.current)
             else {
-                return self.reload_zone().await;
+                return self.reload_zone().await.map(|()| true);
             };
             match existing {
                 Some(existing) => current.names.insert(owner.clone(), *existing),
@@ -157,7 +157,7 @@ impl PublishedZone {
             };
             self.invalidated.remove(&owner);
         }
-        Ok(())
+        Ok(false)
     }
 
     async fn reload_zone(&mut self) -> Result<(), PublishError> {

@@ -135,6 +135,23 @@ async fn drift_is_repaired_by_the_comparison_within_eleven_minutes() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_write_that_lands_after_its_timeout_is_soon_undone() {
+    let setup = Setup::new(&["www 60 A 192.0.2.1"]);
+    setup.until("in sync", |report| report.in_sync).await;
+    setup.store.fail(0, Fault::unavailable());
+    setup.want(&["www 60 A 192.0.2.2"], &["www"]);
+    setup.until("failing", |report| report.last_error.is_some()).await;
+    setup.want(&["www 60 A 192.0.2.1"], &["www"]);
+    setup.until("in sync", |report| report.in_sync).await;
+
+    let (late, began) = (wish(&apex(), "www 60 A 192.0.2.2").expect("a record"), tokio::time::Instant::now());
+    setup.store.put(&apex(), late.owner, RecordSet::of_rrset(&late.rrsets[0]));
+    setup.until("repaired", |report| report.changes == 2).await;
+    assert_eq!(setup.addresses()["www.example.com"], ["192.0.2.1"]);
+    assert!(began.elapsed() <= Duration::from_secs(11), "{:?}", began.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_lie_of_the_system_is_found_by_the_comparison() {
     let setup = Setup::new(&["www 60 A 192.0.2.1"]);
     setup.until("in sync", |report| report.in_sync).await;
