@@ -56,12 +56,23 @@ impl Rfc2136 {
         apex: &OwnerName,
         sets: &[(OwnerName, RecordSet)],
     ) -> Result<(), PublishError> {
-        let Some((name, claim)) = self.claim(apex)? else { return Ok(()) };
         self.doubt_claim(apex);
-        match sets.iter().find(|(owner, set)| *owner == name && set.record_type == RecordType::TXT) {
-            Some((_, set)) if set.content == claim.content => self.check_other_keys(apex, &name, &claim).await,
-            Some(_) => Err(self.claimed_by_another(&name)),
-            None => Ok(()),
+        let place = self.claim_name(apex);
+        let stored =
+            sets.iter().find(|(owner, set)| Some(owner) == place.as_ref() && set.record_type == RecordType::TXT);
+        match (stored, self.claim(apex)?) {
+            (Some((_, set)), Some((name, claim))) if set.content == claim.content => {
+                self.check_other_keys(apex, &name, &claim).await
+            }
+            (Some((name, _)), Some(_)) => Err(self.claimed_by_another(name)),
+            (Some((name, _)), None) => Err(PublishError::Denied {
+                words: format!(
+                    "at {}, the TXT record {name} reserves the zone for a view, but this publisher has none; restore \
+                     serve.views and its `view`, or delete that record to publish all addresses there",
+                    self.client
+                ),
+            }),
+            (None, _) => Ok(()),
         }
     }
 
@@ -86,11 +97,14 @@ impl Rfc2136 {
     }
 
     /// The label begins like the lease's, so that a delegation may hide it too.
+    fn claim_name(&self, apex: &OwnerName) -> Option<OwnerName> {
+        let lease = record_name(self.registry.manager(), apex)?;
+        apex.child(&[lease.labels().next()?, b"-view".as_slice()].concat()).ok()
+    }
+
     fn claim(&self, apex: &OwnerName) -> Result<Option<(OwnerName, RecordSet)>, PublishError> {
         let Some(view) = &self.view else { return Ok(None) };
-        let name = record_name(self.registry.manager(), apex)
-            .and_then(|lease| apex.child(&[lease.labels().next()?, b"-view".as_slice()].concat()).ok());
-        Ok(Some((name.ok_or_else(|| no_record_name(apex))?, to_txt(view.as_bytes()))))
+        Ok(Some((self.claim_name(apex).ok_or_else(|| no_record_name(apex))?, to_txt(view.as_bytes()))))
     }
 
     fn claimed_by_another(&self, name: &OwnerName) -> PublishError {

@@ -227,6 +227,8 @@ async fn a_zone_holds_one_view_until_its_claim_is_deleted(
     assert!(!writes(&internal, "c 60 A 10.0.0.1").await);
     let claim = "_mcdns-lease-6754af96-view.example.com";
     assert!(internal.publisher.read(&name(APEX)).await.unwrap_err().to_string().contains(claim));
+    let without_view = open(server.address, &manager()).read(&name(APEX)).await;
+    assert!(without_view.unwrap_err().to_string().contains("this publisher has none"));
 
     server.update(APEX, &format!("update delete {claim} TXT"));
     assert!(writes(&internal, "c 60 A 10.0.0.1").await);
