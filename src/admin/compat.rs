@@ -56,12 +56,13 @@ pub fn rendered(
     findings: Vec<Finding>,
     output: PlanFormat,
 ) -> PlanAnswer {
+    let findings = findings.into_iter().filter(|finding| finding.severity != mcdns_model::check::Severity::Info);
     render(
         plans,
         &[],
         &mcdns_publish::PublisherViews::default(),
         failed,
-        findings.into_iter().map(Into::into).collect(),
+        &findings.map(Into::into).collect::<Vec<_>>(),
         output,
     )
 }

@@ -60,7 +60,14 @@ pub(crate) fn simulate(
     let mut planned = Vec::new();
     for ((destination, apex), before) in zones.into_iter().zip(before) {
         let (publisher, after) = (&*destination.publisher, wanted_names(simulator.engine(), views, destination, apex));
-        let translate = |name: &RoutedName| Some(publisher.translate_routed(name).ok()?.group);
+        let view = views.engine(simulator.engine(), publisher.name());
+        let translate = |name: &RoutedName| {
+            let mut group = publisher.translate_routed(name).ok()?.group;
+            if view?.allows_no_endpoints(&name.wanted.owner) {
+                group.ignore_target_health(apex);
+            }
+            Some(group)
+        };
         let (mut current, mut desired, mut automatic) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
         for owner in before.keys().chain(after.keys().filter(|owner| !before.contains_key(owner))) {
             let (old, new) = (before.get(owner), after.get(owner));

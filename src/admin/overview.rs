@@ -250,6 +250,11 @@ fn of_server(admin: &Admin, readiness: &readiness::Readiness) -> Vec<Attention> 
     });
     let mut all: Vec<_> = errors.chain(shortened(holds, "holds", findings)).collect();
     all.extend(shortened(failing, "zones cannot be published", "/ui/publishers"));
+    let dry_runs = publishers::list(admin).into_iter().filter(|one| one.state == "DryRun").map(|one| {
+        let message = format!("{} at {}: {}; see `mcdns plan`", one.zone, one.publisher, one.message);
+        attention(Severity::Info, message, "/ui/publishers")
+    });
+    all.extend(shortened(dry_runs, "zones are in a dry run", "/ui/publishers"));
     all.extend(shortened(stale, "sources are stale", findings));
     all
 }

@@ -121,11 +121,12 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
         let failed = vec![format!("there is no publisher {}", OneLine(to))];
         return PlanAnswer { text: String::new(), failed, findings: true };
     }
-    let findings = runtime.view(input_findings).await.unwrap_or_default();
+    let mut findings = runtime.view(input_findings).await.unwrap_or_default();
+    findings.extend(plans.iter().flat_map(|plan| publishing.notices(&plan.publisher, &plan.zone)));
     let publishers: Vec<_> = publishing.publishers().map(|(publisher, _)| publisher.clone()).collect();
     let (output, views) = (query.output, publishing.views().clone());
     // A large plan must not delay the probes of the admin port.
-    let answer = tokio::task::spawn_blocking(move || render(&plans, &publishers, &views, failed, findings, output));
+    let answer = tokio::task::spawn_blocking(move || render(&plans, &publishers, &views, failed, &findings, output));
     answer.await.unwrap_or_else(|error| PlanAnswer {
         text: String::new(),
         failed: vec![error.to_string()],
@@ -133,25 +134,25 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
     })
 }
 
-/// All findings except those of the publishers, which the plans repeat.
+/// All errors and warnings except those of the publishers, which the plans repeat.
 fn input_findings(state: &State) -> Vec<Diagnostic> {
     let mut findings = state.diagnostics();
+    findings.retain(|finding| finding.severity != Severity::Info);
     let of_publishers = state.diagnostics_of(SourceId::PUBLISHERS);
     findings.retain(|finding| !of_publishers.iter().any(|diagnostic| diagnostic.finding == finding.finding));
     findings
 }
 
-/// Renders plans, their duration at the limits of `publishers`, the errors of zones that could not be read, and the
-/// errors and warnings among `findings`.
+/// Renders plans, their duration at the limits of `publishers`, the errors of zones that could not be read, and
+/// `findings`.
 pub fn render(
     plans: &[Plan],
     publishers: &[Arc<dyn Publisher>],
     views: &PublisherViews,
     failed: Vec<(String, OwnerName, PublishError)>,
-    mut findings: Vec<Diagnostic>,
+    findings: &[Diagnostic],
     output: PlanFormat,
 ) -> PlanAnswer {
-    findings.retain(|finding| finding.severity != Severity::Info);
     let line = |(publisher, apex, error)| OneLine(&format!("{publisher} {apex}: {error}")).to_string();
     let failed: Vec<String> = failed.into_iter().map(line).collect();
     let plain: Vec<Finding> = findings.iter().map(|one| one.finding.clone()).collect();
@@ -173,7 +174,7 @@ pub fn render(
         // Plans are plain data, which always has a JSON form.
         PlanFormat::Json => {
             let report = PlanReport { plans, findings: &[], ..report };
-            let report = JsonReport { report, findings: &findings, estimates, views };
+            let report = JsonReport { report, findings, estimates, views };
             serde_json::to_string_pretty(&report).unwrap_or_default() + "\n"
         }
     };

@@ -24,7 +24,7 @@ pub struct PublisherSummary {
     pub zone: String,
     /// Whether this replica writes it. Only then are the other fields known.
     pub leading: bool,
-    /// `Published`, `Pending`, `Held`, `PublisherFailing`, `NamesLeftOut` or `NotComparedYet`.
+    /// `Published`, `Pending`, `Held`, `PublisherFailing`, `NamesLeftOut`, `DryRun` or `NotComparedYet`.
     pub state: String,
     /// What that means; may be empty.
     pub message: String,
@@ -49,7 +49,7 @@ pub struct PublisherSummary {
 pub struct Publication {
     /// The name of the publisher.
     pub publisher: String,
-    /// `Published`, `Pending`, `NotComparedYet`, or the reason of a false `Published` condition.
+    /// `Published`, `Pending`, `NotComparedYet`, `DryRun`, or the reason of a false `Published` condition.
     pub state: String,
     /// What that means; may be empty.
     pub message: String,
@@ -63,7 +63,8 @@ pub(crate) fn list(admin: &Admin) -> Vec<PublisherSummary> {
     let summary = |report: ZoneReport| {
         let skipped = report.skipped.iter().map(|one| (one.owner.to_string(), one.why.to_string()));
         let refused = report.quarantined.iter().map(|one| (one.owner.to_string(), one.words.clone()));
-        let Publication { publisher, state, message } = publication(&report, report.zone_condition());
+        let Publication { publisher, state, message } =
+            publication(&report, dry_run(admin, &report).unwrap_or_else(|| report.zone_condition()));
         let delegations = admin.runtime.publishing().into_iter().flat_map(Publishing::delegations);
         let delegations = delegations
             .filter(|(name, _, parent)| *name == publisher && parent.report().borrow().zone == report.zone)
@@ -92,6 +93,8 @@ pub(crate) fn of_name(admin: &Admin, apex: &OwnerName, name: &OwnerName) -> Vec<
         // That nothing is known against the name says little while the zone cannot be read or written.
         if condition.status == "True" && (report.last_error.is_some() || !report.leading || report.comparisons == 0) {
             condition = report.zone_condition();
+        } else if condition.status == "True" {
+            condition = dry_run(admin, report).unwrap_or(condition);
         }
         publication(report, condition)
     };
@@ -118,9 +121,13 @@ pub(crate) fn delegation_hints(
 
 fn delegation(zone: &OwnerName, parent: &ZoneHandle) -> Publication {
     let report = parent.report().borrow().clone();
-    let own = publication(&report, report.delegation_condition(zone));
+    let own = publication(&report, parent.dry_run_condition().unwrap_or_else(|| report.delegation_condition(zone)));
     let separator = if own.message.is_empty() { "" } else { ": " };
     Publication { message: format!("delegation in {}{separator}{}", report.zone, own.message), ..own }
+}
+
+fn dry_run(admin: &Admin, report: &ZoneReport) -> Option<PublishedCondition> {
+    admin.runtime.publishing()?.handle(&report.publisher, &report.zone)?.dry_run_condition()
 }
 
 fn publication(report: &ZoneReport, condition: PublishedCondition) -> Publication {

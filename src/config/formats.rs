@@ -169,8 +169,12 @@ choices! {
     // Only these groups have the kind DNSEndpoint.
     Group: &'static str = [OWN_GROUP, "externaldns.k8s.io"].map(|group| (group, group));
     Protocol: listeners::Transport = listeners::TRANSPORTS;
-    PublishPolicy: Policy =
-        [("sync", Policy::Sync), ("upsert-only", Policy::UpsertOnly), ("create-only", Policy::CreateOnly)];
+    PublishPolicy: publish::Mode = [
+        ("sync", publish::Mode::Write(Policy::Sync)),
+        ("upsert-only", publish::Mode::Write(Policy::UpsertOnly)),
+        ("create-only", publish::Mode::Write(Policy::CreateOnly)),
+        ("dry-run", publish::Mode::DryRun),
+    ];
     Operator: LabelOperator = [
         ("In", LabelOperator::In), ("NotIn", LabelOperator::NotIn),
         ("Exists", LabelOperator::Exists), ("DoesNotExist", LabelOperator::DoesNotExist),

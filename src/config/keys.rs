@@ -171,7 +171,8 @@ fn statement_in(text: &str, name: Option<&OwnerName>) -> Result<Statement, Strin
     }
     let mut statements = Vec::new();
     let mut rest = &tokens[..];
-    while !rest.is_empty() {
+    // ddns-confgen(8) prints an example of a policy and a command after the key.
+    while rest.first().is_some_and(|word| word != "update-policy") {
         let [word, name, open, more @ ..] = rest else { return Err("has an unterminated key statement".to_owned()) };
         let end = more.iter().position(|token| token == "}");
         let Some(end) = end.filter(|_| word == "key" && open == "{") else {
@@ -270,7 +271,8 @@ mod tests {
             secret: "c2VjcmV0".to_owned(),
         };
         assert_eq!(statement, expected);
-        let commented = format!("# made today\n/* by\nhand */ // really\n{GENERATED}");
+        let examples = "update-policy { grant transfer-key zonesub ANY; };\nnsupdate -k <keyfile>";
+        let commented = format!("# made today\n/* by\nhand */ // really\n{GENERATED}{examples}");
         assert_eq!(statement_in(&commented, None), Ok(expected));
         let wrapped = statement_in("c2Vj\ncmV0\n", None).expect("base64");
         assert_eq!((wrapped.name, decode(&wrapped.secret)), (None, Some(b"secret".to_vec())));

@@ -69,6 +69,9 @@ pub fn duration(text: &str) -> Result<Duration, Misfit> {
     let has_unit = text == "0" || text.ends_with(char::is_alphabetic);
     match text.parse() {
         Ok(TimeSpan(time)) if has_unit && time <= MAX_DURATION => Ok(time),
+        _ if text.contains('.') && text.replace('.', "").parse::<TimeSpan>().is_ok() => {
+            Err(Misfit::new(format!("`{text}` is not a valid duration, because it has a fraction"), HELP))
+        }
         _ => Err(Misfit::new(format!("`{text}` is not a valid duration"), HELP)),
     }
 }
@@ -138,11 +141,8 @@ pub fn small(number: usize) -> Result<u32, Misfit> {
 
 /// `true` or `false`, or one of their YAML 1.1 synonyms.
 pub fn switch(text: &str) -> Result<bool, Misfit> {
-    match text.to_ascii_lowercase().as_str() {
-        "true" | "on" | "yes" | "y" => Ok(true),
-        "false" | "off" | "no" | "n" => Ok(false),
-        _ => Err(Misfit::new(format!("`{text}` is neither true nor false"), "write true or false")),
-    }
+    mcdns_model::units::parse_switch(text)
+        .ok_or_else(|| Misfit::new(format!("`{text}` is neither true nor false"), "write true or false"))
 }
 
 /// The items of a comma-separated list. Text without any item is returned as it is, for its parser to refuse.

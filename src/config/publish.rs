@@ -8,12 +8,13 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_dns::OwnerName;
 use mcdns_engine::EmptyLevels;
 use mcdns_model::redact;
-use mcdns_plan::{ManagerId, PlanOptions};
+use mcdns_plan::{ManagerId, PlanOptions, Policy};
 use serde_json::Value;
 
 use super::{
     Settings,
     field::Field,
+    formats::{Format as _, PublishPolicy},
     layers::{Layers, Origin, Setting, join},
     parse::{self, Misfit},
     schema,
@@ -39,7 +40,7 @@ pub struct DestinationSettings {
     pub name: String,
     /// Apexes of the zones that go there; empty if the entry only delegates.
     pub zones: Vec<OwnerName>,
-    /// `policy` and `adopt`.
+    /// `policy` and `adopt`. A [dry run](Settings::is_dry_run) plans like `sync`.
     pub options: PlanOptions,
     /// `emptyLevels`, where it differs from the setting of the program.
     pub empty_levels: Option<EmptyLevels>,
@@ -52,6 +53,14 @@ pub struct DestinationSettings {
 pub(super) struct DestinationScope {
     view: Option<String>,
     delegate: Vec<OwnerName>,
+    mode: Mode,
+}
+
+/// The value of `policy`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Write(Policy),
+    DryRun,
 }
 
 /// The scope of each entry, by its name.
@@ -61,6 +70,11 @@ impl Settings {
     /// `view` of the entry of `publish.to` with this name.
     pub fn publisher_view(&self, name: &str) -> Option<&str> {
         self.publish_scopes.get(name)?.view.as_deref()
+    }
+
+    /// Whether the entry of `publish.to` with this name has `policy: dry-run`.
+    pub fn is_dry_run(&self, name: &str) -> bool {
+        self.publish_scopes.get(name).is_some_and(|scope| scope.mode == Mode::DryRun)
     }
 
     /// `delegate` of the entry of `publish.to` with this name.
@@ -144,12 +158,13 @@ fn read_destination(
     let zones = layers.parse_list(&entry.zones, parse::apex).unwrap_or_default();
     layers.row_at(&entry.zones, entry, join(&zones, ToString::to_string));
     let view = layers.file_value(&entry.view);
-    let delegate = layers.parse_list(&entry.delegate, parse::apex).unwrap_or_default();
+    let delegate = layers.parse_list(&entry.delegate, delegated_zone).unwrap_or_default();
     if !delegate.is_empty() {
         layers.row(&entry.delegate, join(&delegate, ToString::to_string));
     }
-    let policy = layers.parse(&entry.policy).unwrap_or_default();
-    layers.row_at(&entry.policy, entry, policy.to_string());
+    let mode = layers.parse(&entry.policy).unwrap_or(Mode::Write(Policy::Sync));
+    layers.row_at(&entry.policy, entry, PublishPolicy::show(&mode));
+    let policy = if let Mode::Write(policy) = mode { policy } else { Policy::Sync };
     let adopt = layers.parse(&entry.adopt).unwrap_or_default();
     layers.row(&entry.adopt, adopt.to_string());
     let empty_levels = layers.file_value(&entry.empty_levels);
@@ -161,7 +176,15 @@ fn read_destination(
     }
     let has_work = !zones.is_empty() || !delegate.is_empty();
     let destination = DestinationSettings { name: name?, zones, options, empty_levels, provider };
-    has_work.then_some((destination, DestinationScope { view, delegate }))
+    has_work.then_some((destination, DestinationScope { view, delegate, mode }))
+}
+
+fn delegated_zone(text: &str) -> Result<OwnerName, Misfit> {
+    if parse::switch(text).is_ok() {
+        let help = "list the zones to delegate, such as [gslb.example.com], or remove the key";
+        return Err(Misfit::new(format!("`{text}` is not a zone"), help));
+    }
+    parse::apex(text)
 }
 
 /// Notes what a provider is told, as it was written. Secrets stand in files of their own, unless one is in a URL.

@@ -52,7 +52,14 @@ impl Settings {
             join: self.site.join.value,
             copies: self.site.copies.value,
             settings: digests::of(self),
-            publishers: self.publish.value.to.iter().map(|destination| destination.name.clone()).collect(),
+            publishers: self
+                .publish
+                .value
+                .to
+                .iter()
+                .filter(|one| !self.is_dry_run(&one.name))
+                .map(|destination| destination.name.clone())
+                .collect(),
         }
     }
 }

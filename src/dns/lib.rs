@@ -15,7 +15,8 @@ mod soa;
 
 pub use name::{HostNameError, MAX_NAME, NameError, NameRef, OwnerName, is_ldh_label, to_ascii};
 pub use rdata::{
-    RdataError, display_rdata, folded_rdata, lexer, parse_rdata, parse_rdata_text, parse_txt, rdata_target, write_rdata,
+    RdataError, display_rdata, folded_rdata, lexer, parse_rdata, parse_rdata_text, parse_txt, rdata_address,
+    rdata_target, write_rdata,
 };
 pub use record_type::{RecordType, RecordTypeError};
 pub use rrset::{Rrset, Ttl, record_ttl};

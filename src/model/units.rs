@@ -37,6 +37,15 @@ pub struct UnitError {
     quantity: &'static str,
 }
 
+/// Reads the words that YAML 1.1 has for true and false, in any case.
+pub fn parse_switch(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "on" | "yes" | "y" => Some(true),
+        "false" | "off" | "no" | "n" => Some(false),
+        _ => None,
+    }
+}
+
 /// Splits a leading integer from the text.
 fn split_number(text: &str) -> Option<(u64, &str)> {
     let (digits, rest) = text.split_at(text.bytes().take_while(u8::is_ascii_digit).count());

@@ -95,7 +95,8 @@ impl AddressRange {
     }
 }
 
-fn is_private(address: IpAddr) -> bool {
+/// Whether an address is in [`AddressRange::Private`].
+pub fn is_private(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => {
             // Clusters also use the shared (RFC 6598), the benchmarking (RFC 2544) and the reserved range.

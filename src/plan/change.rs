@@ -242,10 +242,15 @@ fn checksum(publisher: &str, zone: &OwnerName, changes: &[Change]) -> String {
 impl SkipReason {
     /// The reason for a name at or below a delegation that exists in the publisher's zone.
     pub fn occluded(delegation: &OwnerName) -> Self {
-        let code = FindingCode::ZoneOccluded.as_str();
-        Self::Unpublishable(format!(
-            "{code}: the NS records of {delegation} delegate the name to other servers; publish it there, or delete them"
-        ))
+        Self::Unpublishable(Self::occlusion(&format!(
+            "the NS records of {delegation} delegate the name to other servers; publish it there, or delete them"
+        )))
+    }
+
+    /// The text of the reason for a name that something else in the publisher's zone or server hides.
+    #[doc(hidden)]
+    pub fn occlusion(why: &str) -> String {
+        format!("{}: {why}", FindingCode::ZoneOccluded.as_str())
     }
 
     /// True for a reason from [`SkipReason::occluded`].

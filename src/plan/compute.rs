@@ -137,6 +137,12 @@ pub fn plan_with_omissions<'a>(
                 _ => true,
             });
         }
+        if let Some(name) = foreign_dname(zone, current, owner) {
+            let why = format!(
+                "the DNAME record at {name} redirects the name; publish it at the target, or delete that record"
+            );
+            planner.refuse(&SkipReason::Unpublishable(SkipReason::occlusion(&why)), |_| true);
+        }
         changes.extend(planner.plan());
         planner.skipped.into_iter().for_each(skip);
     }
@@ -180,6 +186,14 @@ fn foreign_delegation<'a>(
         let has_ns = |group: &Group| group.sets_of(RecordType::NS).next().is_some();
         let is_wanted = matches!(desired.get(&name), Some(Desired::Group { group, .. }) if has_ns(group));
         (!is_ours && !is_wanted).then_some((name, set))
+    })
+}
+
+/// The ancestor at which another writer has a DNAME record, which hides all names below it (RFC 6672 section 2.4).
+fn foreign_dname(zone: &OwnerName, current: &CurrentZone, owner: &OwnerName) -> Option<OwnerName> {
+    iter::successors(owner.parent(), OwnerName::parent).take_while(|name| name.is_at_or_below(zone)).find(|name| {
+        let mut sets = current.names.get(name).into_iter().flat_map(Standing::all_sets);
+        sets.any(|(set, ownership)| set.record_type == RecordType::DNAME && *ownership != Ownership::Ours)
     })
 }
 

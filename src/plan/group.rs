@@ -122,6 +122,17 @@ impl Group {
         Self { owner: self.owner.clone(), sets: self.sets.iter().filter(|set| keep(set)).cloned().collect() }
     }
 
+    /// Keeps the provider from judging aliases by the health of their load balancers. Aliases below `apex` lead to other
+    /// sets of the group, and still follow their health checks.
+    #[doc(hidden)]
+    pub fn ignore_target_health(&mut self, apex: &OwnerName) {
+        for set in self.sets.iter_mut().filter(|set| matches!(&set.content, Content::Alias(to) if !to.is_below(apex))) {
+            set.properties
+                .entry("aws/evaluate-target-health".to_owned())
+                .and_modify(|value| *value = false.to_string());
+        }
+    }
+
     /// True if a client that asks for an address gets one here: A, AAAA, or an alias.
     pub fn has_address(&self) -> bool {
         self.sets.iter().any(|set| {

@@ -102,10 +102,11 @@ impl Guard {
 
     /// Moves what must wait to the held changes of the plan. The rest counts as applied.
     pub fn check(&mut self, plan: Plan, world: World<'_>, now: Timestamp) -> Plan {
-        self.check_new(plan, world, now, &|_| false)
+        self.check_new(plan, world, now, &|_| false, BTreeMap::new())
     }
 
     /// Like [`Guard::check`]. Queued changes have passed or were released, so they are neither held nor counted again.
+    /// `why` has further names to hold.
     #[doc(hidden)]
     pub fn check_new(
         &mut self,
@@ -113,6 +114,7 @@ impl Guard {
         world: World<'_>,
         now: Timestamp,
         is_queued: &dyn Fn(&Change) -> bool,
+        mut why: BTreeMap<OwnerName, HeldWhy>,
     ) -> Plan {
         let queued: BTreeSet<_> = plan.changes.iter().filter(|change| is_queued(change)).map(Change::owner).collect();
         self.just_used.clear();
@@ -120,13 +122,12 @@ impl Guard {
         self.lost.retain(|loss| loss.at > window);
         let after = After::of(&plan, world.current);
         let mut losses = after.losses(&plan, world.current);
-        let mut why: BTreeMap<OwnerName, HeldWhy> =
-            plan.changes.iter().filter_map(|change| left_by_former_owner(change, world.current)).collect();
+        why.extend(plan.changes.iter().filter_map(|change| left_by_former_owner(change, world.current)));
         losses.retain(|(_, by)| !why.contains_key(*by) && !queued.contains(by));
         let back =
             |loss: &Loss| plan.changes.iter().any(|change| *change.owner() == loss.owner && after.answers(&loss.owner));
         self.lost.retain(|loss| !back(loss));
-        let ours = world.current.ours().count();
+        let ours = if losses.is_empty() { 0 } else { world.current.ours().count() };
         // Each lost name belongs to the change that it is lost by.
         let mut by_cause: BTreeMap<String, BTreeSet<&OwnerName>> = BTreeMap::new();
         for (lost, by) in &losses {

@@ -9,9 +9,9 @@ use std::{
     net::IpAddr,
 };
 
-use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
+use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, rdata_address};
 use mcdns_engine::ServedView;
-use mcdns_model::view::{AddressRange, View};
+use mcdns_model::view::is_private;
 use mcdns_plan::{CurrentZone, Standing};
 use tokio::sync::watch;
 
@@ -93,16 +93,11 @@ pub(crate) fn is_cut(current: &CurrentZone, name: &OwnerName) -> bool {
 
 /// The addresses of an RRset that the parent's clients can reach. The zone itself falls back to others.
 fn usable_glue(served: &ServedView<'_>, rrset: &Rrset) -> Option<Rrset> {
-    let public = View { name: "public".into(), clients: None, addresses: Some(vec![AddressRange::Public]) };
     let is_usable = |address: IpAddr| {
         (!address.to_canonical().is_loopback() || served.traffic().options().limits.allow_loopback)
-            && (public.has_address(address) || served.view().is_none_or(|view| view.has_address(address)))
+            && (!is_private(address.to_canonical()) || served.view().is_none_or(|view| view.has_address(address)))
     };
-    let address = |data: &[u8]| match rrset.record_type {
-        RecordType::A => <[u8; 4]>::try_from(data).ok().map(IpAddr::from),
-        RecordType::AAAA => <[u8; 16]>::try_from(data).ok().map(IpAddr::from),
-        _ => None,
-    };
+    let address = |data: &[u8]| rdata_address(rrset.record_type, data);
     let data: Vec<_> = rrset.data().iter().filter(|data| address(data).is_some_and(is_usable)).cloned().collect();
     (!data.is_empty()).then(|| Rrset::new(rrset.record_type, rrset.ttl, data))
 }

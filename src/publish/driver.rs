@@ -17,7 +17,7 @@
 use std::{
     collections::{BTreeSet, hash_map::DefaultHasher},
     hash::{Hash, Hasher},
-    sync::{Arc, atomic::Ordering},
+    sync::{Arc, PoisonError, atomic::Ordering},
     time::Duration,
 };
 
@@ -33,9 +33,10 @@ use tokio::{
 use tracing::{Instrument, info, warn};
 
 use crate::{
-    Drift, PublishError, PublishedZone, Publisher, Retry, Reviewed, Scope, Step, WantedSource, ZoneHandle, ZoneReport,
+    Drift, PublishError, PublishedZone, Publisher, Reviewed, Scope, Step, WantedSource, ZoneHandle, ZoneReport,
     inbox::{Ends, Inbox, Informed, Pending},
     lease::{Fence, Knowledge, LeaseStatus, ZoneLease},
+    pause::Pause,
     review::Review,
 };
 
@@ -83,6 +84,7 @@ pub fn start(
     let (newest, receipts) = watch::channel(String::new());
     let follower = follow(zone.publisher().clone(), zone.apex().clone(), (newest.clone(), receipts), inbox.clone());
     let (limitations, lease, cuts) = (zone.limitations().clone(), zone.lease().cloned(), zone.cuts.clone());
+    let (notices, is_dry_run) = (zone.notices.clone(), zone.is_dry_run);
     let driver = Driver {
         zone,
         source,
@@ -93,7 +95,8 @@ pub fn start(
         began: Instant::now(),
         failures: 0,
         unsure: 0,
-        not_before: None,
+        pause: None,
+        has_unplanned: true,
         next_comparison: None,
         unanswered: None,
         stale: true,
@@ -113,7 +116,7 @@ pub fn start(
     };
     let span = tracing::debug_span!("publish", publisher = driver.zone.publisher().name(), zone = %driver.zone.apex());
     let task = tokio::spawn(driver.run().instrument(span));
-    ZoneHandle { inbox, report, limitations, lease, cuts, _task: Arc::new(Ends(task)) }
+    ZoneHandle { inbox, report, limitations, notices, is_dry_run, lease, cuts, _task: Arc::new(Ends(task)) }
 }
 
 struct Driver {
@@ -128,7 +131,9 @@ struct Driver {
     failures: u32,
     /// Consecutive steps that may not have done everything.
     unsure: u32,
-    not_before: Option<Instant>,
+    pause: Option<Pause>,
+    /// Names have changed that could not be planned yet, so any of them may be a failover.
+    has_unplanned: bool,
     next_comparison: Option<Instant>,
     /// When a write last got no answer. It may still take effect after its names were read again.
     unanswered: Option<Instant>,
@@ -193,7 +198,7 @@ impl Driver {
                     // Another zone may use the permit meanwhile.
                     self.zone.withdraw(checksum);
                 }
-                (self.failures, self.unsure, self.not_before) = (0, 0, None);
+                (self.failures, self.unsure, self.pause) = (0, 0, None);
                 drift = None;
                 self.told.send_modify(|report| report.begin_or_end(&self.zone, leads));
             }
@@ -207,8 +212,9 @@ impl Driver {
                 pending.drop_changes();
             }
             self.answer(leads);
-            if leads && self.not_before.is_none_or(|time| time <= Instant::now()) {
-                if drift.is_none() {
+            if leads && self.pause_end().is_none_or(|time| time <= Instant::now()) {
+                // A watch of etcd also renews the lease of the keys, which is a write.
+                if drift.is_none() && !self.zone.is_dry_run {
                     // Watch before reading, so that no change is missed in between.
                     drift = publisher.changes(&apex);
                 }
@@ -246,7 +252,8 @@ impl Driver {
                     if let Some(Err(error)) = end {
                         self.failed(&error);
                     } else {
-                        self.wait(self.timing.first_wait);
+                        let until = Instant::now() + self.timing.first_wait;
+                        self.pause = Some(Pause { until, urgent_until: until });
                     }
                 }
                 Woken::Reading(Reading::Turn(permit)) => {
@@ -311,6 +318,7 @@ impl Driver {
     async fn previewed(&mut self, read: Result<CurrentZone, PublishError>) {
         self.previewing = None;
         let (read, now) = (self.zone.end_preview(read), self.now());
+        self.stale |= read.as_ref().is_ok_and(|read| self.zone.differs_from(read));
         if !self.askers.is_empty() {
             let plan = match &read {
                 Ok(read) => self.zone.plan_from(read, &*self.source, now).await,
@@ -329,7 +337,7 @@ impl Driver {
             match queued {
                 Ok(Some(names)) => {
                     self.applying.push(Review::new(names, asker));
-                    self.not_before = None;
+                    self.pause = None;
                     self.refresh_with(|_| ());
                 }
                 Ok(None) => _ = asker.send(Reviewed::Outdated),
@@ -365,6 +373,11 @@ impl Driver {
         // A delegation proceeds in steps, each of which is planned from the result of the last.
         for cut in self.zone.cuts.zones.iter().filter(|cut| done.contains(cut)) {
             self.inbox.fill(|pending| _ = pending.again.insert(cut.clone(), "the delegation has changed"));
+        }
+        // So does a takeover, whose second step may be held.
+        let skipped = &self.zone.last_plan().skipped;
+        for name in done.iter().filter(|name| skipped.binary_search_by(|one| one.owner.cmp(name)).is_ok()) {
+            self.inbox.fill(|pending| _ = pending.again.insert(name.clone(), RETRY));
         }
         self.advance_reviews(&step, &done);
         step
@@ -415,7 +428,9 @@ impl Driver {
     async fn step(&mut self) {
         let now = self.now();
         let mut looked_at = self.take_names();
-        self.stale |= std::mem::take(&mut self.inbox.lock().zone);
+        if std::mem::take(&mut self.inbox.lock().zone) {
+            (self.stale, self.has_unplanned) = (true, true);
+        }
         let unread = self.zone.needs_reading();
         if !unread {
             let due = self.zone.due(now);
@@ -433,6 +448,7 @@ impl Driver {
         let (plans, queued) = (!looked_at.is_empty(), self.zone.queued());
         let planned =
             if plans { self.zone.plan(&*self.source, Scope::Names(looked_at), now).await } else { Step::default() };
+        self.has_unplanned &= planned.error.is_some() || self.is_comparing();
         let step = self.send(planned).await;
         if plans || step.calls > 0 || step.error.is_some() || !step.again.is_empty() || queued != self.zone.queued() {
             self.settle(step);
@@ -445,6 +461,7 @@ impl Driver {
             let mut pending = self.inbox.lock();
             (std::mem::take(&mut pending.names), std::mem::take(&mut pending.again))
         };
+        self.has_unplanned |= !names.is_empty();
         let looked_at = names.keys().chain(again.keys()).cloned().collect();
         self.zone.note_causes(names);
         self.zone.fill_causes(again.into_iter().map(|(owner, why)| (owner, why.into())));
@@ -468,6 +485,7 @@ impl Driver {
             self.zone.release(checksum);
         }
         let step = self.zone.plan_reading(&*self.source, read, self.now()).await;
+        self.has_unplanned &= step.error.is_some();
         let step = self.send(step).await;
         if let Some(checksum) = &offer {
             self.zone.withdraw(checksum);
@@ -489,7 +507,7 @@ impl Driver {
         self.end_reviews();
         self.inbox.backlog.store(0, Ordering::Relaxed);
         (self.reading, self.read) = (None, None);
-        self.stale = true;
+        (self.stale, self.has_unplanned) = (true, true);
     }
 
     fn is_comparing(&self) -> bool {
@@ -518,9 +536,10 @@ impl Driver {
             None => {
                 self.failures = 0;
                 if step.again.is_empty() {
-                    (self.unsure, self.not_before) = (0, None);
+                    (self.unsure, self.pause) = (0, None);
                 } else {
-                    self.wait(self.backoff().delay(self.unsure));
+                    let backoff = Backoff { first: self.timing.first_wait, max: self.timing.last_wait };
+                    self.pause = Some(Pause::routine(backoff.delay(self.unsure)));
                     self.unsure = self.unsure.saturating_add(1);
                 }
                 self.told.send_modify(|report| (report.last_error, report.last_error_kind) = (None, None));
@@ -535,7 +554,7 @@ impl Driver {
                     && self.zone.publisher().budget().is_some()
                 {
                     // The budget pauses only the urgency that was throttled.
-                    (self.failures, self.not_before) = (0, None);
+                    (self.failures, self.pause) = (0, None);
                 }
             }
         }
@@ -556,6 +575,7 @@ impl Driver {
 
     /// Updates the report and the backlog.
     fn refresh_with(&self, update: impl FnOnce(&mut ZoneReport)) {
+        *self.inbox.unsent.lock().unwrap_or_else(PoisonError::into_inner) = self.zone.unsent();
         let backlog = self.zone.backlog();
         self.inbox.backlog.store(backlog.as_secs() + u64::from(backlog.subsec_nanos() > 0), Ordering::Relaxed);
         let pending = self.inbox.lock().waiting() + usize::from(self.is_comparing());
@@ -565,34 +585,16 @@ impl Driver {
         });
     }
 
-    /// Returns the retry schedule for transient errors.
-    fn backoff(&self) -> Backoff {
-        Backoff { first: self.timing.first_wait, max: self.timing.last_wait }
-    }
-
-    /// Waits as the error says.
+    /// Pauses as the error requires, and reports it.
     fn failed(&mut self, error: &PublishError) {
-        /// Number of conflicts in a row that are retried at once.
-        const AT_ONCE: u32 = 3;
-        let wait = match error.retry() {
-            Retry::Now if self.failures < AT_ONCE => Duration::ZERO,
-            Retry::Now | Retry::Differently => self.backoff().delay(self.failures),
-            Retry::After(least) => self.backoff().delay(self.failures).max(least),
-            Retry::Slowly => Backoff { first: self.timing.slow_wait, ..self.backoff() }.delay(self.failures),
-            Retry::WhenLeading => Duration::ZERO,
-        };
-        // If the system asks for more than our longest wait, respect that.
-        let longest = match error {
-            PublishError::Throttled { after: Some(after), .. } => self.timing.last_wait.max(*after),
-            _ => self.timing.last_wait,
-        };
+        self.pause = Some(Pause::after(error, self.failures, self.timing));
         self.failures = self.failures.saturating_add(1);
-        self.wait(wait.min(longest));
         if matches!(error, PublishError::NotLeader) {
             return;
         }
         let (publisher, zone) = (self.zone.publisher().name(), self.zone.apex());
-        warn!(publisher, %zone, kind = error.kind(), %error, wait = ?wait.min(longest), "publishing failed");
+        let wait = self.pause_end().map(|end| end - Instant::now()).unwrap_or_default();
+        warn!(publisher, %zone, kind = error.kind(), %error, wait = %format_args!("{wait:.0?}"), "publishing failed");
         self.told.send_modify(|report| {
             report.last_error = Some(error.to_string());
             report.last_error_kind = Some(error.kind());
@@ -600,8 +602,14 @@ impl Driver {
         });
     }
 
-    fn wait(&mut self, wait: Duration) {
-        self.not_before = Some(Instant::now() + wait);
+    /// The end of the pause, which is earlier while a failover may be waiting.
+    fn pause_end(&self) -> Option<Instant> {
+        let (pause, pending, has_failed) = (self.pause?, self.inbox.lock(), self.failures > 0);
+        let is_urgent = pending.zone
+            || !pending.names.is_empty()
+            || self.has_unplanned && has_failed
+            || self.zone.has_urgent(has_failed);
+        Some(if is_urgent && !self.zone.is_dry_run { pause.urgent_until } else { pause.until })
     }
 
     /// When something is due; none if only an event can trigger the next step.
@@ -613,9 +621,9 @@ impl Driver {
         });
         let begins = self.reading.is_none() && (self.stale || unread);
         let waiting = begins || self.read.is_some() || self.inbox.lock().waiting() > 0;
-        let work = if waiting { Some(self.not_before.unwrap_or_else(Instant::now)) } else { None };
+        let work = (waiting || self.inbox.lock().zone).then(Instant::now);
         let earliest = [retry, self.next_comparison, work, self.zone.next_batch()].into_iter().flatten().min()?;
-        Some(self.not_before.map_or(earliest, |time| earliest.max(time)))
+        Some(self.pause_end().map_or(earliest, |time| earliest.max(time)))
     }
 
     /// The time between comparisons, give or take a tenth, so that zones do not all compare at once.

@@ -16,9 +16,10 @@ use tokio::{
 };
 
 use crate::{
-    Limitations, PublishError, RoutedName, Step, WantedSource, ZoneReport,
+    Limitations, PublishError, PublishedCondition, RoutedName, Step, WantedSource, ZoneReport,
     delegation::{Cuts, Delegation},
     lease::ZoneLease,
+    notices::Notices,
 };
 
 /// The pause after a change could not be verified, before [`ZoneHandle::in_force`] asks again.
@@ -41,6 +42,8 @@ pub struct ZoneHandle {
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) report: watch::Receiver<ZoneReport>,
     pub(crate) limitations: Limitations,
+    pub(crate) notices: Notices,
+    pub(crate) is_dry_run: bool,
     pub(crate) lease: Option<ZoneLease>,
     pub(crate) cuts: Cuts,
     pub(crate) _task: Arc<Ends<()>>,
@@ -57,6 +60,8 @@ pub(crate) struct Inbox {
     pub(crate) filled: Notify,
     /// The seconds that the queued changes take.
     pub(crate) backlog: AtomicU64,
+    /// See [`PublishedZone::unsent`](crate::PublishedZone::unsent).
+    pub(crate) unsent: Mutex<[usize; 4]>,
 }
 
 /// Requests that wait for the task.
@@ -141,6 +146,19 @@ impl ZoneHandle {
         }
     }
 
+    /// The condition that says what a dry run would do; `None` for other publishers, and while the zone is unread.
+    #[doc(hidden)]
+    pub fn dry_run_condition(&self) -> Option<PublishedCondition> {
+        let report = self.report.borrow();
+        let [create, replace, delete, held] = *self.inbox.unsent.lock().unwrap_or_else(PoisonError::into_inner);
+        (self.is_dry_run && report.leading && report.comparisons > 0 && report.last_error.is_none()).then(|| {
+            PublishedCondition::dry_run(format!(
+                "dry run: {create} to create, {replace} to replace, {delete} to delete, {held} held, {} skipped",
+                report.troubled().len()
+            ))
+        })
+    }
+
     /// The report of the zone, to be watched.
     pub fn report(&self) -> watch::Receiver<ZoneReport> {
         self.report.clone()
@@ -185,6 +203,10 @@ impl WantedSource for Informed {
 
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
         self.source.failed_targets(owner)
+    }
+
+    fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        self.source.allowing_no_endpoints(owners)
     }
 
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {

@@ -24,7 +24,11 @@ mod inbox;
 #[doc(hidden)]
 pub mod lease;
 mod limitations;
+#[doc(hidden)]
+pub mod limits;
+mod notices;
 pub mod ownership;
+mod pause;
 mod publisher;
 mod report;
 mod review;

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use crate::{
     Budget, PublishError, RoutedName, Translation,
     lease::{Fence, LeaseStore},
+    limits::ZoneLimits,
     ownership::TxtRegistry,
 };
 
@@ -147,6 +148,13 @@ pub trait Publisher: Send + Sync + 'static {
         None
     }
 
+    /// The rules of a zone, from the settings or the last reading; pure.
+    #[doc(hidden)]
+    fn limits(&self, apex: &OwnerName) -> ZoneLimits {
+        let _ = apex;
+        ZoneLimits::default()
+    }
+
     /// The system's limit on changes. The loop waits for tokens, and the publisher [spends](Budget::spend) them.
     ///
     /// With a budget, [`PublishError::Throttled`] from [`apply`](Self::apply) returns changes to the queue. With `after`,
@@ -250,6 +258,13 @@ pub trait Leadership: Send + Sync {
 
     /// Waits until [`Leadership::holds`] returns `holds`.
     fn until(&self, holds: bool) -> BoxFuture<'_, ()>;
+
+    /// Whether a call may repair a change that was made in part. Unlike [`Leadership::holds`], this stays true when the
+    /// batch is only interrupted for a failover.
+    #[doc(hidden)]
+    fn may_repair(&self) -> bool {
+        self.holds()
+    }
 
     /// The condition under which the destination itself accepts a write, if other sites may publish there.
     #[doc(hidden)]

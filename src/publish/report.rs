@@ -72,6 +72,12 @@ pub struct PublishedCondition {
     pub message: String,
 }
 
+impl PublishedCondition {
+    pub(crate) fn dry_run(message: String) -> Self {
+        Self { status: "Unknown", reason: "DryRun", message }
+    }
+}
+
 impl ZoneReport {
     /// The report of a zone that has not been read yet.
     pub(crate) fn new(zone: &PublishedZone) -> Self {
@@ -103,8 +109,9 @@ impl ZoneReport {
     pub(crate) fn refresh(&mut self, zone: &PublishedZone, pending: usize, now: Timestamp) {
         let plan = zone.last_plan();
         self.pending = pending + zone.queued();
-        self.published = zone.current().map_or(0, |current| current.ours().count());
-        self.held.clone_from(&plan.held);
+        self.published = zone.current().map_or(0, |_| zone.published);
+        // A dry run has nothing to release.
+        self.held = if zone.is_dry_run { Vec::new() } else { plan.held.clone() };
         self.skipped.clone_from(&plan.skipped);
         self.skipped.extend(zone.blocked_changes());
         let quarantine = zone.quarantine().iter().map(|(owner, one)| QuarantineReport {
@@ -114,7 +121,8 @@ impl ZoneReport {
             retry_in: (one.until.0 - now.0).max(0),
         });
         self.quarantined = quarantine.collect();
-        let nothing_left = self.held.is_empty() && self.skipped.is_empty() && self.quarantined.is_empty();
+        let nothing_left =
+            zone.unsent() == [0; 4] && self.held.is_empty() && self.skipped.is_empty() && self.quarantined.is_empty();
         self.in_sync = zone.current().is_some() && self.pending == 0 && nothing_left && self.last_error.is_none();
     }
 

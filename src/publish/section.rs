@@ -1,8 +1,9 @@
 //! How a provider reads its settings: each key by itself, so that all that is wrong is told at once, with its key.
 
-use mcdns_model::check::suggestion;
+use mcdns_model::{check::suggestion, units::parse_switch};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
+use serde_path_to_error::Segment;
 
 /// How much of what one section of a provider leads to is reached by another one too. Two entries with one manager would
 /// delete each other's records there.
@@ -23,14 +24,16 @@ pub enum Overlap {
 pub fn read_section<T: DeserializeOwned + Default>(section: &Value, help: &[(&str, &str)]) -> (T, Vec<String>) {
     let (mut good, mut faults) = (Map::new(), Vec::new());
     for (key, value) in section.as_object().into_iter().flatten() {
-        let alone = Map::from_iter([(key.clone(), value.clone())]);
-        match (help.iter().find(|(known, _)| known == key), serde_json::from_value::<T>(alone.into())) {
-            (None, _) => {
-                let meant = suggestion(key, help.iter().map(|(known, _)| *known), "settings");
-                faults.push(format!("{key}: is not a known setting; help: {meant}"));
-            }
-            (Some((_, right)), Err(error)) => faults.push(format!("{key}: {error}; help: write {right}")),
-            (Some(_), Ok(_)) => _ = good.insert(key.clone(), value.clone()),
+        let Some((_, right)) = help.iter().find(|(known, _)| known == key) else {
+            let meant = suggestion(key, help.iter().map(|(known, _)| *known), "settings");
+            faults.push(format!("{key}: is not a known setting; help: {meant}"));
+            continue;
+        };
+        match coerce(Map::from_iter([(key.clone(), value.clone())]).into(), &|value| {
+            serde_path_to_error::deserialize::<_, T>(value).err()
+        }) {
+            Ok(mut alone) => _ = good.insert(key.clone(), alone[key].take()),
+            Err(error) => faults.push(format!("{}: {}; help: write {right}", error.path(), error.inner())),
         }
     }
     let section = serde_json::from_value(good.into()).unwrap_or_else(|error| {
@@ -39,6 +42,46 @@ pub fn read_section<T: DeserializeOwned + Default>(section: &Value, help: &[(&st
         T::default()
     });
     (section, faults)
+}
+
+type PathError = serde_path_to_error::Error<serde_json::Error>;
+
+/// Converts scalars to the types that `check` expects, because the meaning of a setting does not depend on its quotes.
+fn coerce(mut value: Value, check: &dyn Fn(Value) -> Option<PathError>) -> Result<Value, PathError> {
+    while let Some(error) = check(value.clone()) {
+        let path = error.path().to_string();
+        let replaced = |index: usize| {
+            let mut value = value.clone();
+            let scalar = error.path().iter().try_fold(&mut value, |inner, segment| match segment {
+                Segment::Map { key } => inner.get_mut(key),
+                Segment::Seq { index } => inner.get_mut(*index),
+                _ => None,
+            })?;
+            *scalar = other_readings(scalar).into_iter().nth(index)?;
+            Some(value)
+        };
+        let is_solved = |value: &Value| {
+            check(value.clone()).is_none_or(|next| {
+                next.path()
+                    .to_string()
+                    .strip_prefix(&path)
+                    .is_none_or(|rest| !rest.is_empty() && !rest.starts_with(['.', '[']))
+            })
+        };
+        value = (0..).map_while(replaced).find(is_solved).ok_or(error)?;
+    }
+    Ok(value)
+}
+
+/// A scalar as a switch, a number, a text and a comma-separated list.
+fn other_readings(value: &Value) -> Vec<Value> {
+    let text = match value {
+        Value::String(text) => text.clone(),
+        Value::Bool(_) | Value::Number(_) => value.to_string(),
+        _ => return Vec::new(),
+    };
+    let (switch, number) = (parse_switch(&text).map(Value::from), text.parse::<i64>().ok().map(Value::from));
+    switch.into_iter().chain(number).chain([text.clone().into(), text.split(',').map(str::trim).collect()]).collect()
 }
 
 #[cfg(test)]
@@ -53,13 +96,27 @@ mod tests {
     struct Keys {
         zone_type: String,
         batch: u8,
+        ownership: crate::ownership::OwnershipSettings,
+    }
+
+    #[test]
+    fn quotes_and_case_do_not_matter_and_a_nested_error_has_its_key() {
+        let read = |section| read_section::<Keys>(&section, &[("batch", "a number"), ("ownership", "a mapping")]);
+        let loose =
+            read(json!({"batch": "30", "ownership": {"write": "TRUE", "prefix": "a-, b-", "formerOwners": [7, 8]}}));
+        let strict = read(
+            json!({"batch": 30, "ownership": {"write": true, "prefix": ["a-", "b-"], "formerOwners": ["7", "8"]}}),
+        );
+        assert_eq!(loose, (strict.0, Vec::new()));
+        let (_, faults) = read(json!({"ownership": {"write": "maybe"}}));
+        assert!(faults[0].starts_with("ownership.write: ") && faults[0].contains("expected a boolean"), "{faults:?}");
     }
 
     #[test]
     fn all_that_is_wrong_is_told_with_its_key() {
         let section = json!({"batch": 256, "tls": true, "zonetype": "x", "zoneType": "y"});
         let (read, faults) = read_section::<Keys>(&section, &[("zoneType", "a word"), ("batch", "1 to 255")]);
-        assert_eq!(read, Keys { zone_type: "y".to_owned(), batch: 0 });
+        assert_eq!(read, Keys { zone_type: "y".to_owned(), ..Keys::default() });
         assert_eq!(
             faults,
             [

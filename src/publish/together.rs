@@ -11,7 +11,12 @@ use std::{
 use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::{DrainedNames, EmptyLevels, Engine, ServedView, Update};
-use mcdns_model::{RecordId, check::shorten, site::SiteName, steering::Target};
+use mcdns_model::{
+    RecordId,
+    check::{Diagnostic, shorten},
+    site::SiteName,
+    steering::Target,
+};
 use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, PlanOptions, WantedName};
 use tokio::sync::{Semaphore, watch};
 
@@ -72,8 +77,7 @@ pub struct EngineSource {
 pub struct Publishing {
     destinations: Vec<Destination>,
     zones: Vec<(String, OwnerName, ZoneHandle)>,
-    /// The publishers that can publish host names as aliases.
-    with_aliases: BTreeSet<String>,
+
     views: PublisherViews,
 }
 
@@ -182,6 +186,10 @@ impl WantedSource for EngineSource {
         self.ask(|view| view.failed_targets(owner)).unwrap_or_default()
     }
 
+    fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        self.ask(|view| owners.into_iter().filter(|name| view.allows_no_endpoints(name)).collect()).unwrap_or_default()
+    }
+
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         self.ask(|view| view.withdrawn_levels(owners)).unwrap_or_default()
     }
@@ -211,10 +219,18 @@ impl Publishing {
         guard: GuardOptions,
         timing: Timing,
     ) -> Self {
-        Self::start_at_site(destinations, manager, |one| source(one.empty_levels), leadership, guard, timing, None)
+        Self::start_at_site(
+            destinations,
+            manager,
+            |one| source(one.empty_levels),
+            leadership,
+            guard,
+            timing,
+            |zone| zone,
+        )
     }
 
-    /// Like [`Publishing::start_with`]. With a view of the sites, each zone is subject to its lease.
+    /// Like [`Publishing::start_with`]. `configure` can give each zone a lease, or make it a dry run.
     #[doc(hidden)]
     pub fn start_at_site(
         destinations: Vec<Destination>,
@@ -223,10 +239,8 @@ impl Publishing {
         leadership: &Arc<dyn Leadership>,
         guard: GuardOptions,
         timing: Timing,
-        view: Option<&Arc<SiteView>>,
+        configure: impl Fn(PublishedZone) -> PublishedZone,
     ) -> Self {
-        let with_aliases = destinations.iter().map(|one| &one.publisher).filter(|one| one.capabilities().alias);
-        let with_aliases = with_aliases.map(|publisher| publisher.name().to_owned()).collect();
         let mut started = Vec::new();
         for destination in &destinations {
             let Destination { ref publisher, options, .. } = *destination;
@@ -234,19 +248,14 @@ impl Publishing {
             let source = source(destination);
             for apex in &written_zones(destination) {
                 let (manager, leadership) = (manager.clone(), leadership.clone());
-                let mut zone = PublishedZone::new(publisher.clone(), manager, apex.clone(), options, guard, leadership)
+                let zone = PublishedZone::new(publisher.clone(), manager, apex.clone(), options, guard, leadership)
                     .beside(destination.neighbours())
                     .delegating(destination);
-                if let Some(view) = view {
-                    let lease = ZoneLease::new(publisher.clone(), apex.clone(), zone.leadership().clone());
-                    lease.set_view(view.clone());
-                    zone = zone.leased(lease);
-                }
-                let handle = start(zone, source.clone(), comparing.clone(), timing);
+                let handle = start(configure(zone), source.clone(), comparing.clone(), timing);
                 started.push((publisher.name().to_owned(), apex.clone(), handle));
             }
         }
-        Self { destinations, zones: started, with_aliases, views: PublisherViews::default() }
+        Self { destinations, zones: started, views: PublisherViews::default() }
     }
 
     /// Sets the views that the sources of names read.
@@ -364,15 +373,17 @@ impl Publishing {
             let zones = (!handle.cuts.is_exclusive).then_some(apex).into_iter().chain(&handle.cuts.zones);
             let zones: Vec<_> =
                 zones.filter_map(|zone| Some((zone.clone(), drained.names.get(zone)?.clone()))).collect();
-            let handle = (!zones.is_empty()).then(|| handle.clone())?;
-            let alias_ttl = if drained.has_host_names && self.with_aliases.contains(publisher) { ALIAS_TTL } else { 0 };
+            let handle = (!zones.is_empty() && !handle.is_dry_run).then(|| handle.clone())?;
+            let provider = &self.destinations.iter().find(|one| one.publisher.name() == publisher)?.publisher;
+            let alias_ttl = if drained.has_host_names && provider.capabilities().alias { ALIAS_TTL } else { 0 };
+            let fixed_ttl = alias_ttl.max(provider.limits(apex).min_ttl);
             let wait = async move {
                 let (mut unpublished, mut ttl) = (handle.cuts.unpublished.subscribe(), 0);
                 for (zone, names) in zones {
                     tokio::select! {
                         biased;
                         () = unpublished.wait_for(|all| all.contains(&zone)).map(drop) => {}
-                        () = handle.in_force(names) => ttl = alias_ttl,
+                        () = handle.in_force(names) => ttl = fixed_ttl,
                     }
                 }
                 ttl
@@ -386,6 +397,20 @@ impl Publishing {
     pub fn limitations(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> BTreeSet<Limitation> {
         let written = self.zones.iter().filter(|(_, _, handle)| handle.report.borrow().leading);
         written.filter_map(|(_, apex, handle)| Some(handle.limitations.at(names.get(apex)?))).flatten().collect()
+    }
+
+    /// The findings about the published names of a zone, as of the last plan or preview.
+    #[doc(hidden)]
+    pub fn notices(&self, publisher: &str, apex: &OwnerName) -> Vec<Diagnostic> {
+        self.handle(publisher, apex)
+            .map(|handle| handle.notices.findings(publisher, apex, handle.is_dry_run))
+            .unwrap_or_default()
+    }
+
+    /// The task of a zone at a publisher.
+    #[doc(hidden)]
+    pub fn handle(&self, publisher: &str, apex: &OwnerName) -> Option<&ZoneHandle> {
+        self.zones.iter().find(|(name, zone, _)| name == publisher && zone == apex).map(|(_, _, handle)| handle)
     }
 
     /// The reports of all zones, in the order of the settings.
@@ -428,7 +453,10 @@ impl Publishing {
         let mut conditions: BTreeMap<String, PublishedCondition> = BTreeMap::new();
         for (publisher, apex, handle) in self.published().filter(|(publisher, ..)| includes(publisher)) {
             let Some(names) = names.get(apex) else { continue };
-            let condition = handle.report().borrow().condition(names);
+            let mut condition = handle.report().borrow().condition(names);
+            if handle.is_dry_run && condition.status == "True" {
+                condition = PublishedCondition::dry_run("the publisher has policy: dry-run".to_owned());
+            }
             let rank =
                 |one: &PublishedCondition| ["False", "Unknown", "True"].iter().position(|word| *word == one.status);
             let key = format!("Published.{publisher}");
@@ -454,7 +482,7 @@ impl Publishing {
                     reason: "Standby",
                     message: format!("site {} publishes", shorten(&holder)),
                 },
-                _ => own,
+                _ => handle.dry_run_condition().unwrap_or(own),
             }
         };
         zones.map(|(publisher, _, handle)| (format!("Published.{publisher}"), condition(handle))).collect()

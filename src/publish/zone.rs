@@ -22,8 +22,10 @@ mod fallbacks;
 mod handover;
 mod health_checks;
 mod name_servers;
+mod other_writers;
 mod outdated;
 mod partial;
+mod preemption;
 mod queue;
 mod reading;
 mod references;
@@ -37,9 +39,11 @@ use std::{
 
 use mcdns_backoff::Backoff;
 use mcdns_dns::OwnerName;
-use mcdns_model::Timestamp;
+use mcdns_engine::Causes;
+use mcdns_model::{Timestamp, check::Diagnostic};
 use mcdns_plan::{
-    Change, CurrentZone, Guard, GuardOptions, ManagerId, Plan, PlanOptions, SkipReason, Skipped, Standing, World,
+    Change, CurrentZone, Guard, GuardOptions, ManagerId, Ownership, Plan, PlanOptions, SkipReason, Skipped, Standing,
+    World,
 };
 use tokio::time::Instant;
 
@@ -47,6 +51,7 @@ use crate::{
     Applied, Leadership, Limitations, PublishError, Publisher, apply_changes,
     delegation::Cuts,
     lease::{Fence, Knowledge, ZoneLease},
+    notices::Notices,
 };
 
 pub use self::desired::WantedSource;
@@ -88,10 +93,16 @@ pub struct PublishedZone {
     child_zones: Vec<Neighbour>,
     pub(crate) cuts: Cuts,
     options: PlanOptions,
+    /// Changes are queued, but never sent.
+    pub(crate) is_dry_run: bool,
     leadership: Arc<dyn Leadership>,
     guard: Guard,
     /// The provider's records; `None` until the zone has been read.
     current: Option<CurrentZone>,
+    /// The number of our names in `current`.
+    pub(crate) published: usize,
+    /// Whether `current` was listed for the batch that is about to be sent.
+    is_listing_fresh: bool,
     /// Names that may differ from `current` at the provider, and must be read again.
     invalidated: BTreeSet<OwnerName>,
     /// Names that were written or invalidated since the latest listing of the zone began.
@@ -105,12 +116,17 @@ pub struct PublishedZone {
     causes: BTreeMap<OwnerName, Arc<str>>,
     last_plan: Plan,
     limitations: Limitations,
+    pub(crate) notices: Notices,
     queue: Queue,
     referrers: Referrers,
     /// When to ask the rate limiter again, if it had no tokens.
     next_claim: Option<Instant>,
     /// Number of batches that could not take the whole queue.
     partial_batches: usize,
+    /// Batches in a row that were interrupted before they had a result.
+    fruitless_batches: u32,
+    /// The last batch had routine changes, and failed or was interrupted. Urgent changes then get their own batch.
+    has_failing_routine: bool,
     /// The average in the last batch, for estimating the backlog.
     time_per_change: Duration,
 }
@@ -176,7 +192,10 @@ impl PublishedZone {
             options,
             leadership,
             guard: Guard::new(guard),
+            is_dry_run: false,
             current: None,
+            published: 0,
+            is_listing_fresh: false,
             invalidated: BTreeSet::new(),
             changed_during_read: BTreeSet::new(),
             changed_during_preview: None,
@@ -185,10 +204,13 @@ impl PublishedZone {
             causes: BTreeMap::new(),
             last_plan,
             limitations: Limitations::default(),
+            notices: Notices::default(),
             queue: Queue::default(),
             referrers: Referrers::default(),
             next_claim: None,
             partial_batches: 0,
+            fruitless_batches: 0,
+            has_failing_routine: false,
             time_per_change: Duration::from_millis(1),
         }
     }
@@ -207,6 +229,13 @@ impl PublishedZone {
     #[must_use]
     pub fn leased(self, lease: ZoneLease) -> Self {
         Self { leadership: Arc::new(Fence::current(lease)), ..self }
+    }
+
+    /// Reads and plans, but writes nothing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn dry_run(self) -> Self {
+        Self { is_dry_run: true, ..self }
     }
 
     pub(crate) fn lease(&self) -> Option<&ZoneLease> {
@@ -246,10 +275,16 @@ impl PublishedZone {
         &self.limitations
     }
 
+    /// The findings about names that are published. Every plan and preview updates them.
+    #[doc(hidden)]
+    pub fn notices(&self) -> Vec<Diagnostic> {
+        self.notices.findings(self.publisher.name(), &self.apex, self.is_dry_run)
+    }
+
     /// Calls [`Publisher::maintain`] if the state of every name is known. Returns true to be called again at once.
     pub async fn maintain(&self) -> bool {
         // Queued changes go first, and may need health checks that no published set uses.
-        if self.queued() > 0 || self.cuts.is_exclusive {
+        if self.queued() > 0 || self.cuts.is_exclusive || self.is_dry_run {
             return false;
         }
         match self.current.as_ref().filter(|_| self.invalidated.is_empty() && self.leadership.holds()) {
@@ -358,6 +393,7 @@ impl PublishedZone {
             self.forget();
             return failed_step(PublishError::NotLeader, scope);
         }
+        self.is_listing_fresh = false;
         match self.read(&scope).await {
             // A new listing may show that any name has changed, as after a restore of the provider.
             Ok(true) => match self.plan_and_enqueue(source, Scope::Zone, now).await {
@@ -473,12 +509,16 @@ impl PublishedZone {
         if plan.checksum != checksum {
             return Ok(None);
         }
+        if self.is_dry_run {
+            let words = format!("publisher {} has policy: dry-run; set policy: sync to write", plan.publisher);
+            return Err(PublishError::Denied { words });
+        }
         held.retain(|part| !released.contains(&part.checksum));
         for checksum in released {
             self.guard.use_up(checksum);
         }
         self.index_referrers(&plan.changes, &read);
-        self.current = Some(read);
+        self.replace_cache(read);
         let names: BTreeSet<_> = plan.changes.iter().map(|change| change.owner().clone()).collect();
         self.enqueue(plan, &Scope::Names(names.clone()));
         (self.last_plan.skipped, self.last_plan.held) = (skipped, held);
@@ -509,7 +549,8 @@ impl PublishedZone {
         Plan::new(&publisher, zone, kept, skipped)
     }
 
-    /// Holds the changes that the deletion guard does not allow. Withdrawn names bypass the guard.
+    /// Holds the changes that the deletion guard does not allow. Withdrawn names bypass the guard, and so do
+    /// the deletions of a dynamic update, whose client has named each record.
     fn apply_guard(
         &self,
         guard: &mut Guard,
@@ -527,23 +568,38 @@ impl PublishedZone {
             }
         };
         let world = World { current, cause: &cause, zone_known: desired.zone_known };
-        let mut check = |plan| guard.check_new(plan, world, now, &|change| self.queue.contains(change));
-        if desired.withdrawn.is_empty() {
+        let mut check =
+            |plan| guard.check_new(plan, world, now, &|change| self.queue.contains(change), desired.held.clone());
+        let is_requested = |owner: &OwnerName| {
+            desired.zone_known && cause(owner) == Causes::dynamic_update(self.cuts.above(owner).unwrap_or(&self.apex))
+        };
+        let is_exempt = |change: &Change| {
+            desired.withdrawn.contains(change.owner())
+                || matches!(change, Change::Delete { before, .. } if before.former.is_none() && is_requested(change.owner()))
+        };
+        if !plan.changes.iter().any(is_exempt) {
             return check(plan);
         }
-        let (withdrawn, others): (Vec<_>, _) =
-            plan.changes.into_iter().partition(|change| desired.withdrawn.contains(change.owner()));
+        let (withdrawn, others): (Vec<_>, _) = plan.changes.into_iter().partition(is_exempt);
         let mut plan = check(Plan::new(&plan.publisher, plan.zone, others, plan.skipped));
         plan.changes.extend(withdrawn);
         Plan { held: plan.held, ..Plan::new(&plan.publisher, plan.zone, plan.changes, plan.skipped) }
     }
 
+    fn replace_cache(&mut self, listing: CurrentZone) {
+        self.published = listing.ours().count();
+        (self.current, self.is_listing_fresh) = (Some(listing), false);
+    }
+
     fn update_cache(&mut self, owner: &OwnerName, existing: Option<Standing>) {
         let Some(current) = &mut self.current else { return };
-        match existing {
+        let count = |one: Option<&Standing>| usize::from(one.is_some_and(|one| one.ownership == Ownership::Ours));
+        self.published += count(existing.as_ref());
+        let before = match existing {
             Some(existing) => current.names.insert(owner.clone(), existing),
             None => current.names.remove(owner),
         };
+        self.published -= count(before.as_ref());
     }
 
     /// Retries refused changes that affect several record types, one type at a time, so that a refused type does not

@@ -20,10 +20,12 @@ use mcdns_model::{
     check::{Diagnostic, FindingCode},
     steering::Target,
 };
-use mcdns_plan::{GuardOptions, ManagerId, WantedName};
+use mcdns_plan::{GuardOptions, ManagerId, SkipReason, WantedName};
 use mcdns_publish::{
-    Destination, Leadership, NamesToPublish, PublisherViews, Publishing, ReportChanges, RoutedName, Timing,
-    WantedSource, ZoneReport, delegation::Delegation, lease::SiteView,
+    Destination, Leadership, NamesToPublish, PublishedZone, PublisherViews, Publishing, ReportChanges, RoutedName,
+    Timing, WantedSource, ZoneReport,
+    delegation::Delegation,
+    lease::{SiteView, ZoneLease},
 };
 use tokio::sync::watch;
 
@@ -48,6 +50,7 @@ pub struct Publishers {
     /// Empty once they have started.
     destinations: Vec<Destination>,
     views: PublisherViews,
+    dry_runs: BTreeSet<String>,
     manager: ManagerId,
     leadership: Arc<dyn Leadership>,
     /// The leadership without an election: true unless a successor is taking over.
@@ -85,6 +88,7 @@ impl Publishers {
             runtime,
             destinations,
             views: PublisherViews::default(),
+            dry_runs: BTreeSet::new(),
             manager,
             leadership,
             active,
@@ -107,6 +111,13 @@ impl Publishers {
         Self { views, ..self }
     }
 
+    /// Names the publishers that write nothing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_dry_runs(self, dry_runs: BTreeSet<String>) -> Self {
+        Self { dry_runs, ..self }
+    }
+
     /// Starts the publishers if it is time to, and returns whether it did.
     fn start(&mut self, state: &State) -> bool {
         if self.destinations.is_empty() || !state.may(Action::Publish) {
@@ -127,9 +138,17 @@ impl Publishers {
         };
         let (destinations, guard) = (std::mem::take(&mut self.destinations), GuardOptions::default());
         self.view = Arc::new(site_view(state));
-        let (timing, view) = (Timing::default(), Some(&self.view));
+        let configure = |zone: PublishedZone| {
+            if self.dry_runs.contains(zone.publisher().name()) {
+                return zone.dry_run();
+            }
+            let lease = ZoneLease::new(zone.publisher().clone(), zone.apex().clone(), zone.leadership().clone());
+            lease.set_view(self.view.clone());
+            zone.leased(lease)
+        };
+        let timing = Timing::default();
         let publishing =
-            Publishing::start_at_site(destinations, &self.manager, source, &self.leadership, guard, timing, view)
+            Publishing::start_at_site(destinations, &self.manager, source, &self.leadership, guard, timing, configure)
                 .with_views(self.views.clone());
         self.changes = Some(self.runtime.publishing.get_or_init(|| publishing).changes());
         self.deadline = None;
@@ -182,6 +201,10 @@ impl Publishers {
         let blocked = self.runtime.publishing().map(|all| delegations::take_findings(&mut reports, all, engine));
         let mut findings = findings(&reports, engine);
         findings.extend(blocked.into_iter().flatten());
+        for ZoneReport { publisher, zone, .. } in reports.iter().filter(|report| report.leading) {
+            let notices = self.runtime.publishing().into_iter().flat_map(|all| all.notices(publisher, zone));
+            findings.extend(notices.map(|notice| about_domain(engine, zone, notice)));
+        }
         self.lease_findings = self.lease_findings(state);
         findings.extend(self.lease_findings.iter().cloned());
         self.runtime.report_status(SourceId::PUBLISHERS, SourceStatus::with_findings(findings));
@@ -289,6 +312,10 @@ impl WantedSource for DesiredNames {
         self.read(move |view| view.withdrawn_levels(&owners)).unwrap_or_default()
     }
 
+    fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        self.read(|view| owners.into_iter().filter(|name| view.allows_no_endpoints(name)).collect()).unwrap_or_default()
+    }
+
     fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
         let owners = owners.cloned();
         self.read(move |view| view.known_targets(owners.as_ref())).unwrap_or_default()
@@ -346,7 +373,9 @@ fn findings(reports: &[ZoneReport], engine: &Engine) -> Vec<Diagnostic> {
         }
         let quarantined = report.quarantined.iter().map(|one| (&one.owner, one.words.clone()));
         let skipped = |is_occluded| {
-            let matching = report.skipped.iter().filter(move |one| one.why.is_occluded() == is_occluded);
+            let matching = report.skipped.iter().filter(move |one| {
+                one.why.is_occluded() == is_occluded && !matches!(one.why, SkipReason::Quarantined(_))
+            });
             matching.map(|one| (&one.owner, one.why.to_string()))
         };
         for (code, left_out) in [

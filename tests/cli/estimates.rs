@@ -46,7 +46,7 @@ impl Fixture {
         };
         let (mut objects, mut hosts) = (Vec::new(), Vec::new());
         for index in 0..services {
-            let spec = json!({"domainRef": "galactic", "allowServiceWithoutEndpoints": true});
+            let spec = json!({"domainRef": "galactic"});
             objects.push(object("multiclusterdns.kubefed.io/v1alpha1", "ServiceDNSRecord", index, spec));
             if let Some(mut spec) = policy.cloned() {
                 spec["targetRefs"] = json!([{"kind": "ServiceDNSRecord", "name": format!("s{index}")}]);
@@ -55,7 +55,7 @@ impl Fixture {
         }
         write("host/shop.yaml", &objects);
         for (network, cluster) in [(1, "ohio-1"), (2, "tokyo-1")] {
-            let services = (0..services).map(|index| {
+            let services = (0..services).flat_map(|index| {
                 let (ip, host) =
                     (format!("52.0.{network}.{index}"), format!("{cluster}-{index}.us-east-2.elb.amazonaws.com"));
                 hosts.push(format!("{ip} {host}\n"));
@@ -65,7 +65,13 @@ impl Fixture {
                     Targets::DualStack => json!([{"ip": ip}, {"ip": format!("2600:1f00::{network}:{index}")}]),
                     Targets::Aliases => json!([{"hostname": host}]),
                 };
-                service
+                let labels = json!({"kubefed.io/managed": "true", "kubernetes.io/service-name": format!("s{index}")});
+                let slice = json!({
+                    "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice",
+                    "metadata": {"name": format!("s{index}"), "namespace": "shop", "labels": labels},
+                    "addressType": "IPv4", "endpoints": [{"addresses": ["10.0.0.1"]}],
+                });
+                [service, slice]
             });
             write(&format!("members/{cluster}/web.yaml"), &services.collect::<Vec<_>>());
         }

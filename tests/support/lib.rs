@@ -7,6 +7,7 @@
 #![allow(deprecated, reason = "the tests cover the released interface too")]
 
 pub mod api_server;
+pub mod cloudflare;
 pub mod external_dns;
 pub mod federation;
 pub mod moto;

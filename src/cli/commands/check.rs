@@ -8,7 +8,10 @@ use mcdns_dns::OwnerName;
 use mcdns_model::check::{Diagnostic, FindingCode, OneLine, delegation::ZoneSays};
 use mcdns_sources::master_file;
 
-use super::{Outcome, delegation, engine_options, load, preflight, report_ignored, single_thread_runtime};
+use super::{
+    Outcome, delegation, engine_options, load, preflight, publishers::destinations, report_ignored,
+    single_thread_runtime,
+};
 use crate::{
     args,
     output::{Output, Paint},
@@ -126,6 +129,10 @@ fn check_directory(
         findings.retain(|finding| finding.code != FindingCode::EmptyFederation);
     } else {
         findings.extend(loaded.engine.inspect().diagnose_clients(&settings.client_options()));
+    }
+    for destination in destinations(settings).0 {
+        let view = loaded.engine.in_view(settings.publisher_view(destination.publisher.name()));
+        findings.extend(view.iter().flat_map(|view| mcdns_publish::limits::conflicts(&destination, view)));
     }
     let has_unread_sources = has_host
         || settings.webhook.is_on()

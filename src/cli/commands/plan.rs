@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use anyhow::{Result, bail};
 use http::Method;
 use mcdns_admin::plan::{PlanAnswer, PlanFormat, render};
-use mcdns_model::Timestamp;
+use mcdns_model::{Timestamp, check::Severity};
 use mcdns_plan::GuardOptions;
 use mcdns_publish::{EngineSource, Limitation, PublishedZone, WithEngine, delegation::written_zones};
 use tokio::sync::watch;
@@ -52,6 +52,7 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
     let (engine, views) = (loaded.engine, publisher_views(settings));
     let with_engine: WithEngine = Arc::new(move |ask| ask(&engine));
     let (mut plans, mut failed, mut findings) = (Vec::new(), Vec::new(), loaded.diagnostics);
+    findings.retain(|finding| finding.severity != Severity::Info);
     let mut limitations = BTreeSet::new();
     single_thread_runtime()?.block_on(async {
         for one in destinations.iter().filter(|one| arguments.to.as_deref().is_none_or(|to| to == one.publisher.name()))
@@ -65,10 +66,12 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
                 let zone = PublishedZone::new(publisher, manager, apex.clone(), one.options, guard, leadership)
                     .beside(one.neighbours())
                     .delegating(one);
+                let zone = if settings.is_dry_run(one.publisher.name()) { zone.dry_run() } else { zone };
                 match zone.preview(&source, Timestamp(0)).await {
                     Ok(plan) => plans.push(plan),
                     Err(error) => failed.push((one.publisher.name().to_owned(), apex.clone(), error)),
                 }
+                findings.extend(zone.notices());
                 limitations.extend(zone.limitations().all());
             }
         }
@@ -80,7 +83,7 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
         PlanOutput::Markdown => PlanFormat::Markdown,
     };
     let publishers: Vec<_> = destinations.into_iter().map(|one| one.publisher).collect();
-    Ok(render(&plans, &publishers, &views, failed, findings, format))
+    Ok(render(&plans, &publishers, &views, failed, &findings, format))
 }
 
 fn from_server(arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {

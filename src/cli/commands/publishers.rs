@@ -182,7 +182,7 @@ fn delegation_conflict(settings: &Settings, one: &DestinationSettings) -> Option
 fn provider_finding(section: &ProviderSection, why: &str) -> Finding {
     let (why, help) = why.split_once("; help: ").map_or((why, None), |(why, help)| (why, Some(help)));
     let (key, message) = why.split_once(": ").filter(|(key, _)| !key.contains(' ')).unwrap_or(("", why));
-    let place = key.split('.').next().and_then(|key| section.places.get(key));
+    let place = key.split(['.', '[']).next().and_then(|key| section.places.get(key));
     let (line, column) = place.copied().unwrap_or((section.line, 0));
     let field = if key.is_empty() { section.path.clone() } else { format!("{}.{key}", section.path) };
     let mut finding = Finding::new(FindingCode::RefusedSetting, message).at(&section.file, line, column).field(field);

@@ -45,7 +45,7 @@ pub(super) fn run(
         // The findings are empty, because the settings have been validated.
         let (destinations, _) = destinations_with(settings, &keys);
         builder.components.sources.push(Box::new(keys));
-        let to: Vec<String> = destinations.iter().map(describe).collect();
+        let to: Vec<String> = destinations.iter().map(|one| describe(one, settings)).collect();
         builder.admin.destinations.clone_from(&destinations);
         builder.admin.publisher_views = publisher_views(settings);
         if let Some(manager) = settings.publish.value.manager.clone() {
@@ -54,7 +54,9 @@ pub(super) fn run(
             if builder.host.is_some() && !setup.site.name.is_empty() && !setup.site.join {
                 tokio::spawn(check_leases(builder.runtime.clone(), destinations.clone(), manager.clone(), setup));
             }
-            let publishers = Publishers::new(builder.runtime.clone(), destinations, manager, leadership);
+            let names = settings.publish.value.to.iter().map(|one| one.name.clone());
+            let publishers = Publishers::new(builder.runtime.clone(), destinations, manager, leadership)
+                .with_dry_runs(names.filter(|name| settings.is_dry_run(name)).collect());
             builder.components.subscribers.push(Box::new(publishers.with_views(publisher_views(settings))));
         }
         builder.components.subscribers.push(Box::new(ChangeLog::new(log_findings)));
@@ -198,9 +200,10 @@ fn has_host(builder: &Builder) -> bool {
     kube_clients::has_default_host() || state.is_some_and(|(_, recovered)| recovered.has_federation())
 }
 
-fn describe(destination: &Destination) -> String {
+fn describe(destination: &Destination, settings: &Settings) -> String {
     let mut zones: Vec<String> = destination.zones.iter().map(ToString::to_string).collect();
     zones.extend(delegated_by(&*destination.publisher).iter().map(|zone| format!("delegation of {zone}")));
+    zones.extend(settings.is_dry_run(destination.publisher.name()).then(|| "dry run".to_owned()));
     format!("{} ({})", destination.publisher.name(), zones.join(", "))
 }
 

@@ -86,6 +86,15 @@ pub fn folded_rdata(record_type: RecordType, rdata: &[u8]) -> Cow<'_, [u8]> {
     if record_type == RecordType::PTR { rdata.to_ascii_lowercase().into() } else { rdata.into() }
 }
 
+/// The address in the RDATA of an A or AAAA record.
+pub fn rdata_address(record_type: RecordType, rdata: &[u8]) -> Option<std::net::IpAddr> {
+    match record_type {
+        RecordType::A => <[u8; 4]>::try_from(rdata).ok().map(Into::into),
+        RecordType::AAAA => <[u8; 16]>::try_from(rdata).ok().map(Into::into),
+        _ => None,
+    }
+}
+
 /// The host or alias that RDATA points to: for NS, CNAME, PTR, DNAME, MX and SRV. None for other types and
 /// for octets that do not fit their type.
 pub fn rdata_target(record_type: RecordType, rdata: &[u8]) -> Option<OwnerName> {

@@ -155,6 +155,9 @@ impl<'a> View<'a> {
                 let help = match nearest(key, keys.iter().copied().filter(|known| known.len().abs_diff(key.len()) < 3))
                 {
                     Some(meant) => format!("did you mean `{meant}`?"),
+                    None if key == "aws-evaluate-target-health" => {
+                        "list the host in `targetHealth` of the Route 53 publisher".to_owned()
+                    }
                     None => "provider settings are not read; use a TrafficPolicy for weights and failover".to_owned(),
                 };
                 self.report(

@@ -168,6 +168,13 @@ impl<'a> Workload<'a> {
         discovered.into_iter().flat_map(Discovered::exports)
     }
 
+    /// Whether it has counted endpoints in some cluster, but does not need them.
+    pub(crate) fn allows_no_endpoints(self) -> bool {
+        let stored = self.contributors().into_iter().flat_map(Discovered::exports).map(|one| one.export.borrowed());
+        let derived = self.clusters().into_iter().filter_map(|cluster| self.objects()?.export(*self.model, cluster));
+        stored.chain(derived).any(|export| export.allows_unready && export.endpoints.is_some())
+    }
+
     /// Counts its ready endpoints in a cluster. Other Services whose endpoints count are added to `services`.
     pub(crate) fn ready_endpoints(
         self,

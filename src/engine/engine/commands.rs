@@ -33,7 +33,7 @@ impl Engine {
     /// Replaces the dynamic records of a zone.
     pub fn replace_dynamic_records(&mut self, apex: &OwnerName, records: &Arc<DynamicRecords>) -> Update {
         let names = self.layers.replace_dynamic_records(&self.facts, &self.traffic, apex, records);
-        let cause = format!("a dynamic update of {apex}");
+        let cause = Causes::dynamic_update(apex);
         Update { causes: Causes::all(&cause), asked: Some(cause), ..self.patch(AffectedNames::Names(names)) }
     }
 

@@ -9,12 +9,17 @@ use std::{
 };
 
 use mcdns_answer::AuthoritativeZone;
-use mcdns_dns::{OwnerName, RecordType, Rrset};
-use mcdns_model::{RecordId, steering::ClusterTarget};
+use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_address};
+use mcdns_model::{
+    RecordId,
+    steering::ClusterTarget,
+    view::{View, is_private},
+};
 use mcdns_plan::WantedName;
 
 use super::ServedView;
 use crate::{
+    adapters::Workload,
     layer::{RecordState, UnsettledNames, Winner},
     options::DEFAULT_TTL,
     update::Update,
@@ -78,6 +83,13 @@ impl ServedView<'_> {
         above.contains(global) && target.is_some_and(|target| target != wanted.owner)
     }
 
+    /// Whether the workload at a name has backends, and is to be answered even while they have no endpoints.
+    pub fn allows_no_endpoints(&self, name: &OwnerName) -> bool {
+        self.owner_of(name)
+            .and_then(|record| self.layer.model().workload(&record))
+            .is_some_and(Workload::allows_no_endpoints)
+    }
+
     /// The names that an update may have changed for publishers, by zone: entries that changed, the levels that
     /// fall back to them, and names whose addresses are the same but come from other targets.
     pub fn names_changed_by(&self, update: &Update) -> BTreeMap<OwnerName, ChangedNames> {
@@ -134,6 +146,9 @@ impl ServedView<'_> {
         let apex = zone.apex().clone();
         if owner == apex {
             rrsets.push(Rrset::new(RecordType::SOA, zone.soa().ttl, vec![zone.soa().data().into()]));
+        }
+        if let Some(view) = self.view().filter(|_| self.layer.zones().is_generated(&apex, &owner)) {
+            rrsets = rrsets.into_iter().filter_map(|rrset| without_hidden_addresses(&rrset, view)).collect();
         }
         rrsets.sort_by_key(|rrset| rrset.record_type);
         let address = |rrset: &&Rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA);
@@ -206,6 +221,15 @@ impl ServedView<'_> {
         }
         by_name.into_iter().map(|(name, targets)| (name, targets.into_iter().collect())).collect()
     }
+}
+
+/// Removes the private addresses outside a view. The zone itself serves them for a name server that has no others.
+fn without_hidden_addresses(rrset: &Rrset, view: &View) -> Option<Rrset> {
+    let is_hidden = |data: &[u8]| {
+        rdata_address(rrset.record_type, data).is_some_and(|one| is_private(one) && !view.has_address(one))
+    };
+    let data: Vec<_> = rrset.data().iter().filter(|data| !is_hidden(data)).cloned().collect();
+    (!data.is_empty()).then(|| Rrset::new(rrset.record_type, rrset.ttl, data))
 }
 
 /// Adds names that are not there yet.

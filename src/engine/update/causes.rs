@@ -32,6 +32,12 @@ impl Causes {
         Self { others, ..Self::default() }
     }
 
+    /// The cause of the changes that a dynamic update of a zone asks for.
+    #[doc(hidden)]
+    pub fn dynamic_update(apex: &OwnerName) -> String {
+        format!("a dynamic update of {apex}")
+    }
+
     /// Attributes all changes to one cause.
     pub(crate) fn all(cause: &str) -> Self {
         Self { others: cause.into(), ..Self::default() }

@@ -387,6 +387,14 @@ reasons! {
         LeaseBehind = "lease-behind",
         /// The delegation of a zone in `delegate` is not written to its parent, or only in part.
         DelegationBlocked = "delegation-blocked",
+        /// Another writer has added A records beside the AAAA records of mcdns, or the reverse. They do not fail over.
+        ForeignAddresses = "foreign-addresses",
+        /// A name in a public hosted zone leads to a private address.
+        PrivateAddress = "private-address",
+        /// A name is published with the `minTtl` of the publisher instead of its own TTL.
+        TtlRaised = "ttl-raised",
+        /// The publisher has `policy: dry-run`.
+        DryRun = "dry-run",
     }
 }
 

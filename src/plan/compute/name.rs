@@ -83,7 +83,13 @@ impl<'a> NamePlanner<'a> {
         if contested.is_empty() {
             return Some(change);
         }
-        let Some(rest) = self.without(contested.iter().copied()).change() else { return Some(change) };
+        // Our A records need not wait for their AAAA records, or the reverse.
+        let is_other_family = |kind: &RecordType| {
+            self.wanted.has_address() && !is_cname(*kind) && self.wanted.sets_of(*kind).next().is_none()
+        };
+        let mut uncontested = self.without(contested.iter().copied().filter(|kind| !is_other_family(kind)));
+        uncontested.frozen.extend(&contested);
+        let Some(rest) = uncontested.change() else { return Some(change) };
         for record_type in contested {
             self.skip(SkipReason::Unsettled(format!(
                 "mcdns does not reproduce the previous writer's {record_type} records; the next plan holds that change"
@@ -145,14 +151,17 @@ impl<'a> NamePlanner<'a> {
     /// that type, or `None` if there is none or it is taken over.
     fn freeze_foreign_addresses(&mut self) -> Option<RecordType> {
         let theirs = self.standing.foreign_address_type().filter(|_| self.wanted.has_address())?;
-        let mut sets = self.standing.all_sets().filter(|(set, _)| set.record_type == theirs);
-        if self.wanted.sets_of(theirs).next().is_some() && sets.all(|(_, ownership)| self.may_replace(ownership)) {
-            return None;
+        let mut sets = self
+            .standing
+            .all_sets()
+            .filter(|(set, ownership)| set.record_type == theirs && self.standing.former_owner(ownership).is_none())
+            .peekable();
+        sets.peek()?;
+        if self.wanted.sets_of(theirs).next().is_some() {
+            let (_, ownership) = sets.find(|(_, ownership)| !self.may_replace(ownership))?;
+            self.skip(SkipReason::Unpublishable(format!("{theirs}: {}", SkipReason::NotOurs(ownership.clone()))));
         }
         self.frozen.insert(theirs);
-        self.skip(SkipReason::Unpublishable(format!(
-            "{theirs}: another writer has these records, so they do not fail over; delete them at the provider"
-        )));
         Some(theirs)
     }
 

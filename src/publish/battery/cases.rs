@@ -41,6 +41,9 @@ cases![
     what_nobody_owns_is_adopted_only_when_asked_for,
     others_may_hold_other_types_beside_ours,
     a_type_that_cannot_be_published_blocks_no_other,
+    our_addresses_change_beside_the_other_family,
+    a_new_cut_hides_no_record_that_was_added_meanwhile,
+    a_dry_run_writes_nothing,
     policies_leave_out_what_they_say,
     two_managers_never_touch_each_other,
     random_zones_converge,
@@ -239,6 +242,37 @@ async fn a_type_that_cannot_be_published_blocks_no_other(subject: &dyn Subject) 
         ensure(plan.skipped.len() == others.len(), || format!("skipped: {:?}", plan.skipped))?;
     }
     Ok(())
+}
+
+async fn our_addresses_change_beside_the_other_family(subject: &dyn Subject) -> Verdict {
+    let (apex, mut writer) = (subject.apex(), Writer::new(subject, "battery")?);
+    let www = name(&apex, "www")?;
+    writer.converge(&Wishes::of(&apex, &["www 60 A 192.0.2.1"])?).await?;
+    if !subject.put_foreign(&www, set(&apex, "www 60 AAAA 2001:db8::9")?).await {
+        return Ok(());
+    }
+    writer.converge(&Wishes::of(&apex, &["www 60 A 192.0.2.2"])?).await?;
+    same(&writer.values(&www).await, &["A 192.0.2.2", "AAAA 2001:db8::9"])
+}
+
+async fn a_new_cut_hides_no_record_that_was_added_meanwhile(subject: &dyn Subject) -> Verdict {
+    let (apex, mut writer) = (subject.apex(), Writer::new(subject, "battery")?);
+    let cut = name(&apex, "sub")?;
+    writer.converge(&Wishes::default()).await?;
+    if !subject.put_foreign(&name(&cut, "mail")?, set(&cut, "mail 60 A 203.0.113.1")?).await {
+        return Ok(());
+    }
+    let plan = writer.change(&Wishes::of(&apex, &["sub 60 NS ns.example.net."])?, &[&cut]).await?;
+    ensure(plan.skipped.len() == 1, || format!("skipped: {:?}", plan.skipped))?;
+    same(&writer.published(&cut).await?, &[])
+}
+
+async fn a_dry_run_writes_nothing(subject: &dyn Subject) -> Verdict {
+    let (apex, mut writer) = (subject.apex(), Writer::new(subject, "battery")?);
+    writer.zone = writer.zone.dry_run();
+    let step = writer.step(&Wishes::of(&apex, &["www 60 A 192.0.2.1"])?, Scope::Zone).await;
+    ensure(step.calls == 0 && writer.zone.unsent() == [1, 0, 0, 0], || format!("{step:?}"))?;
+    same(&writer.values(&name(&apex, "www")?).await, &[])
 }
 
 async fn policies_leave_out_what_they_say(subject: &dyn Subject) -> Verdict {

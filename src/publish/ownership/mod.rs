@@ -27,5 +27,8 @@ mod text;
 pub use naming::{KNOWN_TYPES, Naming, NamingError, ownable_types};
 pub use registry::{MarkPlaces, MarkStep, TxtRegistry};
 pub use seal::{Seal, SealError};
-pub use settings::TxtSettings;
+pub use settings::OwnershipSettings;
 pub use text::{labels_text, parse_labels};
+
+#[allow(deprecated, reason = "the released path")]
+pub use crate::compat::TxtSettings;

@@ -531,8 +531,7 @@ impl TxtRegistry {
             return;
         };
         let who = labels.get("owner").map_or("", String::as_str);
-        let help =
-            if is_former { "; set ownership.prefix or suffix to match it, or delete it if it is unused" } else { "" };
+        let help = if is_former { "; set ownership.prefix or suffix to match it" } else { "" };
         let foreign =
             Ownership::Foreign(format!("{who}, judging by the ownership record at {}{help}", found.mark.owner));
         for name in names_within(&found.mark.owner, apex) {

@@ -10,14 +10,15 @@ use super::{Naming, Seal, TxtRegistry};
 /// `ownership` in the section of a provider.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
-pub struct TxtSettings {
-    /// `--txt-prefix` of external-dns: marks with this prefix are read too.
-    pub prefix: String,
+#[non_exhaustive]
+pub struct OwnershipSettings {
+    /// `--txt-prefix` of external-dns: marks with these prefixes are read too.
+    pub prefix: Vec<String>,
     /// `--txt-suffix`.
     pub suffix: String,
     /// `--txt-wildcard-replacement`.
     pub wildcard_replacement: String,
-    /// Also write marks with `prefix`, `suffix` and `wildcard_replacement`, instead of our own form.
+    /// Also write marks with the first `prefix`, `suffix` and `wildcard_replacement`, instead of our own form.
     pub write: bool,
     /// Owners whose records count as ours: those of an external-dns that this program replaces.
     pub former_owners: Vec<String>,
@@ -27,7 +28,7 @@ pub struct TxtSettings {
     pub encrypt: bool,
 }
 
-impl TxtSettings {
+impl OwnershipSettings {
     /// The registry that they describe.
     ///
     /// # Errors
@@ -35,11 +36,15 @@ impl TxtSettings {
     /// `KEY: what is wrong; help: what would be right`.
     pub fn registry(&self, manager: ManagerId) -> Result<TxtRegistry, String> {
         let mut registry = TxtRegistry::new(manager);
-        let named = !self.prefix.is_empty() || !self.suffix.is_empty() || !self.wildcard_replacement.is_empty();
-        if named || self.write {
-            let naming = Naming::new(&self.prefix, &self.suffix, Some(&self.wildcard_replacement))
+        let prefixes = self.prefix.iter().map(String::as_str).chain(self.prefix.is_empty().then_some(""));
+        for (index, prefix) in prefixes.enumerate() {
+            let naming = Naming::new(prefix, &self.suffix, Some(&self.wildcard_replacement))
                 .map_err(|error| format!("suffix: {error}; help: set either prefix or suffix"))?;
-            registry = if self.write { registry.writing(naming) } else { registry.reading(naming) };
+            if self.write && index == 0 {
+                registry = registry.writing(naming);
+            } else if Naming::new("", "", None).as_ref() != Ok(&naming) {
+                registry = registry.reading(naming);
+            }
         }
         for owner in &self.former_owners {
             registry = registry.formerly(owner);
@@ -66,6 +71,7 @@ mod tests {
     use mcdns_plan::Group;
 
     use super::*;
+    use crate::ownership::TxtSettings;
 
     fn registry(settings: &TxtSettings) -> Result<TxtRegistry, String> {
         settings.registry("prod".parse().expect("a manager"))

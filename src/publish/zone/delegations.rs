@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing};
+use mcdns_plan::{Change, CurrentZone, Group, HeldWhy, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing};
 
 use super::{
     PublishedZone, WantedSource,
@@ -19,6 +19,7 @@ use crate::{
     Destination, PublishError,
     delegation::{Cuts, Delegation, Planner, addresses, is_cut, name_servers},
     lease::ZoneLease,
+    notices::PRIVATE_DELEGATION,
 };
 
 impl PublishedZone {
@@ -102,6 +103,10 @@ impl PublishedZone {
             // another owner's records do not.
             let is_ours = |name: &&OwnerName| current.names.get(*name).is_some_and(is_entirely_ours);
             desired.withdrawn.extend(cut_changes.iter().map(Change::owner).filter(is_ours).cloned());
+            if let Some(why) = cut_changes.iter().find_map(|change| self.private_handover(change, current)) {
+                desired.withdrawn.remove(cut);
+                desired.held.insert(cut.clone(), why);
+            }
             cut_changes.extend(published);
             unpublished.extend(reasons.into_iter().map(|why| Skipped { owner: cut.clone(), why }));
             let waiting = self.last_plan.skipped.iter().chain(&unpublished).map(|one| &one.owner);
@@ -112,6 +117,17 @@ impl PublishedZone {
             skipped.extend(unpublished.into_iter().filter(|one| is_in_scope(&one.owner)));
         }
         Ok((Plan::new(self.publisher.name(), self.apex.clone(), changes, skipped), desired))
+    }
+
+    /// Returns the reason to hold new NS records that would replace published names in a private zone.
+    fn private_handover(&self, change: &Change, current: &CurrentZone) -> Option<HeldWhy> {
+        self.new_cut(change.after()?, current)?;
+        let cut = change.owner();
+        (self.publisher.limits(&self.apex).is_private? && self.is_in_handover(cut, current)).then(|| HeldWhy::Loss {
+            cause: format!("{PRIVATE_DELEGATION}; create one for {cut} first"),
+            names: current.ours().filter(|name| name.is_at_or_below(cut)).count(),
+            of: current.ours().count(),
+        })
     }
 
     fn delegation(&self, source: &dyn WantedSource, cut: &OwnerName) -> Option<Delegation> {

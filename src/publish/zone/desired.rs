@@ -8,18 +8,19 @@ use std::{
 use mcdns_dns::{OwnerName, RecordType, Rrset, display_rdata};
 use mcdns_model::{NamespacedName, steering::Target};
 use mcdns_plan::{
-    CurrentZone, Desired, Group, Infrastructure, Omission, Plan, SkipReason, Skipped, WantedName, plan_with_omissions,
-    type_family,
+    CurrentZone, Desired, Group, HeldWhy, Infrastructure, Omission, Plan, SkipReason, Skipped, WantedName,
+    plan_with_omissions, type_family,
 };
 
 use super::{
     Neighbour, PublishedZone,
+    other_writers::hold_last_addresses,
     outdated::Restrictions,
     reading::{colocated_zones, is_in_any_zone},
 };
 use crate::{
     Limitation, PublishError, Retry, RoutedName, Translation, Unpublishable, delegation::Delegation,
-    lease::record_name, ownership::parse_labels,
+    lease::record_name, notices::NoticesByName, ownership::parse_labels,
 };
 
 /// The source of a zone's desired records. It is queried again for every plan.
@@ -70,6 +71,13 @@ pub trait WantedSource: Send + Sync + 'static {
         BTreeSet::new()
     }
 
+    /// The names among `owners` whose workloads are answered even without endpoints.
+    #[doc(hidden)]
+    fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        let _ = owners;
+        BTreeSet::new()
+    }
+
     /// The subset of `policies` whose version, as shared among linked sites, is higher than `version`.
     #[doc(hidden)]
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
@@ -108,7 +116,10 @@ fn without_ownership_records(mut name: RoutedName) -> Option<RoutedName> {
 /// The desired records of a zone as translated for a publisher, with the context that the deletion guard needs.
 #[derive(Default)]
 pub(super) struct DesiredRecords {
-    records: BTreeMap<OwnerName, Desired>,
+    pub(super) records: BTreeMap<OwnerName, Desired>,
+    pub(super) notices: NoticesByName,
+    /// Changes that need a release, in addition to those that the guard finds.
+    pub(super) held: BTreeMap<OwnerName, HeldWhy>,
     pub(super) omissions: BTreeMap<OwnerName, Vec<Omission>>,
     /// False if the source does not have the zone.
     pub(super) zone_known: bool,
@@ -177,9 +188,11 @@ impl PublishedZone {
         for policy in wanted.iter_mut().filter(|_| !with_health_checks).filter_map(|name| name.policy.as_mut()) {
             Arc::make_mut(policy).check = None;
         }
-        self.translate(wanted, current, &mut desired).await?;
+        self.translate(source, wanted, current, &mut desired).await?;
         desired.records.extend(routed.into_iter().chain(reduced.into_iter().flatten()));
+        self.check_other_writers(current, &mut desired);
         if with_health_checks {
+            self.notices.replace(names, std::mem::take(&mut desired.notices));
             self.limitations.replace(names, std::mem::take(&mut desired.limitations));
         }
         let DesiredRecords { records, omissions, .. } = &desired;
@@ -190,6 +203,7 @@ impl PublishedZone {
         let publisher = self.publisher.name();
         let plan = plan_with_omissions(publisher, &self.apex, current, records, omissions, names, self.options);
         let plan = self.spare_name_servers(plan, source, current);
+        hold_last_addresses(&plan, current, &mut desired);
         let deleted = plan.changes.iter().filter(|change| change.after().is_none());
         let deleted: BTreeSet<OwnerName> = deleted.map(|change| change.owner().clone()).collect();
         if !deleted.is_empty() && restrictions.as_ref().is_none_or(Restrictions::knows_all_sites) {
@@ -230,6 +244,7 @@ impl PublishedZone {
     /// Translates wanted names into the publisher's form.
     async fn translate(
         &self,
+        source: &dyn WantedSource,
         names: Vec<RoutedName>,
         current: &CurrentZone,
         desired: &mut DesiredRecords,
@@ -242,7 +257,7 @@ impl PublishedZone {
         };
         let colocated = colocated_zones(&*self.publisher, &self.apex, &self.child_zones).await?;
         let ours = names.into_iter().filter(|name| !is_in_any_zone(&colocated, &name.wanted.owner));
-        let lease = record_name(&self.manager, &self.apex);
+        let (lease, limits) = (record_name(&self.manager, &self.apex), self.publisher.limits(&self.apex));
         for RoutedName { wanted, routed, policy } in ours.filter_map(without_ownership_records) {
             let owner = wanted.owner.clone();
             if lease.as_ref() == Some(&owner) {
@@ -255,7 +270,9 @@ impl PublishedZone {
                     let name = RoutedName { wanted, routed, policy };
                     let fit = |part: &RoutedName| part.fit(self.publisher.capabilities());
                     let (fitted, omissions) = name.largest_part(current.names.get(&owner), fit);
-                    let fitted = fitted.unwrap_or_else(|| name.filtered(|_| false));
+                    let mut fitted = fitted.unwrap_or_else(|| name.filtered(|_| false));
+                    let notices = limits.apply(&mut fitted);
+                    desired.notices.extend((!notices.is_empty()).then(|| (owner.clone(), notices)));
                     if !fitted.is_empty() || fitted.wanted.unsettled.is_some() || !omissions.is_empty() {
                         fitting.push(fitted);
                     }
@@ -265,6 +282,11 @@ impl PublishedZone {
             }
         }
         self.publisher.prepare_routed(&self.apex, &fitting).await?;
+        // The load balancer of a workload without endpoints counts as unhealthy, and would get no request to wake it.
+        let has_host_name =
+            |name: &&RoutedName| name.wanted.targets.iter().any(|one| matches!(one.target, Target::HostName(_)));
+        let aliases: BTreeSet<_> = fitting.iter().filter(has_host_name).map(|name| name.wanted.owner.clone()).collect();
+        let may_be_idle = if aliases.is_empty() { aliases } else { source.allowing_no_endpoints(aliases) };
         for name in fitting {
             let translate = |part: &RoutedName| self.publisher.translate_routed(part);
             let existing = current.names.get(&name.wanted.owner);
@@ -278,7 +300,11 @@ impl PublishedZone {
                 desired.limitations.extend((!limitations.is_empty()).then(|| (name.wanted.owner.clone(), limitations)));
             }
             let WantedName { owner, reason, unsettled, .. } = name.wanted;
-            let Translation { group, ignored } = translation.unwrap_or_else(|| Group::new(owner.clone(), []).into());
+            let Translation { mut group, ignored } =
+                translation.unwrap_or_else(|| Group::new(owner.clone(), []).into());
+            if may_be_idle.contains(&owner) {
+                group.ignore_target_health(&self.apex);
+            }
             omissions.extend(ignored.into_iter().map(|why| Omission { types: Vec::new(), why }));
             omit(&owner, omissions);
             let records = match unsettled {

@@ -18,6 +18,9 @@ pub(super) struct Queue {
     /// The names that can be sent, indexed by urgency and ordered by position.
     ready: [BTreeMap<u64, OwnerName>; 4],
     ready_cost: [u64; 4],
+    total_cost: u64,
+    /// The number of changes that are not routine, in any state.
+    urgent: usize,
     postponed: BTreeSet<(Instant, OwnerName)>,
     /// The blocked names, keyed by the name that they wait for.
     blocked: BTreeMap<OwnerName, BTreeSet<OwnerName>>,
@@ -96,11 +99,15 @@ impl Queue {
             ChangeState::Blocked(blocker) => _ = self.blocked.entry(blocker.clone()).or_default().insert(owner.clone()),
             ChangeState::Picked | ChangeState::Stale => {}
         }
+        self.total_cost += entry.cost;
+        self.urgent += usize::from(entry.urgency != Urgency::Routine);
         self.entries.insert(owner, entry);
     }
 
     pub(super) fn remove(&mut self, owner: &OwnerName) -> Option<QueuedChange> {
         let entry = self.entries.remove(owner)?;
+        self.total_cost -= entry.cost;
+        self.urgent -= usize::from(entry.urgency != Urgency::Routine);
         match &entry.state {
             ChangeState::Ready | ChangeState::Interim => {
                 self.ready[entry.urgency as usize].remove(&entry.position);
@@ -166,6 +173,18 @@ impl Queue {
     }
 
     pub(super) fn cost(&self) -> u64 {
-        self.entries.values().map(|entry| entry.cost).sum()
+        self.total_cost
+    }
+
+    pub(super) fn has_urgent(&self) -> bool {
+        self.urgent > 0
+    }
+
+    pub(super) fn has_ready_urgent(&self) -> bool {
+        self.ready[..Urgency::Routine as usize].iter().any(|names| !names.is_empty())
+    }
+
+    pub(super) fn changes(&self) -> impl Iterator<Item = &Change> {
+        self.entries.values().map(|entry| &*entry.change)
     }
 }

@@ -86,6 +86,15 @@ impl PublishedZone {
         Ok(read)
     }
 
+    /// Whether a listing shows other records than the cache.
+    pub(crate) fn differs_from(&self, listing: &CurrentZone) -> bool {
+        self.current.as_ref().is_some_and(|cached| {
+            let [cached, listed] = [cached, listing]
+                .map(|zone| zone.names.iter().flat_map(|(name, one)| one.all_sets().map(move |set| (name, set))));
+            !cached.eq(listed)
+        })
+    }
+
     /// Reconciles the whole zone, with the result of the last [`PublishedZone::begin_reading`].
     pub async fn compare(
         &mut self,
@@ -110,7 +119,7 @@ impl PublishedZone {
         }
         match listing {
             Ok(listing) => {
-                self.current = Some(with_recent_changes(listing, self.current.as_ref(), &self.changed_during_read));
+                self.replace_cache(with_recent_changes(listing, self.current.as_ref(), &self.changed_during_read));
             }
             Err(error) => return failed_step(error, Scope::Zone),
         }
@@ -141,20 +150,16 @@ impl PublishedZone {
             return self.reload_zone().await.map(|()| true);
         }
         let colocated = colocated_zones(&*self.publisher, &self.apex, &self.child_zones).await?;
-        for owner in invalidated {
-            if is_in_any_zone(&colocated, &owner) {
-                self.invalidated.remove(&owner);
-                continue;
-            }
-            let (ReadName::Standing(existing), Some(current)) =
-                (self.publisher.read_name(&self.apex, &owner).await?, &mut self.current)
-            else {
+        let (of_children, own): (BTreeSet<_>, _) =
+            invalidated.into_iter().partition(|owner| is_in_any_zone(&colocated, owner));
+        for owner in &of_children {
+            self.invalidated.remove(owner);
+        }
+        for owner in own {
+            let ReadName::Standing(existing) = self.publisher.read_name(&self.apex, &owner).await? else {
                 return self.reload_zone().await.map(|()| true);
             };
-            match existing {
-                Some(existing) => current.names.insert(owner.clone(), *existing),
-                None => current.names.remove(&owner),
-            };
+            self.update_cache(&owner, existing.map(|existing| *existing));
             self.invalidated.remove(&owner);
         }
         Ok(false)
@@ -162,7 +167,9 @@ impl PublishedZone {
 
     async fn reload_zone(&mut self) -> Result<(), PublishError> {
         self.current = None;
-        self.current = Some(self.read_zone().await?);
+        let listing = self.read_zone().await?;
+        self.replace_cache(listing);
+        self.is_listing_fresh = true;
         self.invalidated.clear();
         Ok(())
     }

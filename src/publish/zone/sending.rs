@@ -21,7 +21,7 @@ use super::{
     queue::{ChangeState, Queue},
     references::{References, Referrers},
 };
-use crate::{Applied, PublishError, apply_changes, budget::Grant};
+use crate::{Applied, PublishError, budget::Grant};
 
 /// How often a zone that waits for tokens asks the rate limiter again.
 const TOKEN_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -58,6 +58,9 @@ impl PublishedZone {
             }
         }
         for (change, urgency) in plan.changes.iter().zip(urgencies(&self.apex, &plan.changes)) {
+            // A retry will probably be refused again, and must not delay a new failover.
+            let is_retry = self.quarantine.get(change.owner()).is_some_and(|one| has_same_result(&one.change, change));
+            let urgency = if is_retry { Urgency::Routine } else { urgency };
             self.queue.push(change.clone(), urgency, self.publisher.cost(&self.apex, change).into());
         }
         // Names that are up to date by now, are held, or are not ours to change need no retry.
@@ -104,7 +107,7 @@ impl PublishedZone {
         self.queue.resume(Instant::now());
         self.next_claim = None;
         let (mut step, mut done) = (Step::default(), Vec::new());
-        while self.queue.has_ready() && self.current.is_some() && step.error.is_none() {
+        while !self.is_dry_run && self.queue.has_ready() && self.current.is_some() && step.error.is_none() {
             let claim =
                 publisher.budget().map(|budget| budget.claim(publisher.name(), &self.apex, self.queue.demands()));
             if matches!(claim, Some(None)) {
@@ -115,13 +118,21 @@ impl PublishedZone {
             let batch = self.pick_batch(grant.as_ref());
             if let Some(replanned) = self.replan_outdated(source, &batch, now).await {
                 step.add(replanned);
+            } else if !self.is_listing_fresh && batch.iter().any(|change| self.adds_cut(change)) {
+                // No prerequisite can tell whether another writer has added a record below the cut.
+                step.add(self.plan(source, Scope::Zone, now).await);
+                for change in batch.iter().filter(|_| step.error.is_some()) {
+                    self.queue.set_state(change.owner(), ChangeState::Stale);
+                    step.again.insert(change.owner().clone());
+                }
             } else if !batch.is_empty() {
                 let batch = self.with_unchecked(source, batch).await;
-                step.add(self.apply_batch(batch, grant, now, &mut done).await);
+                step.add(self.apply_batch(source, batch, grant, now, &mut done).await);
                 break;
             }
         }
         self.queue.generation += 1;
+        self.is_listing_fresh = false;
         if step.error == Some(PublishError::NotLeader) {
             step.again.extend(self.queue.names().cloned());
             self.forget();
@@ -132,12 +143,18 @@ impl PublishedZone {
         (step, done)
     }
 
+    fn adds_cut(&self, change: &Change) -> bool {
+        change.after().zip(self.current.as_ref()).is_some_and(|(after, current)| self.new_cut(after, current).is_some())
+    }
+
     /// Picks the most urgent changes that are not blocked. A blocked change may contribute an interim change.
     fn pick_batch(&mut self, grant: Option<&Grant<'_>>) -> Vec<Arc<Change>> {
         let Some(current) = &self.current else { return Vec::new() };
         let mut order = grant.map_or(Urgency::ALL.to_vec(), |grant| vec![grant.urgency]);
         let max_changes = self.publisher.capabilities().max_groups.max(1);
-        if grant.is_none() && self.queue.names().len() > max_changes {
+        if grant.is_none() && self.has_failing_routine && self.queue.has_ready_urgent() {
+            order.retain(|urgency| *urgency != Urgency::Routine);
+        } else if grant.is_none() && self.queue.names().len() > max_changes {
             self.partial_batches += 1;
             order.rotate_left(if self.partial_batches.is_multiple_of(FAIRNESS_INTERVAL) {
                 1 + self.partial_batches / FAIRNESS_INTERVAL % 3
@@ -230,6 +247,7 @@ impl PublishedZone {
     /// Applies a batch, and updates the cache, the queue and the quarantine. Adds the completed names to `done`.
     async fn apply_batch(
         &mut self,
+        source: &dyn WantedSource,
         batch: Vec<Arc<Change>>,
         grant: Option<Grant<'_>>,
         now: Timestamp,
@@ -242,8 +260,10 @@ impl PublishedZone {
             changed.extend(changes.keys().cloned());
         }
         let (started, copies) = (Instant::now(), batch.iter().map(|change| Change::clone(change)).collect());
-        let mut applied = apply_changes(&*self.publisher, &self.apex, &self.manager, &self.leadership, copies).await;
-        let deferred = grant.and_then(|grant| handle_throttling(grant, &mut applied));
+        let (mut applied, is_preempted) = self.apply_preemptible(source, copies).await;
+        let deferred = grant
+            .and_then(|grant| handle_throttling(grant, &mut applied))
+            .or(is_preempted.then_some(ChangeState::Ready));
         if !applied.done.is_empty() {
             self.time_per_change = started.elapsed() / u32::try_from(batch.len()).unwrap_or(u32::MAX);
         }
@@ -263,7 +283,7 @@ impl PublishedZone {
             self.doubt(owner.clone());
         }
         self.attempts.retain(|owner, _| !changes.contains_key(owner) || applied.unknown.contains_key(owner));
-        if applied.error.is_none() {
+        if applied.error.is_none() && !is_preempted {
             self.refuse_ignored_changes(&changes, &mut applied);
         }
         let (mut again, held) = (BTreeSet::new(), HashSet::new());
@@ -308,11 +328,25 @@ impl PublishedZone {
 
     /// When to call [`PublishedZone::send`]; `None` if nothing can be sent until the next plan.
     pub(crate) fn next_batch(&self) -> Option<Instant> {
-        self.current.as_ref()?;
+        self.current.as_ref().filter(|_| !self.is_dry_run)?;
         if self.queue.has_ready() {
             return Some(self.next_claim.unwrap_or_else(Instant::now));
         }
         self.queue.postponed().next().map(|(until, _)| *until)
+    }
+
+    /// Whether an urgent change can be sent now or, `with_failed`, after it has been planned again.
+    pub(crate) fn has_urgent(&self, with_failed: bool) -> bool {
+        if with_failed { self.queue.has_urgent() } else { self.queue.has_ready_urgent() }
+    }
+
+    /// The numbers of names that a dry run would create, replace, delete and hold.
+    pub(crate) fn unsent(&self) -> [usize; 4] {
+        if !self.is_dry_run {
+            return [0; 4];
+        }
+        let count = |verb| self.queue.changes().filter(|change| change.verb() == verb).count();
+        [count("create"), count("replace"), count("delete"), self.last_plan.held_names().count()]
     }
 
     pub(crate) fn is_queued(&self, owner: &OwnerName) -> bool {
@@ -348,7 +382,7 @@ impl PublishedZone {
 
     /// Estimates how long the queue will take, from the rate limit or else from the speed of the last batch.
     pub(crate) fn backlog(&self) -> Duration {
-        let cost = self.queue.cost();
+        let cost = if self.is_dry_run { 0 } else { self.queue.cost() };
         let Some(budget) = self.publisher.budget() else {
             return self.time_per_change.saturating_mul(u32::try_from(cost).unwrap_or(u32::MAX));
         };

@@ -40,6 +40,7 @@ impl Setup {
         let system = Arc::new(System {
             memory: Memory::new("memory", manager.clone(), store.clone()),
             reading_takes: Mutex::default(),
+            writing_takes: Mutex::default(),
             drift: broadcast::Sender::new(64),
         });
         let (options, guard) = (PlanOptions::default(), GuardOptions::default());
@@ -561,4 +562,61 @@ async fn an_incomplete_source_changes_names_but_deletes_none() {
     setup.handle.compare();
     setup.until("deleted", |report| report.changes == 4).await;
     assert!(!setup.addresses().contains_key("b.example.com"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failover_overtakes_the_search_for_refused_names() {
+    let setup = Setup::new(&["www 60 A 192.0.2.1"]);
+    setup.until("in sync", |report| report.in_sync).await;
+    *setup.system.writing_takes.lock().expect("whole") = Duration::from_millis(100);
+    let labels: Vec<_> = (0..100).map(|index| format!("n{index}")).collect();
+    let refused: Vec<_> = labels.iter().map(|label| format!("{label} 60 A 192.0.2.9")).collect();
+    for label in &labels {
+        setup.store.poison(&name(&format!("{label}.example.com")), Some("REFUSED"));
+    }
+    setup.want(&[&lines(&refused)[..], &["www 60 A 192.0.2.1"]].concat(), &lines(&labels));
+    for host in 2..5 {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        let calls = setup.store.calls();
+        setup.want(&[&lines(&refused)[..], &[&format!("www 60 A 192.0.2.{host}")]].concat(), &["www"]);
+        setup.until("failed over", |report| report.changes == host).await;
+        assert!(setup.store.calls() - calls <= 5, "{} calls", setup.store.calls() - calls);
+    }
+    let report = setup.until("all found", |report| report.quarantined.len() == 100).await;
+    assert_eq!(report.last_error, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_failover_shortens_the_backoff() {
+    for (addresses, seconds) in [("192.0.2.2", 1 + 2 + 5 * 3), ("192.0.2.1 / 192.0.2.2", 127)] {
+        let setup = Setup::new(&["www 60 A 192.0.2.1"]);
+        setup.until("in sync", |report| report.in_sync).await;
+        let throttled = Fault::Fails(PublishError::Throttled { after: None, words: String::new() });
+        (0..7).for_each(|call| setup.store.fail(call, throttled.clone()));
+        let began = tokio::time::Instant::now();
+        setup.want(&[&format!("www 60 A {addresses}")], &["www"]);
+        setup.until("published", |report| report.changes == 2).await;
+        assert_eq!(began.elapsed().as_secs(), seconds);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_deletions_of_a_dynamic_update_are_not_held() {
+    let setup = Setup::new(&lines(&ten(0)));
+    setup.until("in sync", |report| report.in_sync).await;
+    setup.world.wish(&lines(&ten(5)));
+    let cause = mcdns_core::records::Causes::dynamic_update(&apex());
+    setup.handle.changed(&names_for(&["n0", "n1", "n2", "n3", "n4"], &cause.into()));
+    assert_eq!(setup.until("deleted", |report| report.changes == 15).await.published, 5);
+}
+
+#[tokio::test(start_paused = true)]
+async fn drift_that_a_preview_has_read_is_repaired_at_once() {
+    let setup = Setup::new(&["www 60 A 192.0.2.1"]);
+    setup.until("in sync", |report| report.in_sync).await;
+    setup.store.take(&apex(), &name("www.example.com"));
+    let began = tokio::time::Instant::now();
+    setup.handle.preview().await.expect("a plan");
+    setup.until("repaired", |report| report.changes == 2).await;
+    assert_eq!(began.elapsed(), Duration::ZERO);
 }

@@ -66,6 +66,7 @@ impl WantedSource for World {
 pub(crate) struct System {
     pub(crate) memory: Memory,
     pub(crate) reading_takes: Mutex<Duration>,
+    pub(crate) writing_takes: Mutex<Duration>,
     pub(crate) drift: broadcast::Sender<OwnerName>,
 }
 
@@ -105,7 +106,14 @@ impl Publisher for System {
     }
 
     fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
-        self.memory.apply(batch)
+        let takes = *self.writing_takes.lock().expect("whole");
+        Box::pin(async move {
+            let result = self.memory.apply(batch).await;
+            if !takes.is_zero() {
+                tokio::time::sleep(takes).await;
+            }
+            result
+        })
     }
 
     fn changes<'a>(&'a self, _: &'a OwnerName) -> Option<BoxStream<'a, Result<Drift, PublishError>>> {

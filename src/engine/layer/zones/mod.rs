@@ -190,6 +190,14 @@ impl Zones {
         (zone.advertised.contains(name) && !serves_others).then_some(Infrastructure::Server)
     }
 
+    /// Whether the records at a name are those of a name server or a delegation, and come from no master file.
+    pub(crate) fn is_generated(&self, apex: &OwnerName, name: &OwnerName) -> bool {
+        self.by_apex(apex).is_some_and(|zone| {
+            zone.generated.contains_key(name)
+                && zone.static_zone.as_ref().is_none_or(|static_zone| !static_zone.names.contains_key(name))
+        })
+    }
+
     /// Names in zones of Domains that static records or name servers hold, so that no record can have them.
     pub(super) fn reserved_names(&self) -> impl Iterator<Item = &OwnerName> {
         let zones = self.list.iter().filter(|zone| !zone.domains.is_empty());

@@ -251,7 +251,12 @@ fn a_view_lists_its_own_name_servers_or_else_all() {
         });
         let zones = vec![ZoneOptions { name_servers: servers.into(), ..ZoneOptions::new(owner("example.com")) }];
         files.engine.replace_options(Options { zones, ..Options::default() }, Some(files.now));
-        assert_eq!(at(&files, "b.example.com"), expected);
+        let served = VIEWS.map(|view| {
+            let snapshot = files.engine.in_view(Some(view)).expect("a view").snapshot();
+            snapshot.authoritative(&owner("example.com")).expect("a zone").rrsets_at(&owner("b.example.com")).is_empty()
+        });
+        assert_eq!(served, expected.map(str::is_empty));
+        assert_eq!(at(&files, "b.example.com"), [expected[0], &expected[1].replace("10.0.0.2", "")], "for publishers");
         assert_eq!(
             at(&files, "example.com").map(|apex| apex.contains("b.example")),
             expected.map(|one| !one.is_empty())

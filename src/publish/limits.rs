@@ -1,0 +1,64 @@
+//! The rules of a provider's zone that are known before a write. This module is no interface.
+
+use std::net::IpAddr;
+
+use mcdns_dns::{Rrset, Ttl, rdata_address};
+use mcdns_engine::ServedView;
+use mcdns_model::{check::Diagnostic, view::is_private};
+
+use crate::{
+    Destination, NamesToPublish, RoutedName,
+    delegation::{Cuts, written_zones},
+    notices::{self, Notice, NoticesByName},
+};
+
+/// The rules of one zone, in addition to the publisher's [`Capabilities`](crate::Capabilities).
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ZoneLimits {
+    /// The lowest TTL that the provider accepts.
+    pub min_ttl: Ttl,
+    /// Whether only private networks can query the zone; `None` if that is unknown.
+    pub is_private: Option<bool>,
+}
+
+impl ZoneLimits {
+    /// Adapts a name to the limits, and returns its conflicts with them.
+    pub(crate) fn apply(self, name: &mut RoutedName) -> Vec<Notice> {
+        let (mut is_raised, mut private) = (false, None);
+        for rrset in name.wanted.rrsets.iter_mut().chain(name.routed.iter_mut().map(|set| &mut set.rrset)) {
+            is_raised |= rrset.ttl < self.min_ttl;
+            rrset.ttl = rrset.ttl.max(self.min_ttl);
+            private = private.or_else(|| private_address(rrset));
+        }
+        name.wanted.ttl = name.wanted.ttl.max(self.min_ttl);
+        let private = private.filter(|_| self.is_private == Some(false)).map(Notice::PrivateAddress);
+        is_raised.then_some(Notice::TtlRaised(self.min_ttl)).into_iter().chain(private).collect()
+    }
+}
+
+/// Finds the conflicts between a view and the limits of a destination, without contacting the provider.
+pub fn conflicts(destination: &Destination, view: &ServedView<'_>) -> Vec<Diagnostic> {
+    let (publisher, mut findings) = (&destination.publisher, Vec::new());
+    for apex in &written_zones(destination) {
+        let (limits, cuts, mut found) = (publisher.limits(apex), Cuts::of(destination, apex), NoticesByName::new());
+        let names = NamesToPublish(view, destination.empty_levels).routed(apex, None).filter(|_| !cuts.is_exclusive);
+        for name in names.into_iter().flatten() {
+            let notices = match name.fit(publisher.capabilities()) {
+                Ok(mut fitted) => limits.apply(&mut fitted),
+                Err(why) => vec![Notice::Unsupported(why.0)],
+            };
+            found.insert(name.wanted.owner, notices);
+        }
+        if limits.is_private == Some(true) {
+            found.extend(cuts.zones.into_iter().map(|cut| (cut, vec![Notice::PrivateDelegation])));
+        }
+        findings.extend(notices::findings(&found, publisher.name(), apex));
+    }
+    findings
+}
+
+/// Loopback addresses do not count, because no load balancer has one by accident.
+fn private_address(rrset: &Rrset) -> Option<IpAddr> {
+    let mut addresses = rrset.data().iter().filter_map(|data| rdata_address(rrset.record_type, data));
+    addresses.find(|address| is_private(*address) && !address.is_loopback())
+}

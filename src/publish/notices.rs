@@ -1,0 +1,141 @@
+//! What an operator should know about names that are published. Unlike a skipped name, a notice does not put the zone
+//! out of sync. This module is no interface.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use mcdns_dns::{OwnerName, RecordType, Ttl};
+use mcdns_model::check::{Diagnostic, FindingCode, Reason, Severity};
+
+/// The most findings of one kind for one zone.
+const MAX_LISTED: usize = 5;
+
+/// Why a new delegation in a private hosted zone may not resolve.
+pub(crate) const PRIVATE_DELEGATION: &str =
+    "a VPC follows the NS records of a private hosted zone only with a Route 53 Resolver delegation rule";
+
+/// One notice about a name.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Notice {
+    /// Another writer has the addresses of this type.
+    ForeignAddresses(RecordType),
+    /// The name takes the place of another writer's wildcard, which is its sibling.
+    OverridesWildcard,
+    /// The name makes this ancestor exist, where another writer's wildcard answered before.
+    HidesWildcard(OwnerName),
+    /// A public zone gets this private address.
+    PrivateAddress(IpAddr),
+    /// The name is delegated from a private zone.
+    PrivateDelegation,
+    /// The TTL is raised to this minimum.
+    TtlRaised(Ttl),
+    /// The provider cannot hold the records. A plan reports this as a skipped name instead.
+    Unsupported(String),
+}
+
+/// The notices of each name.
+pub(crate) type NoticesByName = BTreeMap<OwnerName, Vec<Notice>>;
+
+/// The notices of one zone, as of the last plan for each name. Clones share them.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Notices(Arc<Mutex<NoticesByName>>);
+
+impl Notices {
+    /// Replaces the notices of these names, or of all.
+    pub(crate) fn replace(&self, names: Option<&BTreeSet<OwnerName>>, new: NoticesByName) {
+        let mut by_name = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        match names {
+            Some(names) => names.iter().for_each(|name| drop(by_name.remove(name))),
+            None => by_name.clear(),
+        }
+        by_name.extend(new);
+    }
+
+    pub(crate) fn findings(&self, publisher: &str, apex: &OwnerName, is_dry_run: bool) -> Vec<Diagnostic> {
+        let mut findings = findings(&self.0.lock().unwrap_or_else(PoisonError::into_inner), publisher, apex);
+        if is_dry_run {
+            let message =
+                format!("{apex} at {publisher}: this is a dry run, so no change, failover or drain is written");
+            findings.push(
+                Diagnostic::new(Reason::DryRun, message)
+                    .with_severity(Severity::Info)
+                    .help("set policy: sync to write"),
+            );
+        }
+        findings
+    }
+}
+
+/// Returns the first few findings of each kind. The last of them counts the others.
+pub(crate) fn findings(notices: &NoticesByName, publisher: &str, apex: &OwnerName) -> Vec<Diagnostic> {
+    let (mut kinds, mut hidden) = (Vec::<Vec<(&OwnerName, &Notice)>>::new(), BTreeSet::new());
+    for (name, notice) in notices.iter().flat_map(|(name, all)| all.iter().map(move |notice| (name, notice))) {
+        if matches!(notice, Notice::HidesWildcard(ancestor) if !hidden.insert(ancestor)) {
+            continue;
+        }
+        match kinds.iter_mut().find(|kind| std::mem::discriminant(kind[0].1) == std::mem::discriminant(notice)) {
+            Some(kind) => kind.push((name, notice)),
+            None => kinds.push(vec![(name, notice)]),
+        }
+    }
+    let mut findings = Vec::new();
+    for kind in kinds {
+        for (index, (name, notice)) in kind.iter().take(MAX_LISTED).enumerate() {
+            let more = match kind.len() - index - 1 {
+                more @ 1.. if index + 1 == MAX_LISTED => format!(" (and {more} more names)"),
+                _ => String::new(),
+            };
+            let (reason, severity, message, help) = notice.describe(name);
+            let finding = Diagnostic::new(reason, format!("{apex} at {publisher}: {message}{more}"));
+            findings.push(finding.with_severity(severity).help(help));
+        }
+    }
+    findings
+}
+
+impl Notice {
+    fn describe(&self, name: &OwnerName) -> (Reason, Severity, String, &'static str) {
+        let hidden = |top: &OwnerName| {
+            let parent = top.parent().unwrap_or_else(OwnerName::root);
+            format!("{name} keeps another writer's *.{parent} from answering at or below {top}")
+        };
+        let wildcard_help = "if clients use other names there, add records for them at the provider";
+        match self {
+            Self::ForeignAddresses(kind) => (
+                Reason::ForeignAddresses,
+                Severity::Warning,
+                format!("another writer has the {kind} records of {name}, so they do not fail over"),
+                "delete them at the provider",
+            ),
+            Self::OverridesWildcard => (Reason::WildcardHidden, Severity::Info, hidden(name), wildcard_help),
+            Self::HidesWildcard(top) => (Reason::WildcardHidden, Severity::Warning, hidden(top), wildcard_help),
+            Self::PrivateAddress(address) => (
+                Reason::PrivateAddress,
+                Severity::Warning,
+                format!("the zone is public, but {name} leads to the private address {address}"),
+                "make the load balancer internet-facing, or give the publisher a view with `addresses: [public]`",
+            ),
+            Self::PrivateDelegation => (
+                Reason::DelegationBlocked,
+                Severity::Info,
+                format!("{name} is in `delegate`, but {PRIVATE_DELEGATION}"),
+                "create that rule, or list the zone in `zones` instead",
+            ),
+            Self::TtlRaised(ttl) => (
+                Reason::TtlRaised,
+                Severity::Info,
+                format!("the TTL of {name} is raised to the publisher's minTtl of {ttl} s"),
+                "clients of this provider may take that long to follow a failover",
+            ),
+            Self::Unsupported(why) => (
+                FindingCode::NotPublished.into(),
+                Severity::Warning,
+                format!("{name} cannot be published in full: {why}"),
+                "`mcdns plan` shows what is published",
+            ),
+        }
+    }
+}

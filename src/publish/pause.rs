@@ -1,0 +1,44 @@
+//! The pause of a zone's task after an error.
+
+use std::time::Duration;
+
+use mcdns_backoff::Backoff;
+use tokio::time::Instant;
+
+use crate::{PublishError, Retry, Timing};
+
+/// Conflicts in a row that are retried at once.
+const IMMEDIATE_RETRIES: u32 = 3;
+
+/// The longest pause after a temporary error while a failover may be waiting.
+const MAX_URGENT_PAUSE: Duration = Duration::from_secs(3);
+
+/// When the task may call the provider again.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Pause {
+    pub(crate) until: Instant,
+    /// The earlier end that applies while a failover may be waiting.
+    pub(crate) urgent_until: Instant,
+}
+
+impl Pause {
+    /// A pause that holds up no failover.
+    pub(crate) fn routine(length: Duration) -> Self {
+        let now = Instant::now();
+        Self { until: now + length, urgent_until: now }
+    }
+
+    /// The pause after an error that follows `failures` others.
+    pub(crate) fn after(error: &PublishError, failures: u32, timing: Timing) -> Self {
+        let backoff = |first| Backoff { first, max: timing.last_wait }.delay(failures).min(timing.last_wait);
+        let (length, urgent) = match error.retry() {
+            Retry::Now if failures < IMMEDIATE_RETRIES => (Duration::ZERO, Duration::ZERO),
+            Retry::WhenLeading => (Duration::ZERO, Duration::ZERO),
+            Retry::Now | Retry::Differently => (backoff(timing.first_wait), MAX_URGENT_PAUSE),
+            Retry::After(asked) => (backoff(timing.first_wait).max(asked), MAX_URGENT_PAUSE.max(asked)),
+            Retry::Slowly => (backoff(timing.slow_wait), timing.slow_wait),
+        };
+        let now = Instant::now();
+        Self { until: now + length, urgent_until: now + length.min(urgent) }
+    }
+}
