@@ -35,7 +35,13 @@ impl Rfc2136 {
         let mut report = ApplyReport::default();
         let edits = self.edits(batch, &mut report);
         let mut stack: Vec<_> = messages(&edits).into_iter().rev().map(|edits| (Task::Send, edits)).collect();
+        let mut has_sent = false;
         while let Some((task, edits)) = stack.pop() {
+            if matches!(task, Task::Send) && has_sent && !batch.leadership.holds() {
+                note(&mut report, edits, |_| Outcome::Left(PublishError::NotLeader));
+                continue;
+            }
+            has_sent = true;
             let result = match task {
                 Task::Send => self.attempt(batch, edits).await,
                 Task::Confirm => self.confirm(batch, edits).await,
@@ -89,9 +95,12 @@ impl Rfc2136 {
             return Ok(Some(Outcome::Unknown(format!("{words}; {why}"))));
         }
         // If an empty update fails too, no name is to blame.
-        self.client.holds(&batch.apex, &Update::default()).await?;
-        let words = format!("{words}; see the server's log, its update policy, and its limits and checks of records");
-        let may_pass = response.code() == ResponseCode::ServFail;
+        if edits.len() == 1 {
+            self.client.holds(&batch.apex, &Update::default()).await?;
+        }
+        let words = format!("{words}; see the server's log, its update policy, and limits such as max-records");
+        // BIND answers SERVFAIL when a zone is full, but also for brief failures, after which a failover is retried soon.
+        let may_pass = response.code() == ResponseCode::ServFail && !edits.iter().all(Edit::only_adds);
         Ok(Some(if may_pass { Outcome::Unknown(words) } else { Outcome::Refused(words) }))
     }
 
@@ -130,7 +139,7 @@ impl Rfc2136 {
 
     /// Sends one update, which fails as a whole if another site holds the lease.
     async fn send_fenced(&self, batch: &Batch, edits: &[Edit], form: Form) -> Result<Response, PublishError> {
-        if !batch.leadership.holds() {
+        if !batch.leadership.may_repair() {
             return Err(PublishError::NotLeader);
         }
         let write = Write::begin(&*batch.leadership).await?;

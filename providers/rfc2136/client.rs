@@ -29,6 +29,9 @@ use crate::{
 
 /// The limit for connecting, and for each message.
 const TIMEOUT: Duration = Duration::from_secs(15);
+/// The limit for [`Client::zones_of`], which a change waits for.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// Ends a transfer that would never end.
 const MAX_TRANSFER: usize = 512 << 20;
 
@@ -71,6 +74,37 @@ impl Client {
             let parent = name.parent().filter(|_| response.is_authoritative());
             name = parent.ok_or_else(|| self.error(apex, "the SOA query", &response))?;
         }
+    }
+
+    /// Returns the zones that answer for these names, as far as the server tells in time. All queries share one connection
+    /// (RFC 7766 section 6.2.1.1). Each is for a label below the name, so that the server follows no CNAME.
+    pub(crate) async fn zones_of<'a>(&self, names: &'a [OwnerName]) -> Vec<(&'a OwnerName, OwnerName)> {
+        let mut zones = Vec::new();
+        let exchange = async {
+            let (mut requests, mut chains) = (Vec::new(), Vec::new());
+            for (id, name) in (0..).zip(names) {
+                let below = name.child(b"_soa").unwrap_or_else(|_| name.clone());
+                let (request, chain) =
+                    self.request(id, OpCode::Query, &below, RecordType::SOA, &Update::default()).ok()?;
+                requests.extend(request);
+                chains.push((name, chain));
+            }
+            let mut stream = self.connect(&requests).await.ok()?;
+            for _ in names {
+                let message = read_message(&mut stream).await.ok()?;
+                let response = Response::parse(&message).ok()?;
+                let (name, chain) = chains.get_mut(usize::from(response.header.metadata.id))?;
+                if response.is_authoritative()
+                    && response.answers.is_empty()
+                    && chain.verify(&message, &response, now()).is_ok()
+                {
+                    zones.extend(response.zone.map(|zone| (*name, zone)));
+                }
+            }
+            Some(())
+        };
+        _ = tokio::time::timeout(PROBE_TIMEOUT, exchange).await;
+        zones
     }
 
     pub(crate) async fn query(&self, name: &OwnerName, kind: RecordType) -> Result<Response, PublishError> {
@@ -156,29 +190,37 @@ impl Client {
         kind: RecordType,
         sections: &Update,
     ) -> Result<Exchange, PublishError> {
-        let signer = tsig::signer(&self.keys, &self.key).map_err(|words| PublishError::Denied { words })?;
         let id = u16::try_from(RandomState::new().hash_one(name) >> 48).unwrap_or_default();
+        let (request, chain) = self.request(id, op_code, name, kind, sections)?;
+        Ok(Exchange { stream: self.in_time(self.connect(&request)).await?, chain, received: 0 })
+    }
+
+    /// Encodes and signs a request.
+    fn request(
+        &self,
+        id: u16,
+        op_code: OpCode,
+        name: &OwnerName,
+        kind: RecordType,
+        sections: &Update,
+    ) -> Result<(Vec<u8>, Chain), PublishError> {
+        let signer = tsig::signer(&self.keys, &self.key).map_err(|words| PublishError::Denied { words })?;
         let refused = |error: ProtoError| PublishError::Refused { group: None, words: error.to_string() };
         let mut request =
             sections.encode(Metadata::new(id, MessageType::Query, op_code), name, kind).map_err(refused)?;
         let chain = Chain::sign(signer, &mut request, now()).map_err(refused)?;
-        let request = tsig::with_length(&request).map_err(refused)?;
-        self.in_time(async {
-            let mut stream = TcpStream::connect(self.server).await?;
-            stream.set_nodelay(true)?;
-            stream.write_all(&request).await?;
-            Ok(Exchange { stream, chain, received: 0 })
-        })
-        .await
+        Ok((tsig::with_length(&request).map_err(refused)?, chain))
+    }
+
+    async fn connect(&self, request: &[u8]) -> io::Result<TcpStream> {
+        let mut stream = TcpStream::connect(self.server).await?;
+        stream.set_nodelay(true)?;
+        stream.write_all(request).await?;
+        Ok(stream)
     }
 
     async fn receive(&self, exchange: &mut Exchange) -> Result<Response, PublishError> {
-        let read = async {
-            let mut message = vec![0; exchange.stream.read_u16().await?.into()];
-            exchange.stream.read_exact(&mut message).await?;
-            Ok(message)
-        };
-        let message = self.in_time(read).await?;
+        let message = self.in_time(read_message(&mut exchange.stream)).await?;
         exchange.received += message.len();
         let response = Response::parse(&message).map_err(|error| self.invalid(error))?;
         // A server cannot sign every rejection (RFC 8945 section 5.3.2). None is taken as a statement about the zone.
@@ -212,6 +254,12 @@ impl fmt::Display for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} (key {})", self.server, self.key)
     }
+}
+
+async fn read_message(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
+    let mut message = vec![0; stream.read_u16().await?.into()];
+    stream.read_exact(&mut message).await?;
+    Ok(message)
 }
 
 /// The mnemonic that server logs and nsupdate show.

@@ -1,6 +1,6 @@
 //! The prerequisites and operations for the change of one name.
 
-use std::{collections::BTreeMap, iter};
+use std::collections::BTreeMap;
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_plan::{Change, Group, Mark, Ownership, RecordSet, Standing, type_family};
@@ -47,10 +47,7 @@ impl Edit {
         if owner == apex && (has(old, RecordType::NS) || has(new, RecordType::NS) || has(new, RecordType::CNAME)) {
             return Err("the NS records of the apex belong to the server, and exclude a CNAME".to_owned());
         }
-        let mut ancestors = iter::successors(owner.parent(), OwnerName::parent).take_while(|_| !new.is_empty());
-        if let Some(name) = ancestors.find(|name| foreign_set(name, RecordType::DNAME).is_some()) {
-            return Err(format!("the DNAME record at {name} would hide the name"));
-        }
+
         let ends_delegation = has(old, RecordType::NS) && !has(new, RecordType::NS);
         if ends_delegation && foreign_set(owner, RecordType::DS).is_some() {
             return Err(
@@ -105,6 +102,11 @@ impl Edit {
     /// The names of all its RRsets, with repetitions.
     pub(crate) fn names(&self) -> impl Iterator<Item = &OwnerName> {
         self.rrsets.keys().map(|(name, _)| name)
+    }
+
+    /// Whether it replaces and deletes nothing.
+    pub(crate) fn only_adds(&self) -> bool {
+        self.rrsets.values().all(|rrset| rrset.old.is_none() || rrset.old == rrset.new)
     }
 
     /// Whether a CNAME takes the place of existing records.

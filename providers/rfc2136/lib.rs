@@ -9,6 +9,7 @@
 //! This crate is internal to mcdns and no interface.
 
 mod apply;
+mod child_zones;
 mod claim;
 mod client;
 mod edit;
@@ -24,9 +25,9 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use futures::future::BoxFuture;
+use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
-use mcdns_plan::{CurrentZone, Group, ManagerId, Ownership, RecordSet, Standing, WantedName};
+use mcdns_plan::{CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, Standing, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, PublishError, Publisher, Unpublishable, ZoneStore,
     lease::LeaseStore,
@@ -89,6 +90,7 @@ struct Seen {
     /// The lease as stored, because a prerequisite must match a damaged one too.
     lease: Option<RecordSet>,
     is_claimed: bool,
+    children: child_zones::ChildZones,
 }
 
 impl Seen {
@@ -119,12 +121,23 @@ impl Publisher for Rfc2136 {
     }
 
     fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
+        if let Some(child) = self.seen().get(&wanted.apex).and_then(|seen| seen.children.above(&wanted.owner))
+            && wanted.infrastructure.is_none()
+        {
+            let why =
+                format!("the server answers from its zone {child}; give that zone a Domain, and add it to `zones`");
+            return Err(Unpublishable(SkipReason::occlusion(&why)));
+        }
         let records = wanted.rrsets.iter().flat_map(mcdns_dns::Rrset::data);
         let size: usize = records.map(|data| wire::COMPRESSED_HEAD + data.len()).sum();
         if size > MAX_GROUP_SIZE {
             return Err(Unpublishable(format!("its records have {size} bytes, but an update holds {MAX_GROUP_SIZE}")));
         }
         Ok(Group::of_rrsets(wanted.owner.clone(), &wanted.rrsets))
+    }
+
+    fn prepare<'a>(&'a self, apex: &'a OwnerName, wanted: &'a [WantedName]) -> BoxFuture<'a, Result<(), PublishError>> {
+        Box::pin(self.find_child_zones(apex, wanted).map(Ok))
     }
 
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {
@@ -153,6 +166,7 @@ impl Publisher for Rfc2136 {
             let zone = self.registry.read(apex, sets);
             let mut seen = self.seen();
             let seen = seen.entry(apex.clone()).or_default();
+            seen.children.note_transfer(&zone);
             seen.foreign.clear();
             zone.names.values().for_each(|standing| seen.note(standing));
             Ok(zone)

@@ -6,7 +6,7 @@ use mcdns_dns::OwnerName;
 use mcdns_plan::ManagerId;
 use mcdns_publish::{
     Overlap,
-    ownership::{TxtRegistry, TxtSettings},
+    ownership::{OwnershipSettings, TxtRegistry},
     read_section,
 };
 use serde::Deserialize;
@@ -17,7 +17,7 @@ use crate::{
     tsig::{self, Keys},
 };
 
-const SERVER: &str = "the IP address and port of the primary, such as 192.0.2.53:53 or \"[2001:db8::53]:53\"";
+const SERVER: &str = "the IP address of the primary, such as 192.0.2.53 or, with a port, \"[2001:db8::53]:5353\"";
 const KEY: &str = "the name of a key in serve.keys";
 
 /// Help texts by key: what to write.
@@ -32,15 +32,19 @@ pub const HELP: [(&str, &str); 3] = [
 struct Section {
     server: Option<String>,
     key: Option<String>,
-    ownership: TxtSettings,
+    ownership: OwnershipSettings,
 }
 
 impl Section {
     fn server(&self) -> Result<SocketAddr, String> {
         let text = self.server.as_ref().ok_or_else(|| format!("server: is missing; help: write {SERVER}"))?;
         let is_usable = |at: &SocketAddr| at.port() != 0 && !at.ip().is_unspecified() && !at.ip().is_multicast();
-        let server = text.parse().ok().filter(is_usable);
-        server.ok_or_else(|| format!("server: `{text}` is not the address and port of a server; help: write {SERVER}"))
+        let server = text
+            .parse()
+            .or_else(|_| text.trim_matches(['[', ']']).parse().map(|address| SocketAddr::new(address, 53)))
+            .ok()
+            .filter(is_usable);
+        server.ok_or_else(|| format!("server: `{text}` is not the IP address of a server; help: write {SERVER}"))
     }
 
     /// Errors do not quote the value, which may be a misplaced secret.

@@ -42,6 +42,8 @@ pub(crate) struct Update {
 pub(crate) struct Response {
     pub(crate) header: Header,
     pub(crate) answers: Vec<Record>,
+    /// The owner of the SOA record in a negative answer.
+    pub(crate) zone: Option<OwnerName>,
     /// The TSIG record and its offset.
     pub(crate) signature: Option<(TSIG, usize)>,
 }
@@ -145,8 +147,10 @@ impl Response {
             Query::read(&mut decoder)?;
         }
         let answers = (0..answers).map(|_| Record::read(&mut decoder)).collect::<Result<_, _>>()?;
+        let mut zone = None;
         for _ in (0..authorities).chain(1..additionals) {
-            Record::read(&mut decoder)?;
+            let record = Record::read(&mut decoder)?;
+            zone = zone.or((record.kind == RecordType::SOA).then_some(record.owner));
         }
         let (offset, mut signature) = (decoder.index(), None);
         if additionals > 0
@@ -154,7 +158,7 @@ impl Response {
         {
             signature = Some((tsig, offset));
         }
-        Ok(Self { header, answers, signature })
+        Ok(Self { header, answers, zone, signature })
     }
 
     pub(crate) fn code(&self) -> ResponseCode {

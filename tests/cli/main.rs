@@ -53,6 +53,7 @@ mod source_demos;
 mod sources;
 mod split_horizon;
 mod steering;
+mod takeover;
 mod traffic;
 mod transfers;
 mod unread;

@@ -9,7 +9,7 @@ use support::primary::{KEY_NAME, Kind, Options, Primary, SECOND_KEY, SECRET_BASE
 use crate::program::{Program, Scratch, replace, run, text, until_equal};
 
 const APEX: &str = "example.com";
-const DOMAIN: &str = "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: Domain, domain: example.com, \
+pub(crate) const DOMAIN: &str = "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: Domain, domain: example.com, \
                       metadata: {name: fed, namespace: kube-federation-system}}";
 
 #[test]
@@ -72,7 +72,7 @@ fn two_views_are_published_only_to_two_views_of_bind() {
         let scratch = Scratch::new();
         let [directory, file] = ["federation", "settings.yaml"].map(|name| scratch.path(name));
         fs::create_dir_all(directory.join("host")).expect("created");
-        replace(&directory.join("host/domain.yaml"), DOMAIN);
+        replace(&directory.join("host/domain.yaml"), &DOMAIN.replace("kind:", "nameServer: 10.0.0.53, kind:"));
         let www = "{apiVersion: externaldns.k8s.io/v1alpha1, kind: DNSEndpoint, metadata: {name: www, namespace: shop}, \
                    spec: {endpoints: [{dnsName: www.example.com, recordType: A, targets: [10.0.0.1, 192.0.2.1]}]}}";
         replace(&directory.join("host/www.yaml"), www);
@@ -99,6 +99,7 @@ fn two_views_are_published_only_to_two_views_of_bind() {
         let program = Program::run_with(&arguments);
         if views {
             until_equal("each view has its address", &["192.0.2.1", "10.0.0.1"].map(String::from), addresses);
+            assert!(!bind.records(APEX).concat().contains("10.0.0.53"), "the name server is private");
             program.stop().expect_code(0);
             let (serial, program) = (bind.serial(APEX), Program::run_with(&arguments));
             until_equal("both are compared", &2, || {

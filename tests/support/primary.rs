@@ -26,7 +26,7 @@ pub const SECRET_BASE64: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
 pub const KEY_SETTINGS: &str = r#"{"name": "publisher", "secret": "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="}"#;
 /// BIND also accepts this key, which has the same secret.
 pub const SECOND_KEY: &str = "second";
-/// BIND refuses updates of this label below each apex.
+/// BIND refuses updates at and below this label under each apex.
 pub const FORBIDDEN: &str = "forbidden";
 
 const HEAD: &str = "$TTL 300\n@ SOA ns hostmaster 1 3600 600 86400 30\n@ NS ns\nns A 127.0.0.1\n";
@@ -60,6 +60,7 @@ pub struct Options {
 pub struct Primary {
     /// Where it listens.
     pub address: SocketAddr,
+    command: Command,
     child: Child,
     folder: TempDir,
 }
@@ -85,7 +86,7 @@ impl Primary {
         };
         let log = File::create(home.join("log")).expect("created");
         let child = command.stdout(log.try_clone().expect("a copy")).stderr(log).spawn().expect("the server starts");
-        let (mut primary, started) = (Self { address, child, folder }, Instant::now());
+        let (mut primary, started) = (Self { address, command, child, folder }, Instant::now());
         // PowerDNS signs as it answers.
         let kind = if options.signed && kind != Kind::PowerDns { "NSEC" } else { "SOA" };
         let queries: Vec<&str> = apexes.iter().flat_map(|apex| [*apex, kind]).collect();
@@ -95,6 +96,18 @@ impl Primary {
             thread::sleep(Duration::from_millis(20));
         }
         primary
+    }
+
+    /// Kills the server.
+    pub fn stop(&mut self) {
+        // It may have ended by itself.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+
+    /// Starts a stopped server with its files, and does not wait for it.
+    pub fn restart(&mut self) {
+        self.child = self.command.spawn().expect("the server starts");
     }
 
     /// The `rfc2136` section of a publisher.
@@ -154,9 +167,7 @@ impl Primary {
 
 impl Drop for Primary {
     fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.stop();
     }
 }
 
@@ -176,7 +187,8 @@ fn bind(home: &Path, address: SocketAddr, apexes: &[&str], options: Options) -> 
     );
     let mut zones = String::new();
     for apex in apexes {
-        let policy = format!("update-policy {{ deny {KEY_NAME} name {FORBIDDEN}.{apex} ANY; grant * zonesub ANY; }};");
+        let policy =
+            format!("update-policy {{ deny {KEY_NAME} subdomain {FORBIDDEN}.{apex} ANY; grant * zonesub ANY; }};");
         let policy = if options.read_only { "" } else { &policy };
         let signing = if options.signed { "dnssec-policy default;" } else { "" };
         let _ = writeln!(zones, "zone \"{apex}\" {{ type primary; file \"{apex}.zone\"; {policy} {signing} }};");

@@ -26,7 +26,7 @@ fn invalid_settings_are_reported_with_their_key() {
         (json!({"key": KEY_NAME}), "hmac-sha256", "server: is missing"),
         (json!({"server": "ns.example:53", "key": KEY_NAME}), "hmac-sha384", "server: `ns.example:53` is not"),
         (json!({"server": "0.0.0.0:53", "key": KEY_NAME}), "hmac-sha512", "server: `0.0.0.0:53` is not"),
-        (json!({"server": "[::1]:53"}), "hmac-sha256", "key: is missing"),
+        (json!({"server": "::1"}), "hmac-sha256", "key: is missing"),
         (json!({"server": "[::1]:53", "key": SECRET_BASE64}), "hmac-sha256", "key: serve.keys has no valid key"),
         (json!({"server": "[::1]:53", "key": KEY_NAME}), "hmac-sha1", "key: hmac-sha1 is not supported"),
     ] {

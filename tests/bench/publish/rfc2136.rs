@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    path::Path,
     thread::sleep,
     time::{Duration, Instant},
 };
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 use support::{
     federation::{APEX, Federation, Shape},
     free_address,
-    primary::{KEY_SETTINGS, Kind, Primary},
+    primary::{FORBIDDEN, KEY_SETTINGS, Kind, Primary},
 };
 
 use crate::{
@@ -37,28 +38,12 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     let endpoints = 2 * records;
     let shape = Shape { clusters: 2, regions: 2, availability_zones: 1, records, clusters_per_record: 2, endpoints };
     let (folder, bind) = (tempfile::tempdir()?, Primary::start(Kind::Bind, &[(APEX, "")]));
-    let [directory, file, log] = ["federation", "settings.yaml", "log"].map(|name| folder.path().join(name));
-    Federation::new(shape)?.write(&directory)?;
-    let settings = json!({
-        "version": 1, "serve": {"keys": [KEY_SETTINGS.parse::<Value>()?]},
-        "publish": {"manager": "bench", "to": [{"name": "bind", "zones": [APEX], "rfc2136": bind.section()}]},
-    });
-    fs::write(&file, settings.to_string())?;
-    let start = |state: &str| {
-        let address = free_address();
-        let mut arguments = run_arguments(&directory, address, &folder.path().join(state));
-        arguments.extend(["--settings".to_owned(), file.display().to_string()]);
-        Server::start(&setup.mcdns, &arguments, address, None, &log)
-    };
+    Federation::new(shape)?.write(&folder.path().join("federation"))?;
+    let start = |state| start(setup, folder.path(), &bind, state);
     let mut asker = Asker::new(bind.address, Duration::from_millis(100))?;
     let mut change = |number| {
         let (targets, began) = ([load_balancer(number)], Instant::now());
-        let object = json!({
-            "apiVersion": "externaldns.k8s.io/v1alpha1", "kind": "DNSEndpoint",
-            "metadata": {"name": "watched", "namespace": "benchmark"},
-            "spec": {"endpoints": [{"dnsName": NAME, "recordType": "A", "targets": targets}]},
-        });
-        fs::write(directory.join("host/watched.json"), object.to_string())?;
+        write(folder.path(), "watched", [NAME.to_owned()], number)?;
         anyhow::Ok(asker.until(NAME, &targets, began, DEADLINE, POLL)?.as_secs_f64() * 1e3)
     };
 
@@ -74,12 +59,13 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     drop(server);
 
     // One change proves that the new process publishes. It is not counted.
-    let (serial, _server) = (bind.serial(APEX), start("empty")?);
+    let (serial, server) = (bind.serial(APEX), start("empty")?);
     sleep(QUIET);
     change(0)?;
     let writes = final_serial(&bind) - serial - 1;
     report.at_most("updates at BIND after a restart without state", "none", 0.0, writes.into(), writes.to_string());
-    Ok(())
+    drop(server);
+    measure_under_stress(setup, report)
 }
 
 fn final_serial(bind: &Primary) -> u32 {
@@ -90,4 +76,104 @@ fn final_serial(bind: &Primary) -> u32 {
             return serial;
         }
     }
+}
+
+/// Times a failover behind refused names and after an outage, and compares two sizes of a first publication.
+fn measure_under_stress(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
+    let mut stage = Stage::start(setup, 0)?;
+    let mut times = Vec::new();
+    for round in 1..=9 {
+        let refusals = stage.bind.log().matches("(REFUSED)").count();
+        stage.write("refused", (0..250).map(|index| format!("r{round}-{index}.{FORBIDDEN}.{APEX}")), 0)?;
+        let began = Instant::now();
+        while stage.bind.log().matches("(REFUSED)").count() == refusals {
+            anyhow::ensure!(began.elapsed() < DEADLINE, "BIND refuses nothing");
+            sleep(POLL);
+        }
+        stage.write("watched", [NAME.to_owned()], round)?;
+        times.push(stage.until(round)?);
+        sleep(QUIET);
+    }
+    let slowest = times.into_iter().fold(0.0, f64::max);
+    report.at_most(
+        "failover behind 250 refused names, slowest of 9",
+        "at most 1 s",
+        1.0,
+        slowest,
+        format!("{slowest:.2} s"),
+    );
+
+    stage.bind.stop();
+    stage.write("watched", [NAME.to_owned()], 0)?;
+    sleep(Duration::from_secs(if setup.small { 8 } else { 65 }));
+    stage.bind.restart();
+    let time = stage.until(0)?;
+    report.at_most("failover after BIND returns from an outage", "at most 5 s", 5.0, time, format!("{time:.2} s"));
+    drop(stage);
+
+    let names = if setup.small { 1000 } else { 10_000 };
+    let cost = |names| Stage::start(setup, names)?.server.processor_time();
+    let (small, large) = (cost(names)?, cost(10 * names)?);
+    let (what, ratio) =
+        (format!("processor time of a first publication, {names}0 against {names} names"), large / small);
+    report.at_most(what, "at most 12 times", 12.0, ratio, format!("{ratio:.1} times ({large:.2} and {small:.2})"));
+    Ok(())
+}
+
+/// BIND, and a server that publishes DNSEndpoints to it.
+struct Stage {
+    server: Server,
+    bind: Primary,
+    folder: tempfile::TempDir,
+}
+
+impl Stage {
+    /// Returns once this many names are published. [`NAME`] sorts after them, so it is sent last.
+    fn start(setup: &Setup, names: usize) -> anyhow::Result<Self> {
+        let (folder, bind) = (tempfile::tempdir()?, Primary::start(Kind::Bind, &[(APEX, "")]));
+        let shape =
+            Shape { clusters: 1, regions: 1, availability_zones: 1, records: 1, clusters_per_record: 1, endpoints: 1 };
+        Federation::new(shape)?.write(&folder.path().join("federation"))?;
+        for part in 0..names / 1000 {
+            write(folder.path(), &format!("p{part}"), (0..1000).map(|index| format!("n{part}-{index}.{APEX}")), 0)?;
+        }
+        write(folder.path(), "watched", [NAME.to_owned()], 0)?;
+        let stage = Self { server: start(setup, folder.path(), &bind, "state")?, bind, folder };
+        stage.until(0)?;
+        Ok(stage)
+    }
+
+    fn write(&self, object: &str, names: impl IntoIterator<Item = String>, number: u8) -> anyhow::Result<()> {
+        write(self.folder.path(), object, names, number)
+    }
+
+    /// The seconds until BIND has this load balancer at [`NAME`].
+    fn until(&self, number: u8) -> anyhow::Result<f64> {
+        let mut asker = Asker::new(self.bind.address, Duration::from_millis(100))?;
+        Ok(asker.until(NAME, &[load_balancer(number)], Instant::now(), 5 * DEADLINE, 10 * POLL)?.as_secs_f64())
+    }
+}
+
+fn start(setup: &Setup, folder: &Path, bind: &Primary, state: &str) -> anyhow::Result<Server> {
+    let (file, address) = (folder.join("settings.yaml"), free_address());
+    let settings = json!({
+        "version": 1,
+        "serve": {"keys": [KEY_SETTINGS.parse::<Value>()?]},
+        "publish": {"manager": "bench", "to": [{"name": "bind", "zones": [APEX], "rfc2136": bind.section()}]},
+    });
+    fs::write(&file, settings.to_string())?;
+    let mut arguments = run_arguments(&folder.join("federation"), address, &folder.join(state));
+    arguments.extend(["--settings".to_owned(), file.display().to_string()]);
+    Server::start(&setup.mcdns, &arguments, address, None, &folder.join("log"))
+}
+
+/// Writes a DNSEndpoint that points these names at a load balancer.
+fn write(folder: &Path, object: &str, names: impl IntoIterator<Item = String>, number: u8) -> anyhow::Result<()> {
+    let entry = |name| json!({"dnsName": name, "recordType": "A", "targets": [load_balancer(number)]});
+    let text = json!({
+        "apiVersion": "externaldns.k8s.io/v1alpha1", "kind": "DNSEndpoint",
+        "metadata": {"name": object, "namespace": "benchmark"},
+        "spec": {"endpoints": names.into_iter().map(entry).collect::<Vec<_>>()},
+    });
+    Ok(fs::write(folder.join(format!("federation/host/{object}.json")), text.to_string())?)
 }

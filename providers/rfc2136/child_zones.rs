@@ -1,0 +1,72 @@
+//! Finds names that the server answers from another zone. A server can load a child zone without NS records in the
+//! parent, and then accepts updates of the parent that no client will see.
+
+use std::collections::{BTreeSet, HashMap};
+
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{CurrentZone, WantedName};
+
+use crate::Rfc2136;
+
+/// The most queries for one plan. Other names are checked before their batch is sent, or after a later transfer.
+const MAX_QUERIES: usize = 1000;
+
+/// The queries that are sent on one connection before their responses are read.
+const PIPELINE: usize = 250;
+
+/// What is known of the zones below one apex.
+#[derive(Default)]
+pub(crate) struct ChildZones {
+    apexes: BTreeSet<OwnerName>,
+    /// The names with NS records in the parent. The parent has the glue of those zones.
+    cuts: BTreeSet<OwnerName>,
+    transfers: u64,
+    /// The value of `transfers` when each name was last checked.
+    checked: HashMap<OwnerName, u64>,
+}
+
+impl ChildZones {
+    /// Notes a transfer of the parent, after which names are checked again.
+    pub(crate) fn note_transfer(&mut self, zone: &CurrentZone) {
+        let cuts =
+            zone.names.iter().filter(|(_, one)| one.all_sets().any(|(set, _)| set.record_type == RecordType::NS));
+        self.cuts = cuts.map(|(name, _)| name.clone()).collect();
+        self.checked.retain(|name, _| zone.names.contains_key(name));
+        self.transfers += 1;
+    }
+
+    /// The undelegated zone that hides a name.
+    pub(crate) fn above(&self, name: &OwnerName) -> Option<&OwnerName> {
+        self.apexes.difference(&self.cuts).find(|apex| name.is_at_or_below(apex))
+    }
+
+    /// Returns the names to check now, which are those that have waited longest.
+    fn take_due(&mut self, wanted: &[WantedName]) -> Vec<OwnerName> {
+        self.cuts.extend(wanted.iter().filter(|one| one.rrset(RecordType::NS).is_some()).map(|one| one.owner.clone()));
+        let last_checks = wanted.iter().map(|one| (self.checked.get(&one.owner).copied(), &one.owner));
+        let mut due: Vec<_> = last_checks.filter(|(last, _)| *last != Some(self.transfers)).collect();
+        due.sort_by_key(|(last, _)| *last);
+        let due: Vec<_> = due.into_iter().take(MAX_QUERIES).map(|(_, name)| name.clone()).collect();
+        self.checked.extend(due.iter().map(|name| (name.clone(), self.transfers)));
+        due
+    }
+}
+
+impl Rfc2136 {
+    /// Asks which zone answers for each name. A query that fails changes nothing, and blocks no update.
+    pub(crate) async fn find_child_zones(&self, apex: &OwnerName, wanted: &[WantedName]) {
+        let due = self.seen().entry(apex.clone()).or_default().children.take_due(wanted);
+        for names in due.chunks(PIPELINE) {
+            let zones = self.client.zones_of(names).await;
+            if zones.is_empty() {
+                break;
+            }
+            let mut seen = self.seen();
+            let known = &mut seen.entry(apex.clone()).or_default().children.apexes;
+            for (name, zone) in zones {
+                known.retain(|child| !(name.is_at_or_below(child) && child.is_below(&zone)));
+                known.extend(zone.is_below(apex).then_some(zone));
+            }
+        }
+    }
+}
