@@ -62,6 +62,7 @@ use mcdns_publish::{
     ApplyReport, Batch, Budget, Capabilities, Leadership, Outcome, PublishError, Publisher, ReadName, RoutedName,
     Translation, Unpublishable, ZoneStore,
     lease::LeaseStore,
+    limits::ZoneLimits,
     ownership::{TxtRegistry, ownable_types},
 };
 use tracing::warn;
@@ -74,7 +75,7 @@ use self::{
     limiter::Urgency,
     quotas::Kind,
     reading::Reading,
-    settings::Settings,
+    settings::{Settings, ZoneType},
     translate::Translator,
     trouble::Trouble,
     verdict::{About, complaints},
@@ -291,6 +292,12 @@ impl Publisher for Route53 {
         leadership: &'a dyn Leadership,
     ) -> BoxFuture<'a, bool> {
         Box::pin(self.maintain_checks(apex, current, leadership))
+    }
+
+    fn limits(&self, apex: &OwnerName) -> ZoneLimits {
+        let (read, wanted) =
+            (self.seen().get(apex).and_then(|seen| Some(seen.zone.as_ref()?.private)), self.settings.zone_type);
+        ZoneLimits { min_ttl: 0, is_private: read.or((wanted != ZoneType::Any).then_some(wanted == ZoneType::Private)) }
     }
 
     fn budget(&self) -> Option<&Budget> {

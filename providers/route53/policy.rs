@@ -103,9 +103,13 @@ impl Translator<'_> {
         let last_rank = policy.healthy.iter().map(|pool| pool.rank).max();
         let follows_load_balancers = may_fail_over
             && policy.healthy.iter().any(|pool| pool.rank != policy.healthy[0].rank)
-            && policy.healthy.iter().all(|pool| self.reports_health(pool, Some(pool.rank) == last_rank));
+            && policy
+                .healthy
+                .iter()
+                .all(|pool| self.reports_health(&name.wanted.owner, pool, Some(pool.rank) == last_rank));
+        let candidates = check.map(|check| self.candidates(&name.wanted.owner, policy, check)).unwrap_or_default();
         let attempts = [
-            check.map(|check| (&policy.candidates, Some(check), "spec.healthCheck", NEEDS_MCDNS)),
+            check.map(|check| (&candidates, Some(check), "spec.healthCheck", NEEDS_MCDNS)),
             follows_load_balancers.then_some((&policy.healthy, None, "spec.failover", NEEDS_MCDNS)),
             Some((&policy.active, None, "spec.weights and spec.proximity", "plain records list all active pools")),
         ];
@@ -125,23 +129,47 @@ impl Translator<'_> {
         native
     }
 
+    /// The pools for Route 53 to check. It counts a new check as healthy, so a target that fails here is included only if
+    /// its check already exists.
+    fn candidates(&self, owner: &OwnerName, policy: &NamePolicy, check: &HealthCheck) -> Vec<RoutedPool> {
+        let mut pools = policy.candidates.clone();
+        let Some(existing) = self.checks else { return pools };
+        let passing: BTreeSet<_> =
+            policy.healthy.iter().flat_map(|pool| &pool.targets).flat_map(|one| &one.addresses).collect();
+        pools.retain_mut(|pool| {
+            let has_aliases = self.aliases(owner, pool).is_some();
+            pool.targets.retain_mut(|target| {
+                let by_name = host_name(&target.target)
+                    .filter(|_| has_aliases)
+                    .map(|host| checks::of_host(check, &host, &target.addresses));
+                target.addresses.retain(|address| {
+                    let description = || by_name.clone().unwrap_or_else(|| checks::of_address(check, *address));
+                    passing.contains(address) || description().ok().is_none_or(|one| existing.ids().contains_key(&one))
+                });
+                !target.addresses.is_empty()
+            });
+            !pool.targets.is_empty()
+        });
+        pools
+    }
+
     /// An alias for each target; none unless all are load balancers that Route 53 knows.
-    fn aliases<'p>(&self, pool: &'p RoutedPool) -> Option<Vec<(&'p ClusterTarget, RecordSet)>> {
+    fn aliases<'p>(&self, owner: &OwnerName, pool: &'p RoutedPool) -> Option<Vec<(&'p ClusterTarget, RecordSet)>> {
         let alias = |target: &'p ClusterTarget| {
             let host = host_name(&target.target).filter(|_| !self.settings.prefer_cname)?;
-            Some((target, self.alias(&host, self.alias_zone(&host)?)))
+            Some((target, self.alias(owner, &host, self.alias_zone(&host)?)))
         };
         pool.targets.iter().map(alias).collect()
     }
 
     /// Whether Route 53 knows enough of the pool's health without a managed check. Nothing takes over from the last rank.
-    fn reports_health(&self, pool: &RoutedPool, is_last: bool) -> bool {
+    fn reports_health(&self, owner: &OwnerName, pool: &RoutedPool, is_last: bool) -> bool {
         let is_exempt = is_last || self.settings.health_checks.contains_key(&*pool.name);
         let evaluates = |set: &RecordSet| {
             set.properties.get(EVALUATE).is_some_and(|value| value == "true")
                 && (is_exempt || matches!(&set.content, Content::Alias(host) if has_target_health(host)))
         };
-        self.aliases(pool).is_some_and(|aliases| aliases.iter().all(|(_, set)| evaluates(set)))
+        self.aliases(owner, pool).is_some_and(|aliases| aliases.iter().all(|(_, set)| evaluates(set)))
     }
 }
 
@@ -229,7 +257,7 @@ impl Builder<'_> {
     /// Pools that are equally near. Without weights they answer together, unless one is an alias.
     fn weighted(&mut self, pools: &[&RoutedPool]) -> Result<Node, String> {
         let has_weights = self.policy.spec.weights.is_some() && self.policy.spec.affinity == Affinity::None;
-        if !has_weights && pools.iter().all(|pool| self.translator.aliases(pool).is_none()) {
+        if !has_weights && pools.iter().all(|pool| self.translator.aliases(&self.wanted.owner, pool).is_none()) {
             return self.resolved(pools);
         }
         self.is_routed |= has_weights && pools.len() > 1;
@@ -245,7 +273,7 @@ impl Builder<'_> {
     }
 
     fn pool(&self, pool: &RoutedPool) -> Result<Node, String> {
-        let Some(aliases) = self.translator.aliases(pool) else { return self.resolved(&[pool]) };
+        let Some(aliases) = self.translator.aliases(&self.wanted.owner, pool) else { return self.resolved(&[pool]) };
         let mut branches = Vec::new();
         for (target, alias) in aliases.into_iter().filter(|(target, _)| self.addresses(target).next().is_some()) {
             let mut set = RecordSet { record_type: self.record_type, ..alias };

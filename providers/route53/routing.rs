@@ -66,7 +66,8 @@ impl Translator<'_> {
                 None => why.to_owned(),
             };
             let mut rest = set.properties.clone();
-            let translated = self.entry(set, &mut rest, by_default).map_err(|why| Unpublishable(label(&why)))?;
+            let translated =
+                self.entry(&name.wanted.owner, set, &mut rest, by_default).map_err(|why| Unpublishable(label(&why)))?;
             sets.extend(translated);
             let unused = rest.keys().map(|property| format!("{} has no effect in Route 53", shorten(property)));
             ignored.extend(unused.map(|why| format!("{}: {}", set.record_type, label(&why))));
@@ -88,6 +89,7 @@ impl Translator<'_> {
     /// The sets for one entry. Removes the properties that it uses from `rest`.
     fn entry(
         &self,
+        owner: &OwnerName,
         set: &RecordSet,
         rest: &mut BTreeMap<String, String>,
         alias_by_default: bool,
@@ -121,7 +123,7 @@ impl Translator<'_> {
                 format!("the hosted zone of the alias target {host} is unknown; set {TARGET_ZONE}, or use a CNAME")
             });
         };
-        let mut alias = self.alias(&host, zone);
+        let mut alias = self.alias(owner, &host, zone);
         rest.remove(TARGET_ZONE);
         match rest.get(EVALUATE).map(String::as_str) {
             Some("true") if is_cloudfront(&host) => {}

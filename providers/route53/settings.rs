@@ -13,7 +13,7 @@ use mcdns_model::units::TimeSpan;
 use mcdns_plan::ManagerId;
 use mcdns_publish::{
     Overlap,
-    ownership::{TxtRegistry, TxtSettings},
+    ownership::{OwnershipSettings, TxtRegistry},
     read_section,
 };
 use serde::{Deserialize, Deserializer, de};
@@ -69,6 +69,8 @@ pub(crate) struct Settings {
     pub zones_cache: Duration,
     /// `EvaluateTargetHealth` of our aliases.
     pub evaluate_target_health: bool,
+    /// Overrides `evaluate_target_health` at and below these names.
+    pub target_health: BTreeMap<OwnerName, bool>,
     /// Publish a single host name as a CNAME instead of an alias.
     pub prefer_cname: bool,
     /// Hosted zones of suffixes that are not in the table.
@@ -87,7 +89,7 @@ pub(crate) struct Settings {
     /// The token buckets of the account.
     pub quotas: Quotas,
     /// Names and form of ownership records.
-    pub ownership: TxtSettings,
+    pub ownership: OwnershipSettings,
 }
 
 /// Type of the hosted zones to use.
@@ -131,7 +133,8 @@ pub const HELP: [(&str, &str); 20] = [
 pub fn help() -> Vec<(&'static str, &'static str)> {
     let quotas = "a mapping of requests, changes, createHealthCheck and deleteHealthCheck, such as \
                   {changes: {burst: 3000, perSecond: 200}}";
-    HELP.into_iter().chain([("quotas", quotas)]).collect()
+    let target_health = "a mapping of names to true or false, such as {www.example.com: false}";
+    HELP.into_iter().chain([("quotas", quotas), ("targetHealth", target_health)]).collect()
 }
 
 impl Default for Settings {
@@ -149,6 +152,7 @@ impl Default for Settings {
             zone_tags: BTreeMap::new(),
             zones_cache: ZONES_CACHE,
             evaluate_target_health: true,
+            target_health: BTreeMap::new(),
             prefer_cname: false,
             alias_zones: BTreeMap::new(),
             health_checks: BTreeMap::new(),
@@ -157,7 +161,7 @@ impl Default for Settings {
             batch_characters: BATCH_CHARACTERS,
             requests_per_second: None,
             quotas: Quotas::default(),
-            ownership: TxtSettings::default(),
+            ownership: OwnershipSettings::default(),
         }
     }
 }
@@ -199,6 +203,12 @@ impl Settings {
     /// `KEY: what is wrong; help: what would be right`.
     pub(crate) fn registry(&self, manager: &ManagerId) -> Result<TxtRegistry, String> {
         self.ownership.registry(manager.clone()).map_err(|why| format!("ownership.{why}"))
+    }
+
+    /// `EvaluateTargetHealth` of the aliases at a name.
+    pub(crate) fn evaluates(&self, owner: &OwnerName) -> bool {
+        let closest = self.target_health.iter().rfind(|(name, _)| owner.is_at_or_below(name));
+        closest.map_or(self.evaluate_target_health, |(_, evaluates)| *evaluates)
     }
 
     /// The buckets of calls, with their defaults.
@@ -337,7 +347,7 @@ mod tests {
             "endpoint": "http://127.0.0.1:4566", "stsEndpoint": "https://sts.example.com", "region": "us-east-1",
             "profile": "dns", "credentialsFile": "/etc/aws", "assumeRole": "arn:aws:iam::1:role/dns", "externalId": 1234,
             "zoneType": "private", "zoneIds": ["/hostedzone/Z1", "Z2"], "zoneTags": {"team": "dns", "v": 2},
-            "zonesCache": "30m", "evaluateTargetHealth": false, "preferCname": true,
+            "zonesCache": "30m", "evaluateTargetHealth": false, "preferCname": true, "targetHealth": {"a.test": true},
             "aliasZones": {"elb.mars-1.amazonaws.com": "Z9"}, "healthChecks": {"c1": "b6c1"}, "managedHealthChecks": true,
             "batchRecords": 100, "batchCharacters": 8000, "requestsPerSecond": 2, "quotas": {"changes": {"burst": 9}},
             "ownership": {"prefix": "txt.", "formerOwners": ["default"]}

@@ -124,7 +124,7 @@ impl Translator<'_> {
         }
         let aliases: BTreeMap<&OwnerName, RecordSet> = distinct
             .into_iter()
-            .map(|host| Some((host, self.alias(host, self.alias_zone(host)?))))
+            .map(|host| Some((host, self.alias(&wanted.owner, host, self.alias_zone(host)?))))
             .collect::<Option<_>>()?;
         if let [alias] = aliases.values().collect::<Vec<_>>()[..] {
             return Some(
@@ -166,8 +166,8 @@ impl Translator<'_> {
     }
 
     /// An alias of type A.
-    pub(crate) fn alias(&self, host: &OwnerName, zone: &str) -> RecordSet {
-        let evaluate = self.settings.evaluate_target_health && !is_cloudfront(host);
+    pub(crate) fn alias(&self, owner: &OwnerName, host: &OwnerName, zone: &str) -> RecordSet {
+        let evaluate = self.settings.evaluates(owner) && !is_cloudfront(host);
         let properties = [(TARGET_ZONE, zone.to_owned()), (EVALUATE, evaluate.to_string())];
         RecordSet {
             record_type: RecordType::A,

@@ -288,3 +288,36 @@ async fn names_of_the_parent_fail_over_until_the_delegated_zone_exists() {
     publish(&mut start(&place, &[APEX], false), &Source(None, wishes(&["www 60 A 192.0.2.80"]))).await;
     assert_eq!(place.lines(), ["www.example.com. A 192.0.2.80"]);
 }
+
+#[tokio::test]
+async fn a_record_that_is_added_while_a_delegation_waits_is_not_hidden() {
+    let place = Place::new();
+    let mut zone = start(&place, &[], false);
+    publish(&mut zone, &servers(&["ns1.gslb"])).await;
+    put(&place, "mail.gslb", "A", "192.0.2.25");
+    assert!(publish(&mut zone, &servers(&[NS1])).await.1.contains("would hide mail.gslb.example.com"));
+    assert!(!place.lines().contains(&DELEGATED[0].to_owned()));
+}
+
+#[tokio::test]
+async fn names_in_a_private_zone_fail_over_until_their_delegation_is_released() {
+    let service = support::route53::Route53::start();
+    let place =
+        Place { zone: service.create_zone(APEX, true, &[]), service, credentials: crate::common::credentials() };
+    Writer::new(place.publisher(&json!({})), name(ZONE)).converge(&wishes(&["a.gslb 60 A 10.0.0.1"])).await;
+    let (mut zone, source) = (start(&place, &[], false), Source(servers(&[NS1]).0, wishes(&["a.gslb 60 A 10.0.0.2"])));
+    for _ in 0..2 {
+        publish(&mut zone, &source).await;
+    }
+    let held = zone.last_plan().held[0].clone();
+    assert!(held.why.to_string().contains("Resolver delegation rule"), "{held:?}");
+    assert!(
+        place.lines().contains(&"a.gslb.example.com. A 10.0.0.2".to_owned())
+            && !place.lines().concat().contains(" NS ")
+    );
+    zone.release(&held.checksum);
+    for _ in 0..2 {
+        publish(&mut zone, &source).await;
+    }
+    assert_eq!(place.lines(), DELEGATED);
+}

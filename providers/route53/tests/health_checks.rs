@@ -215,3 +215,20 @@ async fn without_checks_mcdns_fails_over_itself(#[case] quota: usize, #[case] de
     writer.settle(&federation).await;
     assert_eq!((place.global(""), place.calls("CreateHealthCheck")), ("3 100%".to_owned(), created));
 }
+
+#[tokio::test]
+async fn a_failing_address_gets_no_new_check() {
+    let (place, federation) = (Place::new(), federation());
+    let mut writer = place.writer(&managed());
+    writer.settle(&federation).await;
+    federation.fail(&["52.0.0.1"]);
+    assert_eq!(place.global("52.0.0.1"), "2 100%");
+    place.service.edit_health_checks(|checks| checks.retain(|_, check| check.config["IPAddress"] != "52.0.0.1"));
+    writer.settle(&federation).await;
+    assert_eq!(place.answers_at_once(GLOBAL, "A", "", "52.0.0.1"), "2 100%");
+
+    federation.fail(&[]);
+    writer.settle(&federation).await;
+    assert_eq!(place.answers_at_once(GLOBAL, "A", "", "52.0.0.1"), "1 75%, 2 25%", "a new check is healthy");
+    assert_eq!(place.global("52.0.0.1"), "2 100%");
+}

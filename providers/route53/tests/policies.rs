@@ -29,9 +29,13 @@ pub(crate) fn managed() -> Value {
 impl Place {
     /// The answers at a name with their percentages, while Route 53 sees these addresses and load balancers fail.
     pub(crate) fn answers(&self, owner: &str, kind: &str, region: &str, down: &str) -> String {
-        let is_down = |target: &String| down.split(' ').any(|one| one == target);
-        let checks = self.service.health_checks().into_iter();
-        let failing = checks.filter(|(_, check)| check.config.values().any(is_down)).map(|(id, _)| id);
+        self.service.edit_health_checks(|checks| checks.values_mut().for_each(|check| check.has_verdict = true));
+        self.answers_at_once(owner, kind, region, down)
+    }
+
+    /// The same before new checks have a verdict.
+    pub(crate) fn answers_at_once(&self, owner: &str, kind: &str, region: &str, down: &str) -> String {
+        let failing = self.service.failing_checks(&down.split(' ').collect::<Vec<_>>()).into_iter();
         let failing: Vec<String> = failing.chain(down.split(' ').map(|host| format!("{host}."))).collect();
         let answers = Query { kind, region, failing: &failing }.answers(&self.service.records(&self.zone), owner);
         let line =
@@ -420,4 +424,30 @@ async fn a_discovered_host_is_routed_owned_and_removed() {
     writer.settle(&Federation::discovered("shop.example.com", THREE)).await;
     let sets = place.service.records(&place.zone);
     assert!(!sets.iter().any(|set| set.name.contains("www")), "{sets:#?}");
+}
+
+#[rstest]
+#[case::by_default(json!({}), false, TOKYO_LB)]
+#[case::by_name(json!({"example.com": true, "shop.fed.svc.example.com": false}), false, OHIO_LB)]
+#[case::without_endpoints(json!({}), true, OHIO_LB)]
+#[tokio::test]
+async fn target_health_can_be_off_for_one_name(
+    #[case] names: Value,
+    #[case] may_be_idle: bool,
+    #[case] expected: &str,
+) {
+    let federation =
+        Federation::service_with(&format!("a us-east-2 {OHIO_LB}; b ap-northeast-1 {TOKYO_LB}"), may_be_idle);
+    let (place, _) = published(&federation, policy("tiers=a"), &json!({"targetHealth": names})).await;
+    assert_eq!(place.global(OHIO_LB), format!("{expected}. 100%"));
+}
+
+#[tokio::test]
+async fn a_private_address_in_a_public_zone_is_reported_while_it_lasts() {
+    let federation = Federation::ingress(&["www.example.com"], "a r 52.0.0.1 10.0.0.1");
+    let (_place, mut writer) = published(&federation, policy(""), &json!({})).await;
+    assert!(writer.zone.notices()[0].to_string().contains("www.example.com leads to the private address 10.0.0.1"));
+    federation.set_clusters("a r 52.0.0.1");
+    writer.step(&federation.source(), Scope::Names([name("www.example.com")].into())).await;
+    assert_eq!(writer.zone.notices(), []);
 }

@@ -150,6 +150,7 @@ async fn a_name_that_waits_for_checks_answers_and_fails_over(
     let publishing =
         Publishing::start(vec![destination], &manager(), &federation.shared(), &leadership, guard, Timing::default());
     until(|| place.global("") == "1 75%, 2 25%").await;
+    assert_eq!(place.calls("DeleteHealthCheck"), 0);
     for (failing, expected) in [(&["52.0.0.1"][..], "2 100%"), (&["52.0.0.1", "52.0.0.2"], "3 100%")] {
         let update = federation.fail(failing);
         publishing.observed(&federation.engine(), &update);
@@ -157,9 +158,10 @@ async fn a_name_that_waits_for_checks_answers_and_fails_over(
     }
     if fault.is_some() {
         place.service.mend();
+        let update = federation.fail(&[]);
+        publishing.observed(&federation.engine(), &update);
         until(|| place.global("52.0.0.2") == "1 100%").await;
     }
-    assert_eq!(place.calls("DeleteHealthCheck"), 0);
     place.assert_no_gap(&[GLOBAL]);
 }
 

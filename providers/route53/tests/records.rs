@@ -141,7 +141,7 @@ async fn what_is_adopted_is_replaced_as_it_is_spelled_whatever_its_routing() {
     put(RecordSet::new("w.example.com", "A", 60, &["203.0.113.1"]).routed("a", Routing::Weight(0)));
     put(RecordSet::new("w.example.com", "A", 60, &["203.0.113.2"]).routed("b", Routing::Weight(255)));
     put(RecordSet::new("t.example.com", "TXT", 60, &["\"\\303\\244 \\\"quoted\\\"\" \"two\""]));
-    let wanted = wishes(&["c 60 A 192.0.2.1", "v6 60 A 192.0.2.2", "w 60 A 192.0.2.3", "t 60 TXT new"]);
+    let wanted = wishes(&["c 60 A 192.0.2.1", "v6 60 AAAA 2001:db8::2", "w 60 A 192.0.2.3", "t 60 TXT new"]);
     let mut writer = place.writer(&json!({}));
     let options = PlanOptions { adopt: true, ..PlanOptions::default() };
     let (_leading, leads) = tokio::sync::watch::channel(true);
@@ -154,17 +154,16 @@ async fn what_is_adopted_is_replaced_as_it_is_spelled_whatever_its_routing() {
         guard,
         std::sync::Arc::new(leads),
     );
-    assert_eq!(writer.converge(&wanted).await.done, 2);
-    // The AAAA records and the weights would be lost.
-    let held = writer.zone.last_plan().held[0].checksum.clone();
-    writer.zone.release(&held);
-    assert_eq!(writer.converge(&wanted).await.done, 2);
+    assert_eq!(writer.converge(&wanted).await.done, 3);
+    let weighted = writer.zone.last_plan().held[0].checksum.clone();
+    writer.zone.release(&weighted);
+    assert_eq!(writer.converge(&wanted).await.done, 1);
     assert_eq!(
         place.lines(),
         [
             "c.example.com. A 192.0.2.1",
             "t.example.com. TXT \"new\"",
-            "v6.example.com. A 192.0.2.2",
+            "v6.example.com. AAAA 2001:db8::2",
             "w.example.com. A 192.0.2.3",
         ]
     );

@@ -19,6 +19,9 @@ pub struct HealthCheck {
     pub config: BTreeMap<String, String>,
     /// Its tags.
     pub tags: BTreeMap<String, String>,
+    /// Until this is set, the check counts as healthy (Developer Guide, "How Amazon Route 53 determines whether a health
+    /// check is healthy").
+    pub has_verdict: bool,
 }
 
 /// The health checks of the account.
@@ -85,7 +88,7 @@ impl HealthChecks {
             }
             None => format!("00000000-0000-4000-8000-{number:012}"),
         };
-        let check = self.by_id.entry(id.clone()).or_insert(HealthCheck { reference, config, tags: BTreeMap::new() });
+        let check = self.by_id.entry(id.clone()).or_insert(HealthCheck { reference, config, ..HealthCheck::default() });
         let mut writer = Writer::new("CreateHealthCheckResponse", NAMESPACE);
         write(&mut writer, &id, check);
         Ok(writer.finish())

@@ -250,13 +250,19 @@ impl Route53 {
     /// Makes a health check that sets may name.
     pub fn add_health_check(&self, id: &str) {
         let config = [("Type".to_owned(), "TCP".to_owned())].into();
-        let check = HealthCheck { reference: id.to_owned(), config, tags: BTreeMap::new() };
+        let check = HealthCheck { reference: id.to_owned(), config, ..HealthCheck::default() };
         self.lock().health_checks.by_id.insert(id.to_owned(), check);
     }
 
     /// All health checks by ID.
     pub fn health_checks(&self) -> BTreeMap<String, HealthCheck> {
         self.lock().health_checks.by_id.clone()
+    }
+
+    /// The IDs of the checks that fail while these addresses and host names are down.
+    pub fn failing_checks(&self, down: &[&str]) -> Vec<String> {
+        let fails = |check: &HealthCheck| check.has_verdict && check.config.values().any(|one| down.contains(&&**one));
+        self.health_checks().into_iter().filter(|(_, check)| fails(check)).map(|(id, _)| id).collect()
     }
 
     /// Changes health checks as somebody else would: not counted and not checked.

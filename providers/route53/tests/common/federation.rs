@@ -42,7 +42,12 @@ fn present(key: ObjectKey, fact: Fact) -> Observation {
 impl Federation {
     /// A service record in clusters written as `name region target...; ...`.
     pub(crate) fn service(clusters: &str) -> Self {
-        let fact = ServiceRecordFact { domain_ref: "fed".into(), ..ServiceRecordFact::default() };
+        Self::service_with(clusters, false)
+    }
+
+    pub(crate) fn service_with(clusters: &str, allow_without_endpoints: bool) -> Self {
+        let fact =
+            ServiceRecordFact { domain_ref: "fed".into(), allow_without_endpoints, ..ServiceRecordFact::default() };
         Self::new(RecordKind::Service, Kind::ServiceRecord, Fact::ServiceRecord(fact), clusters)
     }
 
