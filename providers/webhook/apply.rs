@@ -244,6 +244,16 @@ impl Webhook {
                 Err(error) => (sent.iter().map(|change| change.owner().clone()).collect(), error.to_string()),
             };
             outcomes.extend(names.into_iter().map(|owner| (owner, Outcome::Unknown(words.clone()))));
+        } else if let Err(Trouble::Unclear(words) | Trouble::Told(PublishError::Refused { words, .. })) = &answer {
+            let restored = self.restore(batch, &by_name).await.unwrap_or_default();
+            // Each attempt interrupts these names, so they get only one more, alone.
+            let culprits: Vec<_> =
+                sent.iter().filter(|one| restored.contains(one.owner()) && !self.is_blamed(one)).collect();
+            if !culprits.is_empty() {
+                self.state().blamed.extend(culprits.into_iter().map(|one| (one.owner().clone(), one.after().cloned())));
+                outcomes.extend(by_name.into_keys().map(|owner| (owner, Outcome::Unknown(words.clone()))));
+                return Ok(Attempt { outcomes, sent: Vec::new(), answer: Ok(()) });
+            }
         }
         Ok(Attempt { outcomes, sent, answer })
     }
@@ -301,7 +311,8 @@ impl Webhook {
             }
             let edit = held.begin(&mut edits, &mark.owner, &mark.set);
             let labels = BTreeMap::from([("ownedRecord".to_owned(), owner.to_string())]);
-            edit.after = Some((mark.owner.clone(), mark.set.clone(), to_endpoint(&mark.owner, &mark.set, labels)));
+            let set = RecordSet { ttl: mark.set.ttl.max(Some(self.min_ttl)), ..mark.set.clone() };
+            edit.after = Some((mark.owner.clone(), set.clone(), to_endpoint(&mark.owner, &set, labels)));
         }
         for set in change.after().into_iter().flat_map(Group::sets) {
             let replaced =
@@ -374,7 +385,11 @@ impl Webhook {
             StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT => {
                 PublishError::Unavailable { words }
             }
-            status if status.is_server_error() => return Trouble::Unclear(words),
+            status if status.is_server_error() => {
+                return Trouble::Unclear(format!(
+                    "{words}; see the provider's log, and set minTtl if it refuses the TTL"
+                ));
+            }
             // 404 and 405 concern the path, so the peer is not a webhook provider.
             StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => PublishError::Garbage { words },
             status if status.is_client_error() => PublishError::Refused { group: None, words },

@@ -9,12 +9,12 @@ use std::{
     iter,
 };
 
-use futures::future::BoxFuture;
+use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::{OwnerName, RecordType, display_rdata, parse_txt, rdata_target};
 use mcdns_plan::{Change, Content, CurrentZone, Group, Ownership, RecordSet, Standing, WantedName, level};
 use mcdns_publish::{
-    Applied, ApplyReport, Batch, Capabilities, Outcome, PublishError, Publisher, RoutedName, Translation,
-    Unpublishable, apply_changes, lease::LeaseStore,
+    Applied, ApplyReport, Batch, Capabilities, Drift, Outcome, PublishError, Publisher, RoutedName, Translation,
+    Unpublishable, apply_changes, lease::LeaseStore, limits::ZoneLimits,
 };
 
 use crate::Webhook;
@@ -228,6 +228,14 @@ impl Publisher for Flattening {
 
     fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
         Box::pin(self.apply_batch(batch))
+    }
+
+    fn changes<'a>(&'a self, apex: &'a OwnerName) -> Option<BoxStream<'a, Result<Drift, PublishError>>> {
+        self.0.changes(apex)
+    }
+
+    fn limits(&self, apex: &OwnerName) -> ZoneLimits {
+        self.0.limits(apex)
     }
 
     fn lease_store(&self) -> Option<&dyn LeaseStore> {

@@ -25,6 +25,7 @@
 mod adjust;
 mod apply;
 mod client;
+mod drift;
 mod filter;
 mod flatten;
 mod lease;
@@ -41,13 +42,13 @@ use std::{
 
 use client::{Answer, Client};
 use filter::Filter;
-use futures::future::BoxFuture;
-use mcdns_dns::OwnerName;
+use futures::{future::BoxFuture, stream::BoxStream};
+use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::check::said;
 use mcdns_plan::{CurrentZone, Group, ManagerId, WantedName};
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, PublishError, Publisher, RoutedName, Translation, Unpublishable,
-    lease::LeaseStore, ownership::TxtRegistry,
+    ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, RoutedName, Translation, Unpublishable,
+    lease::LeaseStore, limits::ZoneLimits, ownership::TxtRegistry,
 };
 use serde_json::Value;
 use settings::Settings;
@@ -82,6 +83,8 @@ pub struct Webhook {
     registry: TxtRegistry,
     client: Client,
     flattens: bool,
+    min_ttl: Ttl,
+    drift: tokio::sync::watch::Sender<()>,
     state: Mutex<State>,
     /// Allows one change at a time, so that compared records are still the same when they are changed.
     writing: tokio::sync::Mutex<()>,
@@ -100,12 +103,14 @@ struct State {
     blamed: BTreeMap<OwnerName, Option<Group>>,
     /// Number of consecutive batches that were answered with 500, and the time of the last.
     failures: Option<(u32, Instant)>,
+    /// The hash of the last listing, unless a write has followed it.
+    digest: Option<u64>,
 }
 
 impl Webhook {
     /// See [`publisher`], which alone applies `flattenFallbacks`.
     pub fn new(name: &str, zones: &[OwnerName], manager: &ManagerId, section: &Value) -> Result<Self, Vec<String>> {
-        let Settings { client, types, registry, flattens } = Settings::read(section, manager)?;
+        let Settings { client, types, registry, flattens, min_ttl } = Settings::read(section, manager)?;
         let capabilities =
             Capabilities { alias: true, identifiers: true, max_groups: MAX_GROUPS, ..Capabilities::plain(types) };
         Ok(Self {
@@ -116,6 +121,8 @@ impl Webhook {
             registry,
             client,
             flattens,
+            min_ttl,
+            drift: tokio::sync::watch::Sender::default(),
             state: Mutex::default(),
             writing: tokio::sync::Mutex::default(),
             posting: tokio::sync::Mutex::default(),
@@ -168,11 +175,13 @@ impl Webhook {
                 "endpoints with invalid names are ignored"
             );
         }
+        self.note_listing(&listing);
         Ok(listing)
     }
 
     async fn post_changes(&self, changes: &Changes) -> Result<Answer, PublishError> {
         let _one_at_a_time = self.posting.lock().await;
+        self.state().digest = None;
         self.client.post("/records", serde_json::to_vec(changes).unwrap_or_default()).await
     }
 
@@ -259,6 +268,14 @@ impl Publisher for Webhook {
 
     fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
         Box::pin(async { self.noted(self.apply_now(batch).await) })
+    }
+
+    fn changes<'a>(&'a self, _: &'a OwnerName) -> Option<BoxStream<'a, Result<Drift, PublishError>>> {
+        Some(self.watch_drift())
+    }
+
+    fn limits(&self, _: &OwnerName) -> ZoneLimits {
+        ZoneLimits { min_ttl: self.min_ttl, is_private: None }
     }
 
     fn lease_store(&self) -> Option<&dyn LeaseStore> {

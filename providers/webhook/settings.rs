@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use mcdns_dns::RecordType;
+use mcdns_dns::{RecordType, Ttl};
 use mcdns_model::units::{ByteSize, TimeSpan};
 use mcdns_plan::ManagerId;
 use mcdns_publish::{
     Overlap,
-    ownership::{KNOWN_TYPES, TxtRegistry, TxtSettings, ownable_types},
+    ownership::{KNOWN_TYPES, OwnershipSettings, TxtRegistry, ownable_types},
     read_section,
 };
 use serde::Deserialize;
@@ -33,7 +33,9 @@ pub const HELP: [(&str, &str); 5] = [
 
 /// Help texts of all keys.
 pub fn help() -> Vec<(&'static str, &'static str)> {
-    HELP.into_iter().chain([("flattenFallbacks", "true or false")]).collect()
+    HELP.into_iter()
+        .chain([("flattenFallbacks", "true or false"), ("minTtl", "a number of seconds, such as 60")])
+        .collect()
 }
 
 /// The section as written.
@@ -44,8 +46,9 @@ struct Section {
     timeout: Option<TimeSpan>,
     max_body: Option<ByteSize>,
     types: Option<Vec<String>>,
-    ownership: TxtSettings,
+    ownership: OwnershipSettings,
     flatten_fallbacks: bool,
+    min_ttl: Option<TimeSpan>,
 }
 
 /// How much of what one section leads to is reached by another one too.
@@ -61,6 +64,7 @@ pub(crate) struct Settings {
     pub(crate) types: BTreeSet<RecordType>,
     pub(crate) registry: TxtRegistry,
     pub(crate) flattens: bool,
+    pub(crate) min_ttl: Ttl,
 }
 
 impl Settings {
@@ -80,6 +84,10 @@ impl Settings {
         if max_body == 0 {
             faults.push(format!("maxBody: must be above 0; help: write a number of octets, such as {MAX_BODY}"));
         }
+        let min_ttl = section.min_ttl.map_or(0, |span| span.0.as_secs().try_into().unwrap_or(Ttl::MAX));
+        if min_ttl > 86_400 {
+            faults.push("minTtl: is longer than a day; help: write the provider's lowest TTL, such as 60".to_owned());
+        }
         let client = match section.url {
             Some(url) => Client::new(&url, timeout, max_body).map_err(|why| format!("url: {why}")),
             None => Err("url: is missing; help: write where the provider listens: http://127.0.0.1:8888".to_owned()),
@@ -87,7 +95,7 @@ impl Settings {
         let registry = section.ownership.registry(manager.clone()).map_err(|why| format!("ownership.{why}"));
         match (client, types(section.types), registry) {
             (Ok(client), Ok(types), Ok(registry)) if faults.is_empty() => {
-                Ok(Self { client, types, registry, flattens: section.flatten_fallbacks })
+                Ok(Self { client, types, registry, flattens: section.flatten_fallbacks, min_ttl })
             }
             (client, types, registry) => {
                 faults.extend([client.err(), types.err(), registry.err()].into_iter().flatten());

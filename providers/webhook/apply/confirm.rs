@@ -1,12 +1,13 @@
 //! Reads changes back, because 204 does not mean that they were made.
 //!
 //! In external-dns 0.21, the Azure provider only logs failed writes. The RFC 2136 provider creates before it deletes, so
-//! the server ignores a CNAME that replaces addresses (RFC 2136 section 3.4.2.2), and the name ends up empty.
+//! the server ignores a CNAME that replaces addresses (RFC 2136 section 3.4.2.2), and the name ends up empty. When
+//! Cloudflare refuses a batch, its provider repeats the changes one by one, and the deletions first.
 
 use std::collections::{BTreeMap, HashSet};
 
 use mcdns_dns::OwnerName;
-use mcdns_plan::{Content, Group};
+use mcdns_plan::{Content, Group, type_family};
 use mcdns_publish::{Batch, PublishError};
 
 use super::{Edit, Place, place};
@@ -32,11 +33,32 @@ impl Webhook {
         let stored = contents(self.begin_request(batch).await?);
         drop_made(&mut edits, &stored);
         let create: Vec<_> = edits.iter().flat_map(|(owner, edits)| missing(owner, edits, &stored)).collect();
-        if !create.is_empty() && batch.leadership.holds() {
+        if !create.is_empty() && batch.leadership.may_repair() {
             self.post_changes(&Changes { create, ..Changes::default() }).await?;
             drop_made(&mut edits, &contents(self.listing().await?));
         }
+        self.restore(batch, &edits).await?;
         Ok(edits.into_keys().collect())
+    }
+
+    /// Creates the old records again where the peer has deleted them without their replacement. Returns those names.
+    pub(super) async fn restore(&self, batch: &Batch, edits: &Edits) -> Result<Vec<OwnerName>, PublishError> {
+        if edits.iter().all(|(owner, edits)| lost(owner, edits, &Contents::new()).is_empty()) {
+            return Ok(Vec::new());
+        }
+        let names = edits.values().flat_map(BTreeMap::keys).map(|place| place.0.clone()).collect();
+        let stored = contents(self.begin_request(batch).await?, &names);
+        let lost = edits.iter().map(|(owner, edits)| (owner.clone(), lost(owner, edits, &stored)));
+        let (names, create): (Vec<_>, Vec<_>) = lost.filter(|(_, endpoints)| !endpoints.is_empty()).unzip();
+        if names.is_empty() || !batch.leadership.may_repair() {
+            return Ok(Vec::new());
+        }
+        let answer = self.post_changes(&Changes { create: create.concat(), ..Changes::default() }).await?;
+        if !answer.status.is_success() {
+            return Err(answer.trouble("restoring deleted records"));
+        }
+        tracing::warn!(publisher = self.name, name = %names[0], names = names.len(), "the provider deleted records but refused their replacement; restored them");
+        Ok(names)
     }
 }
 
@@ -57,6 +79,19 @@ fn missing(owner: &OwnerName, edits: &BTreeMap<Place, Edit>, stored: &Contents) 
         None => edit.before.as_ref().filter(|_| remains && place.0 != *owner),
     });
     endpoints.cloned().collect()
+}
+
+/// The deleted records of a name whose replacement does not exist, preceded by its deleted ownership records.
+fn lost(owner: &OwnerName, edits: &BTreeMap<Place, Edit>, stored: &Contents) -> Vec<Endpoint> {
+    let lacks_successor = |old: &Place, edit: &Edit| {
+        let is_successor = |new: &Place| new.0 == *owner && type_family(new.1) == type_family(old.1);
+        let successors = edits.iter().filter(|(new, edit)| edit.after.is_some() && is_successor(new));
+        edit.after.is_some() || successors.map(|(new, _)| stored.contains_key(new)).max() == Some(false)
+    };
+    let deleted = edits.iter().filter(|(place, edit)| edit.before.is_some() && !stored.contains_key(place));
+    let (mut records, markers): (Vec<_>, Vec<_>) = deleted.partition(|(place, _)| place.0 == *owner);
+    records.retain(|(place, edit)| lacks_successor(place, edit));
+    markers.iter().filter(|_| !records.is_empty()).chain(&records).filter_map(|(_, edit)| edit.before.clone()).collect()
 }
 
 /// A peer may list each record as an endpoint of its own.

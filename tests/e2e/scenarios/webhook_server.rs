@@ -1,17 +1,20 @@
-//! The webhook publisher writes to BIND through the real `external-dns --webhook-server`. Its port is fixed, so the test
-//! has a network namespace of its own.
+//! The webhook publisher writes to BIND and Cloudflare through the real `external-dns --webhook-server`. Its port is
+//! fixed, so each test has a network namespace of its own.
 
 use std::{fs, net::TcpStream, process::Command};
 
 use e2e::{
     keeper::{Kept, Scratch},
     manifests::parse,
-    mcdns::Wanted,
+    mcdns::{Mcdns, Wanted},
     network::isolated,
     programs, until_equal, wait_for,
 };
 use serde_json::{Value, json};
-use support::primary::{KEY_NAME, Kind, Primary, SECRET_BASE64};
+use support::{
+    cloudflare::Cloudflare,
+    primary::{KEY_NAME, Kind, Primary, SECRET_BASE64},
+};
 
 const APEX: &str = "example.com";
 
@@ -21,33 +24,18 @@ fn the_chart_example_publishes_through_external_dns() {
     isolated(0, |_| {
         let (bind, scratch) = (Primary::start(Kind::Bind, &[(APEX, "mail A 192.0.2.25\n")]), Scratch::new("sidecar"));
         let foreign = bind.records(APEX);
-        let example = programs::repository().join("deploy/chart/examples/cloudflare.yaml");
-        let mut values = parse(&fs::read_to_string(example).expect("the example")).remove(0);
-        let arguments =
-            values["extraContainers"][0]["args"].as_array().expect("arguments").iter().filter_map(Value::as_str);
+        let values = example();
         let provider = format!(
             "--provider=rfc2136 --rfc2136-host=127.0.0.1 --rfc2136-port={} --rfc2136-zone={APEX} --rfc2136-tsig-axfr \
              --rfc2136-tsig-keyname={KEY_NAME} --rfc2136-tsig-secret-alg=hmac-sha256 --rfc2136-tsig-secret={SECRET_BASE64}",
             bind.address.port(),
         );
-        let arguments = arguments.filter(|one| !one.starts_with("--provider=")).chain(provider.split(' '));
+        let arguments = arguments(&values).filter(|one| !one.starts_with("--provider=")).chain(provider.split(' '));
         let _sidecar = Kept::start(Command::new(program).env_clear().args(arguments));
         wait_for("external-dns listens", || TcpStream::connect("127.0.0.1:8888"));
 
-        let zone = |serial: usize, records: &str| {
-            let file = scratch.file(&format!("{serial}.zone"));
-            let head =
-                format!("$ORIGIN {APEX}.\n$TTL 60\n@ SOA ns.test. admin {serial} 3600 600 86400 60\n@ NS ns.test.");
-            fs::write(&file, format!("{head}\n{records}\n")).expect("a writable file");
-            json!({"serve": {"zones": [{"apex": APEX, "file": file}]}})
-        };
-        values["settings"]["publish"]["to"][0]["policy"] = json!("sync");
-        values["settings"]["sources"] = json!({"kubernetes": {"enabled": false}});
-        fs::create_dir_all(scratch.file("empty/host")).expect("a directory");
-        let wanted =
-            Wanted::without_kubernetes(scratch.file("mcdns")).settings(&values["settings"]).settings(&zone(1, ""));
-        let mut mcdns = wanted.argument(&scratch.file("empty").to_string_lossy()).start();
-        mcdns.until_ready();
+        let zone = |serial: usize, records: &str| zone(&scratch, serial, records);
+        let mut mcdns = start(&scratch, "mcdns", &values, "");
         let steps = [
             "*.w 60 A 192.0.2.3\nwww 60 A 192.0.2.1\nwww 60 A 192.0.2.2\nwww 60 AAAA 2001:db8::1",
             "text 60 TXT \"a\"\nwww 30 A 192.0.2.2",
@@ -82,4 +70,61 @@ fn the_chart_example_publishes_through_external_dns() {
         mcdns.reload(&zone(9, ""));
         until_equal("only the other writer's records", &foreign, || bind.records(APEX));
     });
+}
+
+#[test]
+fn a_low_ttl_deletes_no_name_at_cloudflare() {
+    let program = support::external_dns::program();
+    isolated(0, |_| {
+        let (api, scratch, mut values) = (Cloudflare::start(APEX), Scratch::new("cloudflare"), example());
+        let _sidecar = Kept::start(Command::new(program).env_clear().envs(api.variables()).args(arguments(&values)));
+        wait_for("external-dns listens", || TcpStream::connect("127.0.0.1:8888"));
+        let until = |label: &str, record: &str| {
+            until_equal(label, &vec![record.to_owned()], || api.records(&format!("{label}.{APEX}")));
+        };
+
+        let mut mcdns = start(&scratch, "example", &values, "www 10 A 192.0.2.1");
+        until("www", "60 192.0.2.1");
+        mcdns.reload(&zone(&scratch, 2, "www 10 A 192.0.2.2\nshop A 192.0.2.2"));
+        until("www", "60 192.0.2.2");
+        until("shop", "60 192.0.2.2");
+        mcdns.stop();
+
+        values["settings"]["publish"]["to"][0]["webhook"]["minTtl"] = json!(0);
+        let mut mcdns = start(&scratch, "no-minimum", &values, "www 10 A 192.0.2.3\nshop A 192.0.2.2");
+        until_equal("the refusal", &Some(1.0), || mcdns.metric("mcdns_publish_quarantined", ""));
+        until("www", "60 192.0.2.2");
+        mcdns.reload(&zone(&scratch, 3, "www 10 A 192.0.2.3\nshop A 192.0.2.3"));
+        until("shop", "60 192.0.2.3");
+    });
+}
+
+/// The values of the chart example, after the switch to `sync`.
+fn example() -> Value {
+    let example = programs::repository().join("deploy/chart/examples/cloudflare.yaml");
+    let mut values = parse(&fs::read_to_string(example).expect("the example")).remove(0);
+    values["settings"]["publish"]["to"][0]["policy"] = json!("sync");
+    values["settings"]["sources"] = json!({"kubernetes": {"enabled": false}});
+    values
+}
+
+fn arguments(values: &Value) -> impl Iterator<Item = &str> {
+    values["extraContainers"][0]["args"].as_array().expect("arguments").iter().filter_map(Value::as_str)
+}
+
+/// The settings for a master file with these records.
+fn zone(scratch: &Scratch, serial: usize, records: &str) -> Value {
+    let file = scratch.file(&format!("{serial}.zone"));
+    let head = format!("$ORIGIN {APEX}.\n$TTL 60\n@ SOA ns.test. admin {serial} 3600 600 86400 60\n@ NS ns.test.");
+    fs::write(&file, format!("{head}\n{records}\n")).expect("a writable file");
+    json!({"serve": {"zones": [{"apex": APEX, "file": file}]}})
+}
+
+fn start(scratch: &Scratch, name: &str, values: &Value, records: &str) -> Mcdns {
+    fs::create_dir_all(scratch.file("empty/host")).expect("a directory");
+    let wanted = Wanted::without_kubernetes(scratch.file(name)).settings(&values["settings"]);
+    let mut mcdns =
+        wanted.settings(&zone(scratch, 1, records)).argument(&scratch.file("empty").to_string_lossy()).start();
+    mcdns.until_ready();
+    mcdns
 }

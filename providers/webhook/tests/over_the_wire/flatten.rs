@@ -131,3 +131,16 @@ async fn a_level_with_a_record_of_another_writer_still_fails_over(#[values(false
     }
     assert!(peer.store().contains(&theirs));
 }
+
+#[tokio::test]
+async fn the_listings_around_a_write_show_changes_by_others() {
+    let peer = Peer::start(Manners::default()).await;
+    let mut zone = start(&peer, true);
+    let (publisher, apex) = (zone.publisher().clone(), apex());
+    let mut drift = publisher.changes(&apex).expect("a stream");
+    change(&mut zone, [ONE; 3], [ONE; 3]).await;
+    peer.put(json!({"dnsName": "web.shop.f.svc.us.example.com", "recordType": "A", "targets": ["192.0.2.9"]}));
+    change(&mut zone, [ONE; 3], [TWO, ONE, ONE]).await;
+    let event = tokio::time::timeout(std::time::Duration::from_mins(1), futures::StreamExt::next(&mut drift)).await;
+    assert_eq!(event, Ok(Some(Ok(mcdns_publish::Drift::Zone))));
+}
