@@ -8,11 +8,14 @@ extraContainers:
     image: external-dns/external-dns:v0.21.0
     args:
       - --webhook-server
-      # A source is required, but never read.
+      # external-dns requires a source and, from 0.22, a policy. It uses neither here.
       - --source=fake
+      - --policy=sync
       - --webhook-provider-write-timeout=2m
       - --metrics-address=127.0.0.1:7979
       - --provider=cloudflare
+      # Each page counts towards Cloudflare's rate limit.
+      - --cloudflare-dns-records-per-page=5000
       - --domain-filter=example.com
     env:
       - name: CF_API_TOKEN
@@ -31,11 +34,13 @@ settings:
     to:
       - name: cloudflare
         zones: [example.com]
-        # Leaves existing records unchanged. Switch to `sync` after reviewing the plan.
-        policy: create-only
+        # Writes nothing. Switch to `sync` after reviewing the plan.
+        policy: dry-run
         webhook:
           url: "http://127.0.0.1:8888"
           timeout: 2m
+          # Cloudflare refuses lower TTLs, except 30 on an Enterprise plan.
+          minTtl: 60
           types: [A, AAAA, CNAME, TXT, MX, NS]
           # A failover then changes no record type, which many providers cannot do in one step.
           flattenFallbacks: true

@@ -12,8 +12,8 @@ settings:
     to:
       - name: route53
         zones: [fed.example.com]
-        # Leaves existing records unchanged. Switch to `sync` after reviewing the plan.
-        policy: create-only
+        # Writes nothing. Switch to `sync` after reviewing the plan.
+        policy: dry-run
         route53:
           zoneType: public
           zoneIds: [Z0123456789ABCDEFGHIJ]

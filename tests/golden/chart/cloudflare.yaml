@@ -81,9 +81,10 @@ data:
       manager: host
       to:
       - name: cloudflare
-        policy: create-only
+        policy: dry-run
         webhook:
           flattenFallbacks: true
+          minTtl: 60
           timeout: 2m
           types:
           - A
@@ -465,7 +466,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: a0448c669c45bf42c035c9e5ffbef16a450867fbc539d961d145ed663e900654
+        checksum/settings: 37acef4b33d2f3d8be9a0b7f1938c53f91fa1f7f3469cd6853aa072b87df879a
         mcdns.io/settings: |
           admin:
             listen: 0.0.0.0:8080
@@ -479,9 +480,10 @@ spec:
             manager: host
             to:
             - name: cloudflare
-              policy: create-only
+              policy: dry-run
               webhook:
                 flattenFallbacks: true
+                minTtl: 60
                 timeout: 2m
                 types:
                 - A
@@ -574,9 +576,11 @@ spec:
       - args:
         - --webhook-server
         - --source=fake
+        - --policy=sync
         - --webhook-provider-write-timeout=2m
         - --metrics-address=127.0.0.1:7979
         - --provider=cloudflare
+        - --cloudflare-dns-records-per-page=5000
         - --domain-filter=example.com
         env:
         - name: CF_API_TOKEN

@@ -83,7 +83,7 @@ data:
       manager: host
       to:
       - name: route53
-        policy: create-only
+        policy: dry-run
         route53:
           zoneIds:
           - Z0123456789ABCDEFGHIJ
@@ -458,7 +458,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: a7d7a197a8528d5ee15980423e51e69d17e096034eb82c43e953d0163c2fc5d1
+        checksum/settings: 0419354fe7d36c620aa3c1310a8d4f20544a67bbcb48b4fd13e742e196508907
         mcdns.io/settings: |
           admin:
             listen: 0.0.0.0:8080
@@ -472,7 +472,7 @@ spec:
             manager: host
             to:
             - name: route53
-              policy: create-only
+              policy: dry-run
               route53:
                 zoneIds:
                 - Z0123456789ABCDEFGHIJ

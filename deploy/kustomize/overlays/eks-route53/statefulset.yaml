@@ -22,7 +22,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: a7d7a197a8528d5ee15980423e51e69d17e096034eb82c43e953d0163c2fc5d1
+        checksum/settings: 0419354fe7d36c620aa3c1310a8d4f20544a67bbcb48b4fd13e742e196508907
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: pinned-settings
       labels:
         app.kubernetes.io/instance: mcdns
