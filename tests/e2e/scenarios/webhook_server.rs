@@ -38,7 +38,7 @@ fn the_chart_example_publishes_through_external_dns() {
         let mut mcdns = start(&scratch, "mcdns", &values, "");
         let steps = [
             "*.w 60 A 192.0.2.3\nwww 60 A 192.0.2.1\nwww 60 A 192.0.2.2\nwww 60 AAAA 2001:db8::1",
-            "text 60 TXT \"a\"\nwww 30 A 192.0.2.2",
+            "text 60 TXT \"a\"\nwww 90 A 192.0.2.2",
             "www 60 CNAME other.test.",
             "www 60 A 192.0.2.1",
         ];
