@@ -93,7 +93,11 @@ proptest! {
                 let types = [old.record_type, new.record_type];
                 types.contains(&RecordType::CNAME) || type_family(types[0]) == type_family(types[1])
             };
-            prop_assert!(before.iter().any(is_contested) || new.values() == ["\"pc\" \"linux\""], "{new:?} is missing");
+            // Leaving a name to another writer's address family is held, and a hold covers the whole name.
+            let is_foreign_address =
+                |(old, owner): &(RecordSet, &str)| *owner != "prod" && matches!(old.record_type, RecordType::A | RecordType::AAAA);
+            let is_held = !plan.held.is_empty() && before.iter().any(is_foreign_address);
+            prop_assert!(is_held || before.iter().any(is_contested) || new.values() == ["\"pc\" \"linux\""], "{new:?} is missing");
             prop_assert!(!plan.skipped.is_empty() || !plan.held.is_empty(), "{new:?} is skipped silently");
         }
     }
