@@ -1,6 +1,7 @@
 //! Makes a batch of changes, in one call if possible.
 
 mod confirm;
+mod ttl;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -65,9 +66,13 @@ impl Webhook {
     pub(crate) async fn apply_now(&self, batch: &Batch) -> Result<ApplyReport, PublishError> {
         let _one_at_a_time = self.writing.lock().await;
         self.negotiate().await?;
+        self.apply_ttls_last(batch).await
+    }
+
+    async fn apply_changes(&self, batch: &Batch, changes: Vec<Change>) -> Result<ApplyReport, PublishError> {
         // A change that caused a refusal is sent on its own, so that it does not block others again.
         let (blamed, fresh): (Vec<Change>, Vec<Change>) =
-            batch.changes.iter().cloned().partition(|change| self.is_blamed(change));
+            changes.into_iter().partition(|change| self.is_blamed(change));
         let mut report = ApplyReport::default();
         if !fresh.is_empty() {
             let Attempt { outcomes, sent, answer } = self.attempt(batch, &fresh).await?;

@@ -28,6 +28,7 @@ pub struct Cloudflare {
 struct Zone {
     records: BTreeMap<String, Value>,
     last_id: u64,
+    interruptions: usize,
 }
 
 impl Cloudflare {
@@ -57,6 +58,11 @@ impl Cloudflare {
         [("CLOUDFLARE_BASE_URL", format!("http://{}/", self.address)), ("CF_API_TOKEN", "token".to_owned())]
     }
 
+    /// How many records were deleted outside an atomic batch.
+    pub fn interruptions(&self) -> usize {
+        self.zone.lock().expect("a zone").interruptions
+    }
+
     /// The records at a name, as `TTL content`.
     pub fn records(&self, name: &str) -> Vec<String> {
         let zone = self.zone.lock().expect("a zone");
@@ -75,7 +81,10 @@ impl Zone {
             ("GET", [_, "dns_records"]) => Ok(self.records.values().cloned().collect()),
             ("POST", [_, "dns_records"]) => self.put(None, body),
             ("PUT", [_, "dns_records", id]) => self.put(Some(id), body),
-            ("DELETE", [_, "dns_records", id]) => self.records.remove(*id).ok_or("no such record"),
+            ("DELETE", [_, "dns_records", id]) => {
+                self.interruptions += 1;
+                self.records.remove(*id).ok_or("no such record")
+            }
             ("POST", [_, "dns_records", "batch"]) => {
                 let (mut next, list) = (self.clone(), |key: &str| body[key].as_array().into_iter().flatten());
                 next.records.retain(|id, _| list("deletes").all(|one| one["id"] != **id));

@@ -93,9 +93,11 @@ fn a_low_ttl_deletes_no_name_at_cloudflare() {
         values["settings"]["publish"]["to"][0]["webhook"]["minTtl"] = json!(0);
         let mut mcdns = start(&scratch, "no-minimum", &values, "www 10 A 192.0.2.3\nshop A 192.0.2.2");
         until_equal("the refusal", &Some(1.0), || mcdns.metric("mcdns_publish_quarantined", ""));
-        until("www", "60 192.0.2.2");
-        mcdns.reload(&zone(&scratch, 3, "www 10 A 192.0.2.3\nshop A 192.0.2.3"));
+        until("www", "60 192.0.2.3");
+        mcdns.reload(&zone(&scratch, 3, "www 10 A 192.0.2.4\nshop A 192.0.2.3"));
+        until("www", "60 192.0.2.4");
         until("shop", "60 192.0.2.3");
+        assert_eq!(api.interruptions(), 0);
     });
 }
 

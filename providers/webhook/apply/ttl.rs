@@ -1,0 +1,60 @@
+//! Lowers a TTL in a call of its own, after the data has changed.
+//!
+//! A provider may delete the old records before it refuses the TTL of the new ones. It has accepted the old TTL, so a
+//! failover that keeps it is safe, and a refused change of the TTL alone deletes nothing.
+
+use mcdns_dns::Ttl;
+use mcdns_plan::{Change, Group, RecordSet, type_family};
+use mcdns_publish::{ApplyReport, Batch, Outcome, PublishError};
+
+use super::{Attempt, set_all};
+use crate::Webhook;
+
+/// At Cloudflare, this stands for a TTL that is above its minimum.
+const AUTOMATIC: Ttl = 1;
+
+impl Webhook {
+    /// Applies a batch with the old TTLs where that is safer, and then lowers those.
+    pub(super) async fn apply_ttls_last(&self, batch: &Batch) -> Result<ApplyReport, PublishError> {
+        let interim: Vec<_> = batch.changes.iter().map(with_old_ttls).collect();
+        let pairs = || batch.changes.iter().zip(&interim);
+        let first = pairs().map(|(change, interim)| interim.as_ref().unwrap_or(change).clone());
+        let mut report = self.apply_changes(batch, first.collect()).await?;
+        let mut rest = Vec::new();
+        for (change, _) in pairs().filter(|(_, interim)| interim.is_some()) {
+            if let Change::Replace { after, reason, .. } = change.clone()
+                && let Some(Outcome::Done(Some(before))) = report.outcomes.get(change.owner())
+            {
+                rest.push(Change::Replace { before: (**before).clone(), after, reason });
+            }
+        }
+        if rest.is_empty() {
+            return Ok(report);
+        }
+        if let Ok(Attempt { outcomes, answer: Ok(()), .. }) = self.attempt(batch, &rest).await {
+            report.outcomes.extend(outcomes);
+        } else {
+            set_all(&mut report, &rest, &Outcome::Unknown("the TTL could not be lowered".to_owned()));
+            self.state().blamed.extend(rest.iter().map(|one| (one.owner().clone(), one.after().cloned())));
+        }
+        Ok(report)
+    }
+}
+
+/// Returns the first step of a change that both replaces data and lowers a TTL.
+fn with_old_ttls(change: &Change) -> Option<Change> {
+    let Change::Replace { before, after, reason } = change else { return None };
+    let with_old_ttl = |set: &RecordSet| {
+        let family =
+            before.group.sets().iter().filter(|old| type_family(old.record_type) == type_family(set.record_type));
+        let old = family.filter_map(|old| old.ttl).min();
+        let ttl = set.ttl.map(|new| old.filter(|old| *old > new || *old == AUTOMATIC).unwrap_or(new));
+        RecordSet { ttl, ..set.clone() }
+    };
+    let interim = Group::new(after.owner().clone(), after.sets().iter().map(with_old_ttl));
+    (interim != *after && interim != before.group).then(|| Change::Replace {
+        before: before.clone(),
+        after: interim,
+        reason: reason.clone(),
+    })
+}
