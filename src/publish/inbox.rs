@@ -20,6 +20,7 @@ use crate::{
     delegation::{Cuts, Delegation},
     lease::ZoneLease,
     notices::Notices,
+    report::Unsent,
 };
 
 /// The pause after a change could not be verified, before [`ZoneHandle::in_force`] asks again.
@@ -61,7 +62,7 @@ pub(crate) struct Inbox {
     /// The seconds that the queued changes take.
     pub(crate) backlog: AtomicU64,
     /// See [`PublishedZone::unsent`](crate::PublishedZone::unsent).
-    pub(crate) unsent: Mutex<[usize; 4]>,
+    pub(crate) unsent: Mutex<Unsent>,
 }
 
 /// Requests that wait for the task.
@@ -150,7 +151,8 @@ impl ZoneHandle {
     #[doc(hidden)]
     pub fn dry_run_condition(&self) -> Option<PublishedCondition> {
         let report = self.report.borrow();
-        let [create, replace, delete, held] = *self.inbox.unsent.lock().unwrap_or_else(PoisonError::into_inner);
+        let Unsent { create, replace, delete, held } =
+            *self.inbox.unsent.lock().unwrap_or_else(PoisonError::into_inner);
         (self.is_dry_run && report.leading && report.comparisons > 0 && report.last_error.is_none()).then(|| {
             PublishedCondition::dry_run(format!(
                 "dry run: {create} to create, {replace} to replace, {delete} to delete, {held} held, {} skipped",

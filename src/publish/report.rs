@@ -78,6 +78,15 @@ impl PublishedCondition {
     }
 }
 
+/// The numbers of names that a dry run would change or hold.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Unsent {
+    pub(crate) create: usize,
+    pub(crate) replace: usize,
+    pub(crate) delete: usize,
+    pub(crate) held: usize,
+}
+
 impl ZoneReport {
     /// The report of a zone that has not been read yet.
     pub(crate) fn new(zone: &PublishedZone) -> Self {
@@ -121,8 +130,10 @@ impl ZoneReport {
             retry_in: (one.until.0 - now.0).max(0),
         });
         self.quarantined = quarantine.collect();
-        let nothing_left =
-            zone.unsent() == [0; 4] && self.held.is_empty() && self.skipped.is_empty() && self.quarantined.is_empty();
+        let nothing_left = zone.unsent() == Unsent::default()
+            && self.held.is_empty()
+            && self.skipped.is_empty()
+            && self.quarantined.is_empty();
         self.in_sync = zone.current().is_some() && self.pending == 0 && nothing_left && self.last_error.is_none();
     }
 

@@ -373,7 +373,7 @@ impl Publishing {
             let zones = (!handle.cuts.is_exclusive).then_some(apex).into_iter().chain(&handle.cuts.zones);
             let zones: Vec<_> =
                 zones.filter_map(|zone| Some((zone.clone(), drained.names.get(zone)?.clone()))).collect();
-            let handle = (!zones.is_empty() && !handle.is_dry_run).then(|| handle.clone())?;
+            let handle = (!zones.is_empty()).then(|| handle.clone())?;
             let provider = &self.destinations.iter().find(|one| one.publisher.name() == publisher)?.publisher;
             let alias_ttl = if drained.has_host_names && provider.capabilities().alias { ALIAS_TTL } else { 0 };
             let fixed_ttl = alias_ttl.max(provider.limits(apex).min_ttl);

@@ -271,8 +271,14 @@ async fn a_dry_run_writes_nothing(subject: &dyn Subject) -> Verdict {
     let (apex, mut writer) = (subject.apex(), Writer::new(subject, "battery")?);
     writer.zone = writer.zone.dry_run();
     let step = writer.step(&Wishes::of(&apex, &["www 60 A 192.0.2.1"])?, Scope::Zone).await;
-    ensure(step.calls == 0 && writer.zone.unsent() == [1, 0, 0, 0], || format!("{step:?}"))?;
-    same(&writer.values(&name(&apex, "www")?).await, &[])
+    ensure(step.calls == 0 && writer.zone.unsent().create == 1, || format!("{step:?}"))?;
+    same(&writer.values(&name(&apex, "www")?).await, &[])?;
+
+    let (drained, names) = (Wishes::of(&apex, &["www 60 A 192.0.2.2"])?, [name(&apex, "www")?].into());
+    ensure(writer.zone.holds(&drained, &names).await, || "a drain waits for an unpublished name".to_owned())?;
+    Writer::new(subject, "battery")?.converge(&Wishes::of(&apex, &["www 60 A 192.0.2.1"])?).await?;
+    writer.step(&drained, Scope::Zone).await;
+    ensure(!writer.zone.holds(&drained, &names).await, || "a drain ignores a published name".to_owned())
 }
 
 async fn policies_leave_out_what_they_say(subject: &dyn Subject) -> Verdict {

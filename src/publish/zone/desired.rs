@@ -223,11 +223,13 @@ impl PublishedZone {
         Ok((Plan::new(&publisher, zone, changes, skipped), desired))
     }
 
-    /// Whether the provider is known to have the desired addresses at these names.
+    /// Whether the provider is known to have the desired addresses at these names. In a dry run, a name that the
+    /// provider lacks does not count, because no client can be using it.
     pub async fn holds(&self, source: &dyn WantedSource, names: &BTreeSet<OwnerName>) -> bool {
         let Some(current) = self.current.as_ref().filter(|_| self.invalidated.is_disjoint(names)) else { return false };
         let draft = Box::pin(self.draft_with_delegations(source, Some(names), current, false));
         let Ok((plan, desired)) = draft.await else { return false };
+        let is_unused = |name: &OwnerName| self.is_dry_run && !current.names.contains_key(name);
         // Ignored properties and omitted records of other types do not affect where traffic goes.
         let is_harmless = |skipped: &Skipped| {
             desired.omissions.get(&skipped.owner).into_iter().flatten().any(|omission| {
@@ -237,8 +239,11 @@ impl PublishedZone {
         };
         desired.zone_known
             && names.iter().all(|name| !current.unreadable.contains_key(name))
-            && plan.changes.iter().all(|change| !change.changed_families().contains(&RecordType::A))
-            && plan.skipped.iter().all(is_harmless)
+            && plan
+                .changes
+                .iter()
+                .all(|change| is_unused(change.owner()) || !change.changed_families().contains(&RecordType::A))
+            && plan.skipped.iter().all(|one| is_unused(&one.owner) || is_harmless(one))
     }
 
     /// Translates wanted names into the publisher's form.

@@ -21,7 +21,7 @@ use super::{
     queue::{ChangeState, Queue},
     references::{References, Referrers},
 };
-use crate::{Applied, PublishError, budget::Grant};
+use crate::{Applied, PublishError, budget::Grant, report::Unsent};
 
 /// How often a zone that waits for tokens asks the rate limiter again.
 const TOKEN_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -340,13 +340,20 @@ impl PublishedZone {
         if with_failed { self.queue.has_urgent() } else { self.queue.has_ready_urgent() }
     }
 
-    /// The numbers of names that a dry run would create, replace, delete and hold.
-    pub(crate) fn unsent(&self) -> [usize; 4] {
-        if !self.is_dry_run {
-            return [0; 4];
+    /// Counts the changes of a dry run.
+    pub(crate) fn unsent(&self) -> Unsent {
+        let mut unsent = Unsent::default();
+        if self.is_dry_run {
+            unsent.held = self.last_plan.held_names().count();
+            for change in self.queue.changes() {
+                match (change.before(), change.after()) {
+                    (None, _) => unsent.create += 1,
+                    (_, None) => unsent.delete += 1,
+                    _ => unsent.replace += 1,
+                }
+            }
         }
-        let count = |verb| self.queue.changes().filter(|change| change.verb() == verb).count();
-        [count("create"), count("replace"), count("delete"), self.last_plan.held_names().count()]
+        unsent
     }
 
     pub(crate) fn is_queued(&self, owner: &OwnerName) -> bool {
