@@ -13,6 +13,7 @@ use super::{
     field::Field,
     layers::{Layers, Origin, Row, Setting},
     nacos::{self, NacosSettings},
+    parse::Misfit,
     schema, selector,
 };
 
@@ -40,6 +41,22 @@ pub struct DiscoverySettings {
 pub struct KarmadaSettings {
     /// `kubeconfig`; `None` if the host is the Karmada API server.
     pub kubeconfig: Option<PathBuf>,
+}
+
+impl Settings {
+    /// `sources.discovery.annotationPrefix`.
+    pub fn annotation_prefix(&self) -> Option<&str> {
+        self.annotation_prefix.value.as_deref()
+    }
+}
+
+pub(super) fn annotation_prefix(text: &str) -> Result<String, Misfit> {
+    let domain = text.strip_suffix('/').unwrap_or_default();
+    if OwnerName::parse_host(domain, false).is_ok_and(|name| name.to_string() == domain) {
+        return Ok(text.to_owned());
+    }
+    let help = "write a lower-case domain and a slash, such as dns.example.com/";
+    Err(Misfit::new(format!("`{text}` is not a prefix of annotations"), help))
 }
 
 impl DiscoverySettings {

@@ -25,8 +25,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 
 use crate::{
-    HealthMode, KeyType, LOG_FORMATS, NamePattern, OWN_GROUP, SkyDnsZones, UserSettings, clients, dnssec, keys,
-    kubernetes, listeners,
+    HealthMode, KeyType, LOG_FORMATS, NamePattern, OWN_GROUP, SkyDnsZones, UserSettings, clients, discovery, dnssec,
+    keys, kubernetes, listeners,
     parse::{self, Misfit},
     probes, publish, server, site, skydns, traces, transfer, updates, views,
 };
@@ -139,6 +139,7 @@ formats! {
     VantagePoint: String = text(), probes::vantage_point, display;
     SiteName: String = text(), site::name, display;
     ViewName: String = text(), views::name, display;
+    AnnotationPrefix: String = text(), discovery::annotation_prefix, display;
     User: UserSettings = text(), server::user, server::show_user;
     Nsid: Box<[u8]> = text(), server::nsid, |bytes| server::show_nsid(bytes);
     KeyAlgorithm: (&'static str, Algorithm, usize) = text(), keys::algorithm, |(name, ..)| display(name);

@@ -203,6 +203,7 @@ pub struct Settings {
     /// What is doubtful about the settings but not refused.
     pub warnings: Vec<Finding>,
     views: views::ViewSettings,
+    annotation_prefix: Setting<Option<String>>,
     publish_scopes: publish::DestinationScopes,
     rows: Vec<Row>,
     source: Source,
@@ -465,6 +466,7 @@ impl Settings {
         keep!(self.skydns, running.skydns, sources.skydns => username, password_file, ca, certificate, key);
         changed.extend(self.discovery.keep_fixed(&running.discovery, &self.rows));
         keep!(self.webhook, running.webhook, document.webhook => listen, zones, may_empty = emptying);
+        keep!(self, running, sources.discovery => annotation_prefix);
         keep!(self, running, document.serve => listen);
         keep!(self.views, running.views, document.serve => list = views);
         keep!(self.views, running.views, document.dns_endpoints => dns_endpoints = view);
@@ -561,6 +563,7 @@ impl Settings {
             dns_endpoint_groups: read_groups(layers, &document.dns_endpoints).map(to_strings),
             dns_endpoint_reads: layers.values(&document.dns_endpoints.read, Vec::new(), None).map(to_strings),
             views: views::read(layers, document),
+            annotation_prefix: layers.optional(&document.sources.discovery.annotation_prefix, None),
             admin: layers.value_or_flag(
                 &document.admin.listen,
                 SocketAddr::from(([127, 0, 0, 1], 8080)),

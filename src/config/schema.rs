@@ -85,6 +85,7 @@ sections! {
         domain: Text, "Name of the Domain for three-level names.";
         from: Values<DiscoverySource>, "The sources to read.";
         selector: Selector, "Label selector for the objects whose annotations and routes are read.";
+        annotation_prefix: AnnotationPrefix, "Replaces the prefixes of external-dns, like its `--annotation-prefix`.";
     }
     ClusterSet {
         zone: Apex, "The zone.";

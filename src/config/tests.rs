@@ -173,6 +173,7 @@ deletionGuard.window                        10s                         default
 dnsEndpoints.groups                         multiclusterdns.kubefed.io  default
 dnsEndpoints.read                           -                           default
 dnsEndpoints.view                           -                           default
+sources.discovery.annotationPrefix          -                           default
 admin.listen                                127.0.0.1:8080              default
 admin.authenticate                          actions                     default
 admin.trustLoopback                         true                        default

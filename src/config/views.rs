@@ -126,10 +126,7 @@ fn find<'a>(views: &'a [View], name: &str) -> Result<&'a str, Misfit> {
 /// True if an earlier view has all clients, or each range of `view` lies within one range of an earlier view.
 fn is_shadowed(view: &View, earlier: &[View]) -> bool {
     let is_taken = |range: &AddressRange| {
-        earlier.iter().filter_map(|other| other.clients.as_ref()).flatten().any(|other| match (other, range) {
-            (AddressRange::Network(outer), AddressRange::Network(inner)) => outer.contains(inner),
-            _ => other == range,
-        })
+        earlier.iter().filter_map(|other| other.clients.as_ref()).flatten().any(|other| other.covers(range))
     };
     let halves = [["public", "private"], ["0.0.0.0/0", "::/0"]];
     earlier.iter().any(|other| other.clients.is_none())
@@ -187,6 +184,8 @@ mod tests {
     #[case("[{name: a}, {name: b, clients: private}]", "", "serve.views[1]: `b` has only clients")]
     #[case("[{name: a, clients: [0.0.0.0/0, '::/0']}, {name: b}]", "", "move it up")]
     #[case("[{name: a, clients: 10.0.0.0/8}, {name: b, clients: 10.1.0.0/16}]", "", "move it up")]
+    #[case("[{name: a, clients: private}, {name: b, clients: [10.1.0.0/16, 'fd00::/8']}]", "", "move it up")]
+    #[case("[{name: a, clients: public}, {name: b, clients: 192.0.2.0/24}]", "", "move it up")]
     #[case(TWO, &publisher("null"), "publish.to[0].view: is required")]
     #[case(TWO, &publisher("internl"), "did you mean `internal`")]
     #[case("null", &publisher("internal"), "add the view")]

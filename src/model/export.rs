@@ -5,6 +5,8 @@ use std::{
     sync::Arc,
 };
 
+use serde::{Deserialize, Serialize};
+
 use crate::{
     ClusterName, LoadBalancerItem, NamespacedName, discovery::SourceKind, traffic::TrafficPolicy, view::ViewNames,
 };
@@ -48,8 +50,69 @@ pub struct Forwarding {
     pub gateways: BTreeSet<NamespacedName>,
     /// The addresses that controllers report. Unlike annotated ones, its author cannot choose them.
     pub load_balancers: BTreeSet<LoadBalancerItem>,
-    /// The backend Services whose endpoints are counted.
+    /// The backend Services whose endpoints are counted. A long list is incomplete.
     pub services: BTreeMap<NamespacedName, EndpointCount>,
+    /// What lies between its addresses and those Services.
+    pub path: Path,
+}
+
+/// The hops of the requests for one host in one cluster. This is also their form in reports.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Path {
+    /// The Services that select the Pods of the proxy.
+    pub proxies: BTreeSet<NamespacedName>,
+    /// What is known of the hops.
+    pub hops: BTreeSet<Hop>,
+    /// The addresses behind which a hop is down. They are used only if no cluster has any other.
+    pub blocked: BTreeSet<LoadBalancerItem>,
+}
+
+/// One hop of a [`Path`].
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Hop {
+    /// Names the hop and its state, for people.
+    pub text: Arc<str>,
+    /// Whether it forwards requests.
+    pub state: HopState,
+}
+
+/// Whether a hop forwards requests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum HopState {
+    /// It does.
+    Up,
+    /// It does not.
+    Down,
+    /// mcdns cannot see that.
+    #[serde(other)]
+    Unknown,
+}
+
+impl Path {
+    /// Whether nothing is known.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Whether it has hops, and all are down.
+    pub fn is_down(&self) -> bool {
+        !self.hops.is_empty() && self.hops.iter().all(|hop| hop.state == HopState::Down)
+    }
+
+    /// Adds the contents of another path.
+    pub fn add(&mut self, other: &Self) {
+        self.proxies.extend(other.proxies.iter().cloned());
+        self.hops.extend(other.hops.iter().cloned());
+        self.blocked.extend(other.blocked.iter().cloned());
+    }
+
+    /// Adds a hop that is down behind these addresses.
+    pub fn block(&mut self, addresses: &[LoadBalancerItem], why: &str) {
+        self.hops.insert(Hop { text: why.into(), state: HopState::Down });
+        self.blocked.extend(addresses.iter().cloned());
+    }
 }
 
 /// Where a pool outside the clusters is.
@@ -120,6 +183,11 @@ impl Export {
 }
 
 impl<A> Export<A> {
+    /// Whether it has a ready endpoint, or needs none.
+    pub fn has_ready_backend(&self) -> bool {
+        self.allows_unready || self.endpoints.is_none_or(|count| count.ready > 0)
+    }
+
     /// An export that is placed, needs no endpoint and has the default TTL.
     pub fn new(source: SourceKind, cluster: ClusterName, addresses: A) -> Self {
         Self {

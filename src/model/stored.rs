@@ -73,6 +73,8 @@ pub struct StoredObject {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     ingress_backends: BTreeMap<String, HostBackends>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    status_lost: Option<Timestamp>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     gateway_details: Option<Box<GatewayDetails>>,
     /// For the records of a policy's status, by index.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -136,6 +138,7 @@ impl StoredObject {
             retry_interval,
             is_host,
             ref ingress_backends,
+            status_lost,
             ref gateway_details,
             ref ipv6_tiers,
             ref status_views,
@@ -161,9 +164,9 @@ impl StoredObject {
                 cluster.is_host = is_host;
                 Resource::Cluster(cluster)
             }
-            Resource::Ingress(released) => {
-                Resource::Ingress(Ingress { fact: released.fact.clone(), backends: ingress_backends.clone() }.into())
-            }
+            Resource::Ingress(released) => Resource::Ingress(
+                Ingress { fact: released.fact.clone(), backends: ingress_backends.clone(), status_lost }.into(),
+            ),
             Resource::Gateway(released) => {
                 let details = gateway_details.as_deref().cloned().unwrap_or_default();
                 Resource::Gateway(GatewayObject { fact: released.fact.clone(), details }.into())
@@ -191,6 +194,7 @@ impl From<&Object> for StoredObject {
             retry_interval: None,
             is_host: false,
             ingress_backends: BTreeMap::new(),
+            status_lost: None,
             gateway_details: None,
             ipv6_tiers: Vec::new(),
             status_views: BTreeMap::new(),
@@ -210,8 +214,8 @@ impl From<&Object> for StoredObject {
             }
             Resource::Cluster(cluster) => Self { is_host: cluster.is_host, ..common },
             Resource::Ingress(ingress) => {
-                let Ingress { fact: _, backends } = &**ingress;
-                Self { ingress_backends: backends.clone(), ..common }
+                let Ingress { fact: _, backends, status_lost } = &**ingress;
+                Self { ingress_backends: backends.clone(), status_lost: *status_lost, ..common }
             }
             Resource::Gateway(object) => {
                 let GatewayObject { fact: _, details } = &**object;

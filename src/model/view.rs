@@ -34,10 +34,10 @@ pub enum AddressRange {
     Public,
 }
 
-/// Parses the value of [`VIEW_ANNOTATION`]. An invalid name is kept, so that a mistake exposes the object nowhere.
-pub fn parse_annotation(value: &str) -> Option<ViewNames> {
+/// Parses the value of [`VIEW_ANNOTATION`]. An invalid or empty name is kept, so that a mistake exposes the object nowhere.
+pub fn parse_annotation(value: &str) -> ViewNames {
     let names: BTreeSet<_> = value.split(',').map(str::trim).filter(|name| !name.is_empty()).map(Arc::from).collect();
-    (!names.is_empty()).then(|| Arc::new(names))
+    Arc::new(if names.is_empty() { [Arc::from("")].into() } else { names })
 }
 
 /// One line for each view, for digests. Releases compare them, so the text must not change.
@@ -77,6 +77,19 @@ fn contains(ranges: Option<&[AddressRange]>, address: IpAddr) -> bool {
 }
 
 impl AddressRange {
+    /// Whether it has all addresses of another range.
+    pub fn covers(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Network(outer), Self::Network(inner)) => outer.contains(inner),
+            (Self::Private | Self::Public, Self::Network(inner)) => {
+                // No block of private or public addresses is smaller than a /16.
+                let blocks = inner.subnets(inner.prefix_len().max(16));
+                blocks.is_ok_and(|mut blocks| blocks.all(|block| self.contains(&block.addr())))
+            }
+            _ => self == other,
+        }
+    }
+
     // If it is inlined, every query prepares the address for all kinds of ranges, which takes 200 more instructions.
     #[inline(never)]
     fn contains(&self, address: &IpAddr) -> bool {
@@ -173,7 +186,7 @@ mod tests {
     #[test]
     fn a_misspelt_annotation_matches_no_view() {
         let view = View { name: "internal".into(), clients: None, addresses: None };
-        let admits = |value| view.admits(parse_annotation(value).as_ref());
-        assert!(admits("") && admits("public, internal") && !admits("Internal") && !admits("public internal"));
+        let admits = |value| view.admits(Some(&parse_annotation(value)));
+        assert!(!admits("") && admits("public, internal") && !admits("Internal") && !admits("public internal"));
     }
 }

@@ -4,7 +4,7 @@ use mcdns_model::{
     ClusterFact, Inventory, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     WorkloadKind, WorkloadRef,
     discovery::{SourceKind, targets},
-    export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside},
+    export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside, Path},
     report::{Entry, Exporter, ListId, ListState, Shard, SiteReport},
 };
 use proptest::{collection::vec, option, prelude::*};
@@ -91,10 +91,11 @@ fn every_field_is_read_back() {
         ttl: 7,
         field: "spec.hostnames",
         weight: Some(3),
-        views: mcdns_model::view::parse_annotation("internal, vpn"),
+        views: Some(mcdns_model::view::parse_annotation("internal, vpn")),
         outside: Some(outside.into()),
         target_annotation: Some("external-dns.kubernetes.io/target".into()),
         forwarding: Some(Arc::new(Forwarding {
+            path: Path { blocked: targets(["2001:db8::1"]).into_iter().collect(), ..Path::default() },
             gateways: [NamespacedName::new("infra", "edge")].into(),
             load_balancers: targets(["192.0.2.1"]).into_iter().collect(),
             services: [(NamespacedName::new("shop", "web"), EndpointCount { ready: 1, total: 2 })].into(),

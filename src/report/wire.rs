@@ -14,7 +14,7 @@ use mcdns_model::{
     Resource, ResourceKind, Scope, Timestamp, WorkloadKind, WorkloadRef,
     check::shorten,
     discovery::SourceKind,
-    export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside},
+    export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside, Path},
     report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
     site::{SiteHeader, Statement, StatementKey, Statements, config, facts::Losses},
     traffic::RecordHealth,
@@ -205,6 +205,8 @@ struct WireForwarding {
     load_balancers: BTreeSet<LoadBalancerItem>,
     /// Each Service, with its numbers of ready endpoints and of all endpoints.
     services: Vec<(NamespacedName, usize, usize)>,
+    #[serde(default, skip_serializing_if = "Path::is_empty")]
+    path: Path,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -499,6 +501,7 @@ impl WireExport {
             outside: outside.map(|Outside { region, availability_zone }| WireOutside { region, availability_zone }),
             target_annotation: export.target_annotation.clone(),
             forwarding: export.forwarding.as_ref().map(|one| WireForwarding {
+                path: one.path.clone(),
                 gateways: one.gateways.clone(),
                 load_balancers: one.load_balancers.clone(),
                 services: one.services.iter().map(|(name, count)| (name.clone(), count.ready, count.total)).collect(),
@@ -521,9 +524,9 @@ impl WireExport {
             views: self.views,
             outside: self.outside.map(outside),
             target_annotation: self.target_annotation,
-            forwarding: self.forwarding.map(|WireForwarding { gateways, load_balancers, services }| {
+            forwarding: self.forwarding.map(|WireForwarding { gateways, load_balancers, services, path }| {
                 let services = services.into_iter().map(|(name, ready, total)| (name, EndpointCount { ready, total }));
-                Arc::new(Forwarding { gateways, load_balancers, services: services.collect() })
+                Arc::new(Forwarding { gateways, load_balancers, services: services.collect(), path })
             }),
         };
         Some((self.workload.decode()?, export))

@@ -10,7 +10,7 @@ use crate::program::{
     certificate::certify,
     dnssec::{Security, delv},
     edit, finish, replace,
-    site::{APEX, master_file, transfer},
+    site::{APEX, SECRET, master_file, transfer},
     text, tool,
 };
 
@@ -160,4 +160,65 @@ fn master_files_alone_are_served_to_the_clients_of_any_view() {
     let program = Program::serve(&[&zone, "--settings".as_ref(), &settings]);
     let status = |source| program.dig(&format!("ns1.example.com A {source}")).status;
     assert_eq!([INSIDE, OUTSIDE, STRANGER].map(status), ["NOERROR", "NOERROR", "REFUSED"]);
+}
+
+#[test]
+fn a_prerequisite_sees_only_the_view_of_its_client() {
+    let scratch = federation();
+    let file = scratch.path("settings.yaml");
+    let mut settings = json!({"serve": {
+        "keys": [{"name": "admin", "algorithm": "hmac-sha256", "secret": SECRET}],
+        "zones": [{"apex": APEX, "update": [{"key": "admin", "names": ["*"], "types": ["ANY"]}]}],
+    }});
+    settings["serve"]["views"] = json!([
+        {"name": "internal", "clients": ["127.0.0.2"], "addresses": ["private"]},
+        {"name": "public", "addresses": ["public"]},
+    ]);
+    settings["serve"]["listen"] = json!(["127.0.0.1:0"]);
+    settings["admin"] = json!({"listen": "127.0.0.1:0"});
+    settings["sources"] = json!({"directory": scratch.path("federation"), "discovery": {"from": ["annotations"]}});
+    (settings["version"], settings["stateDir"]) = (json!(1), json!(scratch.path("state")));
+    replace(&file, &settings.to_string());
+    let program = Program::start(&["run", "--settings", text(&file)]);
+    program.until_data(&format!("vault.example.com A {INSIDE}"), &["10.0.0.2"]);
+    for (source, expected) in [("127.0.0.2", "YXDOMAIN"), ("127.0.0.1", "NOERROR")] {
+        let lines = format!("local {source}\nprereq nxdomain vault.example.com");
+        assert_eq!(program.update_with("nsupdate", Some(("admin", SECRET)), &lines), expected);
+    }
+}
+
+#[test]
+fn the_soa_names_a_server_of_the_view() {
+    let scratch = federation();
+    let servers =
+        "nameServers: [{name: ns1.example.com, addresses: 10.0.0.53}, {name: ns2.example.com, addresses: 192.0.2.53}]";
+    replace(&scratch.path("static"), "$TTL 60\n@ SOA ns1 admin 1 1h 1h 1w 60\n@ NS ns.test.\n");
+    let program = start(&scratch, VIEWS, servers, "");
+    edit(&scratch.path(SERVICES), "10.0.0.2", "10.0.0.3");
+    program.until_data(&format!("vault.example.com A {INSIDE}"), &["10.0.0.3"]);
+    for (source, expected) in [(INSIDE, "ns1.example.com"), (OUTSIDE, "ns2.example.com")] {
+        let reply = program.dig(&format!("missing.example.com A {source}")).text;
+        assert!(reply.contains(expected), "{reply}");
+    }
+}
+
+#[test]
+fn an_annotation_prefix_replaces_those_of_external_dns() {
+    let scratch = federation();
+    let (directory, file) = (scratch.path("federation"), scratch.path("settings.yaml"));
+    edit(
+        &scratch.path(SERVICES),
+        r#"external-dns.kubernetes.io/hostname":"vault"#,
+        r#"dns.example.org/hostname":"vault"#,
+    );
+    for (prefix, unread) in [("null", "dns.example.org/"), ("dns.example.org/", "external-dns.kubernetes.io/")] {
+        replace(
+            &file,
+            &format!("version: 1\nsources: {{discovery: {{from: annotations, annotationPrefix: {prefix}}}}}"),
+        );
+        let output = crate::program::run(&["records", text(&directory), "--settings", text(&file)]);
+        let names = ["app.example.com", "vault.example.com"].map(|name| output.stdout.contains(name));
+        assert_eq!(names, [prefix == "null", prefix != "null"], "{}", output.stdout);
+        assert!(output.stderr.contains(&format!("annotationPrefix: {unread}")), "{}", output.stderr);
+    }
 }

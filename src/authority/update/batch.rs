@@ -1,6 +1,7 @@
 //! Applies the waiting updates in their order, and stores them with one write.
 
 use std::{
+    net::IpAddr,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -25,6 +26,7 @@ pub(super) type Outcome = Result<usize, Rejection>;
 pub(super) struct Job {
     pub(super) update: Update,
     pub(super) key: OwnerName,
+    pub(super) client: IpAddr,
     pub(super) received: Instant,
     pub(super) respond: oneshot::Sender<Outcome>,
 }
@@ -73,7 +75,7 @@ impl DynamicZone {
     /// Applies each update completely or not at all, then stores and serves the result.
     async fn attempt(&self, jobs: &[Job]) -> Result<Vec<Outcome>, StoreError> {
         let (stored, before) = self.refresh().await?;
-        let targets = join_all(jobs.iter().map(|job| self.targets(&job.update))).await;
+        let targets = join_all(jobs.iter().map(|job| self.targets(&job.update, job.client))).await;
         let view = self.store.site_view();
         let ledger = linked::merged(&before, &view);
         let mut records = ledger.as_ref().map_or_else(|| (*before.records).clone(), Ledger::records);
@@ -111,7 +113,7 @@ impl DynamicZone {
     }
 
     /// Asks the engine about the names of an update.
-    async fn targets(&self, update: &Update) -> Result<rules::Targets, Rejection> {
+    async fn targets(&self, update: &Update, client: IpAddr) -> Result<rules::Targets, Rejection> {
         let (apex, names) = (self.store.apex.clone(), update.names());
         let targets = self.store.runtime.view(move |state| {
             let engine = state.engine();
@@ -121,11 +123,17 @@ impl DynamicZone {
             {
                 return Err(Rejection::new(ResponseCode::ServFail, "the zone is not completely loaded"));
             }
-            let target = |(name, types)| match engine.inspect().update_target(&apex, &name, &types) {
-                Some(target) => Ok((name, target)),
-                None => Err(Rejection::new(ResponseCode::NotZone, format!("{name} is not in the zone"))),
-            };
-            names.into_iter().map(target).collect()
+            let view = engine.served().find(|one| one.view().is_none_or(|view| view.has_client(client)));
+            let mut targets = rules::Targets::default();
+            for (name, types) in names {
+                let target = engine.inspect().update_target(&apex, &name, &types);
+                let target = target
+                    .ok_or_else(|| Rejection::new(ResponseCode::NotZone, format!("{name} is not in the zone")))?;
+                let visible = view.as_ref().and_then(|view| view.update_target(&apex, &name, &[].into()));
+                targets.visible.extend(visible.map(|visible| (name.clone(), visible.fixed)));
+                targets.all.insert(name, target);
+            }
+            Ok(targets)
         });
         targets.await.unwrap_or_else(|| Err(Rejection::new(ResponseCode::ServFail, "the server is stopping")))
     }

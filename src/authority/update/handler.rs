@@ -1,6 +1,6 @@
 //! The [`RequestHandler`] of hickory-server for updates. Our listeners feed it, and sign and send its response code.
 
-use std::time::Instant;
+use std::{net::IpAddr, time::Instant};
 
 use async_trait::async_trait;
 use hickory_proto::{
@@ -55,9 +55,9 @@ pub(super) async fn handle(
 }
 
 impl UpdateHandler {
-    async fn apply(&self, update: Update) -> Outcome {
+    async fn apply(&self, update: Update, client: IpAddr) -> Outcome {
         let (respond, outcome) = oneshot::channel();
-        let _ = self.queue.send(Job { update, key: self.key.clone(), received: self.received, respond });
+        let _ = self.queue.send(Job { update, key: self.key.clone(), client, received: self.received, respond });
         outcome.await.unwrap_or_else(|_| Err(Rejection::new(ResponseCode::ServFail, "the server is stopping")))
     }
 
@@ -80,7 +80,7 @@ impl UpdateHandler {
 impl RequestHandler for UpdateHandler {
     async fn handle_request<R: ResponseHandler, T: Time>(&self, request: &Request, mut responder: R) -> ResponseInfo {
         let result = match Update::read(request) {
-            Ok(update) => self.apply(update).await,
+            Ok(update) => self.apply(update, request.src().ip()).await,
             Err(rejection) => Err(rejection),
         };
         let code = self.log(request.src(), result);

@@ -19,7 +19,13 @@ use super::{
 };
 
 /// What the engine knows about each name of an update.
-pub(super) type Targets = BTreeMap<OwnerName, UpdateTarget>;
+#[derive(Default)]
+pub(super) struct Targets {
+    /// In all views, because each has the dynamic records.
+    pub(super) all: BTreeMap<OwnerName, UpdateTarget>,
+    /// The static and generated records in the client's view, for prerequisites.
+    pub(super) visible: BTreeMap<OwnerName, Vec<Rrset>>,
+}
 
 /// The RRsets of one name, indexed so that an operation does not visit all their records.
 type Node<'a> = BTreeMap<RecordType, Set<'a>>;
@@ -43,7 +49,7 @@ pub(super) fn apply(
     let stored = |name: &OwnerName| before.get(name).map_or(&[][..], Vec::as_slice);
     for operation in &update.operations {
         let Item { name, record_type, .. } = operation;
-        let target = targets.get(name).unwrap_or(&unknown);
+        let target = targets.all.get(name).unwrap_or(&unknown);
         let (fixed, own) = nodes.entry(name).or_insert_with(|| (index(&target.fixed), index(stored(name))));
         authorize(operation, grants, target, fixed, own)
             .map_err(|why| Rejection::new(ResponseCode::Refused, format!("{name} {record_type}: {why}")))?;
@@ -72,7 +78,7 @@ fn check_prerequisites(
     records: &DynamicRecords,
 ) -> Result<(), Rejection> {
     let find = |name: &OwnerName, wanted: RecordType| {
-        let fixed = targets.get(name).into_iter().flat_map(|target| &target.fixed);
+        let fixed = targets.visible.get(name).into_iter().flatten();
         let mut rrsets = fixed.chain(records.get(name).into_iter().flatten());
         rrsets.find(|rrset| rrset.record_type == wanted || wanted == RecordType::ANY)
     };

@@ -47,7 +47,9 @@ impl Federation {
 /// Reads a directory and computes its records as if every grace period had expired.
 pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<Federation> {
     let progress = output.progress("reading the federation directory");
-    let mut directory = Directory::new(path, directory_options(settings)).with_discovery(&settings.discovery_options());
+    let mut directory = Directory::new(path, directory_options(settings))
+        .with_discovery(&settings.discovery_options())
+        .with_annotation_prefix(settings.annotation_prefix());
     let batch = directory.load().context("the federation directory cannot be opened")?;
     let mut diagnostics = batch.findings;
     let (options, mut findings) = engine_options(settings);

@@ -438,7 +438,7 @@ async fn statuses_have_all_views_and_dnsendpoints_only_the_last() {
     assert_eq!(written(), [[true, true], [false, true]]);
     let id = mcdns_model::RecordId::from(&key("web"));
     let mut record = host.known().engine.record_object(&id).expect("a record").clone();
-    Arc::make_mut(&mut record).views = mcdns_model::view::parse_annotation("192.0.2.1");
+    Arc::make_mut(&mut record).views = Some(mcdns_model::view::parse_annotation("192.0.2.1"));
     let annotated = mcdns_model::Observation { key: id.object_key().expect("a key"), object: Some(record) };
     host.known().engine.load(&[annotated], None);
     assert_eq!(written(), [[true, true], [false, false]]);

@@ -136,7 +136,7 @@ impl<'a> View<'a> {
     /// Reports the annotations that have no effect. `keys` are those that apply to the object.
     pub(super) fn report_ignored(&mut self, annotations: &Annotations, keys: &[&str]) {
         for (full, value) in &annotations.0 {
-            let Some(key) = Annotations::short_key(full) else { continue };
+            let Some((_, key)) = full.split_once('/') else { continue };
             let Some((winner, winning_value)) = annotations.entry(key) else { continue };
             if winner != full {
                 if winning_value != value.trim() {

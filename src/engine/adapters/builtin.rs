@@ -5,13 +5,13 @@ mod annotated;
 use std::collections::BTreeMap;
 
 use mcdns_model::{
-    ClusterName, NamespacedName, ResourceKind, WorkloadKind,
+    ClusterName, NamespacedName, ResourceKind, Timestamp, WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
-    discovery::{Ingress, IngressFact, ServiceFact, ServiceType, SourceKind},
+    discovery::{HostBackends, Ingress, IngressFact, ServiceFact, ServiceType, SourceKind},
     export::{Export, Forwarding},
 };
 
-use super::{annotations::with_targets, view::View};
+use super::{annotations::with_targets, backends::Backends, view::View};
 
 /// The annotations that apply to an Ingress.
 const INGRESS_KEYS: &[&str] = &["hostname", "target", "ttl", "controller", "ingress-hostname-source"];
@@ -46,6 +46,11 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
     let Some(cluster) = view.member() else { return };
     let IngressFact { hosts, annotations, load_balancer, labels, tls_wildcards, is_labelled } = &*ingress.fact;
     let is_labelled = *is_labelled && view.options.has(SourceKind::Labels);
+    if !is_labelled && !view.reads_annotations(labels, annotations) {
+        return;
+    }
+    let is_kept = view.keeps_status(ingress.status_lost, "status.loadBalancer");
+    let load_balancer = if is_kept { load_balancer.clone() } else { Vec::new() };
     let export =
         |source, addresses| Export { field: "spec.rules[].host", ..Export::new(source, cluster.clone(), addresses) };
     // Where both sources give a host, the annotations apply.
@@ -67,7 +72,7 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
         exports.extend(defined.map(|host| (host.clone(), export.clone())));
         let export = Export { field: "metadata.annotations", ..export };
         exports.extend(annotated.into_iter().map(|host| (host, export.clone())));
-    } else if is_labelled {
+    } else {
         view.report_unread(annotations, INGRESS_KEYS);
     }
     if is_labelled && exports.is_empty() {
@@ -75,43 +80,51 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
         view.report(finding.field("spec.rules[].host").help("give a rule a host, such as www.example.com"));
     }
     let workload = view.workload(WorkloadKind::Ingress);
-    for (host, export) in exports {
-        let export = with_backends(view, ingress, &host, export);
-        view.export_host(&workload, &host, export);
+    let mut counted = BTreeMap::new();
+    for (host, mut export) in exports {
+        let mut forwarding =
+            Forwarding { load_balancers: load_balancer.iter().cloned().collect(), ..Forwarding::default() };
+        if let Some((rule, written)) = ingress.rule_of(&host) {
+            let backends = counted.entry(rule).or_insert_with(|| count(view, cluster, written));
+            (export.endpoints, export.allows_unready) = (backends.total(), backends.has_others);
+            forwarding.services.clone_from(&backends.services);
+            if written.is_idle_canary {
+                forwarding.path.block(&export.addresses, &format!("the canary {workload} has weight 0"));
+            }
+        }
+        view.export_host(&workload, &host, Export { forwarding: Some(forwarding.into()), ..export });
     }
+}
+
+/// Keeps the addresses of an Ingress whose status has become empty.
+pub(super) fn carry_over(new: &Ingress, previous: &Ingress, now: Timestamp) -> Option<Ingress> {
+    (new.fact.load_balancer.is_empty() && !previous.fact.load_balancer.is_empty()).then(|| Ingress {
+        fact: IngressFact { load_balancer: previous.fact.load_balancer.clone(), ..(*new.fact).clone() }.into(),
+        backends: new.backends.clone(),
+        status_lost: previous.status_lost.or(Some(now)),
+    })
 }
 
 /// Counts the endpoints behind a host of an Ingress. Kubernetes keeps an empty slice for a Service without pods, so a
 /// name without any slice is no backend: several controllers use such names as placeholders.
-fn with_backends(view: &mut View<'_>, ingress: &Ingress, host: &str, mut export: Export) -> Export {
-    let (scope, mut services) = (&view.key.scope, BTreeMap::new());
-    if let Some(backends) = ingress.backends_of(host) {
-        export.allows_unready = backends.allows_unready;
-        for name in &backends.services {
-            let name = NamespacedName::new(&view.key.namespace, name);
-            if view.is_external_name(&name) {
-                export.allows_unready = true;
-            } else if !view.slices(scope, &name).is_empty() {
-                services.insert(name.clone(), view.endpoints(scope, &name));
-            } else if view
-                .cluster(&export.cluster)
-                .is_some_and(|one| one.unreadable.contains_key(&ResourceKind::EndpointSlice))
-            {
-                export.allows_unready = true;
-            } else {
-                let message = format!("Service {} has no EndpointSlice, so it is no backend", shorten(&name.name));
-                let finding = Diagnostic::new(Reason::BackendMissing, message).with_severity(Severity::Info);
-                view.report(finding.field("spec.rules[].http.paths[].backend").help("check the name of the Service"));
-            }
+fn count(view: &mut View<'_>, cluster: &ClusterName, written: &HostBackends) -> Backends {
+    let (scope, mut backends) = (&view.key.scope, Backends::default());
+    backends.has_others = written.allows_unready;
+    for name in &written.services {
+        let name = NamespacedName::new(&view.key.namespace, name);
+        if view.is_external_name(&name) {
+            backends.has_others = true;
+        } else if !view.slices(scope, &name).is_empty() {
+            backends.add_service(&name, view.endpoints(scope, &name));
+        } else if view.cluster(cluster).is_some_and(|one| one.unreadable.contains_key(&ResourceKind::EndpointSlice)) {
+            backends.has_others = true;
+        } else {
+            let message = format!("Service {} has no EndpointSlice, so it is no backend", shorten(&name.name));
+            let finding = Diagnostic::new(Reason::BackendMissing, message).with_severity(Severity::Info);
+            view.report(finding.field("spec.rules[].http.paths[].backend").help("check the name of the Service"));
         }
     }
-    let endpoints = (!services.is_empty()).then(|| services.values().copied().sum());
-    let load_balancers = ingress.fact.load_balancer.iter().cloned().collect();
-    Export {
-        endpoints,
-        forwarding: Some(Forwarding { load_balancers, services, ..Forwarding::default() }.into()),
-        ..export
-    }
+    backends
 }
 
 /// Reports a Service whose type gives it no address outside its cluster. A load balancer may still get one.

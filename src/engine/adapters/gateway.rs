@@ -9,7 +9,7 @@ mod parents;
 use std::collections::BTreeMap;
 
 use mcdns_model::{
-    NamespacedName, WorkloadKind,
+    WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
     discovery::{Annotations, GatewayDetails, GatewayFact, GatewayObject, Parent, Route, SourceKind},
     export::Export,
@@ -17,7 +17,7 @@ use mcdns_model::{
 
 pub(super) use self::history::carry_over;
 use self::parents::{Attachment, attach, report_gateway};
-use super::{route::Served, view::View};
+use super::{backends::Backends, route::Served, view::View};
 
 pub(super) fn derive(view: &mut View<'_>, object: &GatewayObject) {
     if !view.options.has(SourceKind::GatewayRoutes) {
@@ -55,6 +55,7 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
         }
         let Some(attachment) = attach(view, parent, kind) else { continue };
         is_attached = true;
+        let backends = view.count_services(rules.backends.as_deref());
         // A route without hosts takes those of its listeners.
         let any = (uses_spec && rules.hostnames.is_empty()).then_some(None);
         let defined = rules.hostnames.iter().filter(|_| uses_spec);
@@ -64,7 +65,7 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
                 attachment.listeners.iter().filter_map(|listener| intersection(wanted, listener.hostname.as_deref()))
             {
                 is_served = true;
-                hosts.entry(host.to_owned()).or_default().add(&attachment, rules.backends.as_deref());
+                hosts.entry(host.to_owned()).or_default().add(&attachment, &backends);
             }
             if let Some(host) = wanted {
                 *requested.entry(host).or_default() |= is_served;
@@ -97,18 +98,18 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
             view.report_wildcard(&host, "spec.hostnames", "a route without hosts takes those of its listeners", help);
         }
         let field = if is_annotated { "metadata.annotations" } else { "spec.hostnames" };
-        let export = served.into_export(view, SourceKind::GatewayRoutes, cluster, details.allows_unready);
+        let export = served.into_export(SourceKind::GatewayRoutes, cluster, details.allows_unready);
         view.export_host(&workload, &host, Export { ttl, field, ..export });
     }
 }
 
 impl<'a> Served<'a> {
-    fn add(&mut self, attachment: &Attachment<'a>, backends: Option<&'a [NamespacedName]>) {
+    fn add(&mut self, attachment: &Attachment<'a>, backends: &Backends) {
         self.addresses.extend(attachment.addresses.iter().cloned());
         self.target_annotation = self.target_annotation.or(attachment.target_annotation);
         self.forwarding.gateways.insert(attachment.name.clone());
         self.forwarding.load_balancers.extend(attachment.gateway.addresses.iter().cloned());
-        self.add_services(backends);
+        self.backends.add(backends);
     }
 }
 

@@ -11,7 +11,7 @@ use std::{
 };
 
 use mcdns_model::{
-    ClusterName, NamespacedName, Object, ObjectKey, Observation, RecordId, Timestamp,
+    ClusterName, NamespacedName, Object, ObjectKey, Observation, RecordId, ResourceKind, Timestamp,
     check::Diagnostic,
     discovery::DiscoveryOptions,
     report::{Entry, ListId, SiteReport},
@@ -19,7 +19,7 @@ use mcdns_model::{
 
 use super::{
     ImportedNames, Imports, carry_over, derive, parent,
-    selectors::Selectors,
+    references::References,
     view::{Children, Dependency, Output, View},
 };
 use crate::{
@@ -39,7 +39,7 @@ pub(crate) struct Discovery {
     derived: BTreeMap<ObjectKey, Derived>,
     readers: BTreeMap<Dependency, SmallSet<ObjectKey>>,
     children: Children,
-    selectors: Selectors,
+    references: References,
     deadlines: BTreeSet<(Timestamp, ObjectKey)>,
     /// Objects whose adapters must run, each with the object that has caused that.
     stale: BTreeMap<ObjectKey, ObjectKey>,
@@ -97,20 +97,25 @@ impl Discovery {
         }
     }
 
-    /// Returns the parent of a fact in the model, for [`Discovery::note_changed`].
+    /// Returns the parent of a fact in the model.
     pub(crate) fn parent_of(key: &ObjectKey, model: &Model) -> Option<Arc<str>> {
         parent(model.resource_at(key)?.1)
     }
 
     /// Notes a resource that has changed in the model.
-    pub(crate) fn note_changed(&mut self, key: &ObjectKey, previous_parent: Option<Arc<str>>, model: &Model) {
+    pub(crate) fn note_changed(&mut self, key: &ObjectKey, before: Option<&Object>, model: &Model) {
         let (kind, name) = (key.kind, key.name.clone());
         if !kind.is_discovered() && !key.is_template_backends() {
             return;
         }
         let qualified = |name| NamespacedName { namespace: key.namespace.clone(), name };
         let group = |parent| Dependency::Children(kind, key.scope.clone(), qualified(parent));
-        let (previous, current) = (previous_parent.map(group), Self::parent_of(key, model).map(group));
+        let versions = [before.map(|object| &object.resource), model.resource_at(key).map(|(_, resource)| resource)];
+        let parents = versions.map(|version| version.and_then(parent));
+        for service in parents.iter().flatten().filter(|_| kind == ResourceKind::DiscoveredSlice) {
+            self.invalidate(&Dependency::ProxySlices(key.scope.clone(), qualified(service.clone())), key);
+        }
+        let [previous, current] = parents.map(|parent| parent.map(group));
         if let Some(previous) = &previous {
             remove(&mut self.children, previous, &name);
         }
@@ -119,8 +124,8 @@ impl Discovery {
         }
         let own =
             [Dependency::Object(kind, key.scope.clone(), qualified(name)), Dependency::All(kind, key.scope.clone())];
-        let labels = self.selectors.update(key, model).into_iter().map(|label| Dependency::Selecting(label.into()));
-        for dependency in own.into_iter().chain(previous).chain(current).chain(labels) {
+        let references = self.references.update(key, versions).into_iter().map(|one| Dependency::Referring(one.into()));
+        for dependency in own.into_iter().chain(previous).chain(current).chain(references) {
             self.invalidate(&dependency, key);
         }
         self.stale.insert(key.clone(), key.clone());
@@ -153,10 +158,10 @@ impl Discovery {
                 self.substitute(&key)
             } else {
                 model.resource_at(&key).map(|(object, fact)| {
-                    let (children, selectors, output) = (&self.children, &self.selectors, Output::default());
+                    let (children, references, output) = (&self.children, &self.references, Output::default());
                     let (engine_options, options) = (options, &self.options);
                     let mut view =
-                        View { key: &key, object, options, engine_options, model, children, selectors, now, output };
+                        View { key: &key, object, options, engine_options, model, children, references, now, output };
                     derive(&mut view, fact);
                     (Arc::clone(object), view.output)
                 })

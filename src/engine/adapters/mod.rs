@@ -13,6 +13,7 @@
 //! and so survives a restart.
 
 mod annotations;
+mod backends;
 mod builtin;
 mod claim;
 mod flomesh;
@@ -25,8 +26,9 @@ mod mcs;
 mod mentions;
 mod nacos;
 mod openshift;
+mod proxies;
+mod references;
 mod route;
-mod selectors;
 mod slices;
 mod traefik;
 mod view;
@@ -41,6 +43,7 @@ pub(crate) use self::{
     claim::{ClaimRules, NameClaim, NameTemplate, Names, Placement},
     index::Discovery,
     mcs::{ImportedNames, Imports},
+    route::status_cleared,
     workload::Workload,
 };
 
@@ -64,6 +67,7 @@ fn derive(view: &mut view::View<'_>, fact: &Resource) {
         },
         _ => {}
     }
+    view.check_proxies();
     view.apply_own_annotations();
     if view.options.has(SourceKind::Karmada) {
         karmada::restrict(view);
@@ -75,6 +79,12 @@ fn carry_over(new: &Resource, previous: &Resource, now: Option<Timestamp>) -> Op
     match (new, previous) {
         (Resource::Gateway(new), Resource::Gateway(previous)) => {
             gateway::carry_over(new, previous, now).map(|fact| Resource::Gateway(fact.into()))
+        }
+        (Resource::Ingress(new), Resource::Ingress(previous)) => {
+            builtin::carry_over(new, previous, now?).map(|fact| Resource::Ingress(fact.into()))
+        }
+        (Resource::Router(new), Resource::Router(previous)) => {
+            openshift::carry_over(new, previous, now?).map(|fact| Resource::Router(fact.into()))
         }
         (Resource::Karmada(new), Resource::Karmada(previous)) => {
             karmada::carry_over(new, previous, now).map(|fact| Resource::Karmada(fact.into()))

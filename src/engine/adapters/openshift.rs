@@ -1,8 +1,9 @@
-//! The adapter of OpenShift. Each host of a Route leads to the first router that has admitted it.
+//! The adapter of OpenShift. Each host of a Route leads to the first router that has admitted it and has an address.
 
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity, shorten},
-    discovery::{OpenShiftRoute, RouterObject, SourceKind, targets},
+    NamespacedName, Timestamp,
+    check::{Diagnostic, Reason, Severity, shorten, suggestion},
+    discovery::{OpenShiftRoute, ROUTER_ANNOTATION, RouterFact, RouterObject, RouterVerdict, SourceKind, targets},
 };
 
 use super::{route::Served, view::View};
@@ -11,25 +12,80 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &OpenShi
     if !view.reads_route(SourceKind::OpenShiftRoutes, object) {
         return;
     }
+    let verdicts: Vec<_> =
+        route.routers.iter().filter(|router| view.keeps_status(router.lost, "status.ingress")).collect();
     let (annotated, has_targets) = (object.annotations.hosts("hostname"), object.annotations.targets().is_some());
-    let admitting = || route.routers.iter().filter(|router| router.refusal.is_none());
+    let admitting = || verdicts.iter().copied().filter(|router| router.refusal.is_none());
+    let mut routers: Vec<_> = admitting().filter(|router| has_targets || router.target.is_some()).collect();
+    for router in admitting().filter(|router| routers.iter().all(|other| other.host != router.host)) {
+        view.report_no_target(&format!("router {} reports no routerCanonicalHostname", shorten(&router.name)));
+    }
+    if !has_targets {
+        choose(view, route, &mut routers);
+    }
+    let mut template = Served { backends: view.count(&route.backends), ..Served::default() };
+    // The Routes that share a host can list their routers in different orders.
+    template.forwarding.load_balancers.extend(targets(admitting().flat_map(|router| &router.target)));
+    // The Routes of one Ingress have other names in each cluster.
+    let ingress =
+        route.ingress.iter().map(|name| NamespacedName::new(&view.key.namespace, &format!("openshift:{name}")));
+    template.forwarding.gateways.extend(ingress);
     // One export for each router: the engine uses the first that has addresses in a view.
     let mut hosts = Vec::new();
-    for router in admitting().filter(|router| has_targets || router.target.is_some()) {
-        for host in annotated.iter().filter(|host| **host != router.host).chain([&router.host]) {
-            let mut served = Served::default();
-            served.addresses.extend(targets(&router.target));
-            // The Routes that share a host can list their routers in different orders.
-            served.forwarding.load_balancers.extend(targets(admitting().flat_map(|router| &router.target)));
-            served.add_backends(&route.backends);
-            hosts.push((host.clone(), served));
-        }
-    }
-    for router in admitting().filter(|router| hosts.iter().all(|(host, _)| *host != router.host)) {
-        view.report_no_target(&format!("router {} reports no routerCanonicalHostname", shorten(&router.name)));
+    for router in routers {
+        let mut names = annotated.clone();
+        names.insert(router.host.clone());
+        names
+            .extend(router.host.split_once('.').filter(|_| router.has_wildcard).map(|(_, above)| format!("*.{above}")));
+        let served = Served { addresses: targets(&router.target).into_iter().collect(), ..template.clone() };
+        hosts.extend(names.into_iter().map(|host| (host, served.clone())));
     }
     report_verdicts(view, route);
     view.export_route(SourceKind::OpenShiftRoutes, object, "spec.host", hosts);
+}
+
+/// Keeps only the annotated router, or else reports the choice among several.
+fn choose(view: &mut View<'_>, route: &OpenShiftRoute, routers: &mut Vec<&RouterVerdict>) {
+    let Some(&first) = routers.first() else { return };
+    if let Some(wanted) = &route.router {
+        if routers.iter().any(|router| router.name == *wanted) {
+            return routers.retain(|router| router.name == *wanted);
+        }
+        let message = format!("router `{}` has not admitted the route, so the others are used", shorten(wanted));
+        let finding = Diagnostic::new(Reason::InvalidAnnotation, message).with_severity(Severity::Warning);
+        let help = suggestion(wanted, routers.iter().map(|router| router.name.as_str()), "routers");
+        view.report(finding.field(format!("metadata.annotations[{ROUTER_ANNOTATION}]")).help(help));
+    } else if routers.iter().any(|router| router.host == first.host && router.target != first.target) {
+        let names = routers.iter().map(|router| shorten(&router.name)).collect::<Vec<_>>().join(", ");
+        let message = format!("several routers have admitted the route ({names}); the first with an address is used");
+        let finding = Diagnostic::new(Reason::RouterIgnored, message).with_severity(Severity::Info);
+        view.report(
+            finding
+                .field("status.ingress")
+                .help(format!("unless each serves its own view, choose one with the annotation {ROUTER_ANNOTATION}")),
+        );
+    }
+}
+
+/// Keeps the admissions of the Route's host that have disappeared from its status, each in its place.
+pub(super) fn carry_over(new: &RouterObject, previous: &RouterObject, now: Timestamp) -> Option<RouterObject> {
+    let (RouterFact::OpenShiftRoute(route), RouterFact::OpenShiftRoute(before)) = (&new.fact, &previous.fact) else {
+        return None;
+    };
+    let mut routers = route.routers.clone();
+    for (index, router) in before.routers.iter().enumerate() {
+        if router.refusal.is_none()
+            && route.host.as_ref().is_none_or(|host| *host == router.host)
+            && route.routers.iter().all(|other| other.name != router.name)
+        {
+            routers
+                .insert(index.min(routers.len()), RouterVerdict { lost: router.lost.or(Some(now)), ..router.clone() });
+        }
+    }
+    (routers.len() > route.routers.len()).then(|| RouterObject {
+        fact: RouterFact::OpenShiftRoute(OpenShiftRoute { routers, ..route.clone() }),
+        ..new.clone()
+    })
 }
 
 /// Reports the routers that have refused a Route, or that none has judged its host.
@@ -41,7 +97,7 @@ fn report_verdicts(view: &mut View<'_>, route: &OpenShiftRoute) {
     for (name, reason) in route.routers.iter().filter_map(|router| Some((&router.name, router.refusal.as_ref()?))) {
         report(Severity::Warning, format!("router {} has refused the route ({})", shorten(name), shorten(reason)));
     }
-    if !route.routers.iter().any(|router| route.host.as_ref().is_none_or(|host| *host == router.host)) {
+    if route.routers.iter().all(|router| router.lost.is_some()) {
         report(Severity::Info, "no router has admitted the host of the route yet".to_owned());
     }
 }

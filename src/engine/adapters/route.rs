@@ -1,65 +1,32 @@
 //! What the adapters of all routes share, so that backends and annotations mean the same for each kind.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use mcdns_model::{
-    ClusterName, LoadBalancerItem, NamespacedName, WorkloadKind,
+    ClusterName, LoadBalancerItem, Timestamp, WorkloadKind,
     check::{Diagnostic, Reason, Severity},
-    discovery::{RouteBackends, RouterObject, SourceKind},
+    discovery::{RouterObject, SourceKind},
     export::{Export, Forwarding},
 };
 
-use super::{annotations::with_targets, view::View};
+use super::{annotations::with_targets, backends::Backends, view::View};
 
 /// How a route serves one host.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Served<'a> {
     pub(super) addresses: BTreeSet<LoadBalancerItem>,
     pub(super) target_annotation: Option<&'a str>,
     pub(super) forwarding: Forwarding,
-    /// Whether it forwards to something whose endpoints cannot be counted.
-    pub(super) has_other_backends: bool,
-    /// `None` if no Service backend needs to be ready.
-    services: Option<BTreeSet<&'a NamespacedName>>,
+    pub(super) backends: Backends,
 }
 
-/// The hosts of a route.
-pub(super) type Hosts<'a> = BTreeMap<String, Served<'a>>;
-
-impl<'a> Served<'a> {
-    pub(super) fn add_services(&mut self, services: Option<&'a [NamespacedName]>) {
-        if let Some(services) = services {
-            self.services.get_or_insert_default().extend(services);
-        }
-    }
-
-    pub(super) fn add_backends(&mut self, backends: &'a RouteBackends) {
-        self.add_services(backends.services.as_deref());
-        self.has_other_backends |= backends.has_others;
-    }
-
-    pub(super) fn into_export(
-        mut self,
-        view: &mut View<'_>,
-        source: SourceKind,
-        cluster: &ClusterName,
-        allows_unready: bool,
-    ) -> Export {
-        let counts = &mut self.forwarding.services;
-        for &name in self.services.iter().flatten() {
-            if view.is_external_name(name) {
-                self.has_other_backends = true;
-            } else {
-                counts.insert(name.clone(), view.endpoints(&view.key.scope, name));
-            }
-        }
-        // A route whose weights are all 0 has no ready endpoint.
-        let is_counted = self.services.is_some_and(|services| services.is_empty()) || !counts.is_empty();
+impl Served<'_> {
+    pub(super) fn into_export(self, source: SourceKind, cluster: &ClusterName, allows_unready: bool) -> Export {
         Export {
-            endpoints: is_counted.then(|| counts.values().copied().sum()),
-            allows_unready: allows_unready || self.has_other_backends,
+            endpoints: self.backends.total(),
+            allows_unready: allows_unready || self.backends.has_others,
             target_annotation: self.target_annotation.map(Into::into),
-            forwarding: Some(self.forwarding.into()),
+            forwarding: Some(Forwarding { services: self.backends.services, ..self.forwarding }.into()),
             ..Export::new(source, cluster.clone(), self.addresses.into_iter().collect())
         }
     }
@@ -89,19 +56,40 @@ impl View<'_> {
         let annotated = route.annotations.hosts("hostname");
         for (host, served) in hosts {
             let field = if annotated.contains(&host) { "metadata.annotations" } else { field };
-            let export = served.into_export(self, source, cluster, route.allows_unready);
+            let export = served.into_export(source, cluster, route.allows_unready);
             self.export_host(&workload, &host, Export { ttl, field, ..with_targets(export, &route.annotations) });
         }
     }
 
+    /// Whether the stored status of the object applies. One that its controller has cleared does for the grace period.
+    pub(super) fn keeps_status(&mut self, lost: Option<Timestamp>, field: &str) -> bool {
+        let Some(since) = lost else { return true };
+        let is_kept = self.is_in_grace(since);
+        if is_kept {
+            self.report(status_cleared(field));
+        }
+        is_kept
+    }
+
     pub(super) fn report_no_hosts(&mut self, field: &str) {
         let finding = Diagnostic::new(Reason::NoHosts, "the route has no host name").with_severity(Severity::Info);
-        self.report(finding.field(field).help("name its hosts there, or annotate external-dns.kubernetes.io/hostname"));
+        self.report(
+            finding.field(field).help(
+                "name its hosts there, or annotate external-dns.kubernetes.io/hostname (or your annotationPrefix)",
+            ),
+        );
     }
 
     pub(super) fn report_no_target(&mut self, why: &str) {
         let finding = Diagnostic::new(Reason::RouteWithoutTarget, format!("the route is not published: {why}"));
-        let help = "annotate external-dns.kubernetes.io/target with the address or host name of its load balancer";
+        let help = "annotate external-dns.kubernetes.io/target (or your annotationPrefix) with the address or host name of its load balancer";
         self.report(finding.field("metadata.annotations").help(help));
     }
+}
+
+/// The finding about a cleared status during its grace period.
+pub(crate) fn status_cleared(field: &str) -> Diagnostic {
+    let message = "has lost its addresses; the last ones stay in use for the grace period";
+    let finding = Diagnostic::new(Reason::StatusCleared, message).with_severity(Severity::Warning);
+    finding.field(field).help("check the Pods of its controller")
 }

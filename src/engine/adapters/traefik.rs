@@ -1,12 +1,14 @@
 //! The adapter of Traefik. An IngressRoute has no status, so its addresses come from an annotation.
 
+use std::collections::BTreeSet;
+
 use mcdns_model::{
-    NamespacedName,
+    NamespacedName, ResourceKind,
     check::{Diagnostic, Reason, Severity},
-    discovery::{RouterObject, SourceKind, TraefikRule},
+    discovery::{HostMatch, RouteBackends, RouterFact, RouterObject, SourceKind, TraefikRule},
 };
 
-use super::{route::Hosts, view::View};
+use super::{backends::RuleTable, references::Reference, route::Served, view::View};
 
 const FIELD: &str = "spec.routes[].match";
 
@@ -14,32 +16,77 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, rules: &[Traefi
     if !view.reads_route(SourceKind::Traefik, object) {
         return;
     }
-    let annotated = object.annotations.hosts("hostname");
-    // Any rule may serve a host that none of them names.
-    let unnamed: Vec<_> = annotated.iter().filter(|host| !rules.iter().any(|one| one.hosts.contains(*host))).collect();
-    let mut hosts = Hosts::new();
-    for (index, rule) in rules.iter().enumerate() {
-        for host in rule.hosts.iter().chain(unnamed.iter().copied()) {
-            hosts.entry(host.clone()).or_default().add_backends(&rule.backends);
-        }
-        if rule.has_pattern && annotated.is_empty() {
-            let finding = Diagnostic::new(Reason::HostPattern, "HostRegexp gives no name");
-            let finding = finding.with_severity(Severity::Info).field(format!("spec.routes[{index}].match"));
-            view.report(finding.help("annotate external-dns.kubernetes.io/hostname with the hosts or a wildcard"));
-        }
+    let mut hosts = object.annotations.hosts("hostname");
+    for (index, _) in rules.iter().enumerate().filter(|(_, rule)| rule.has_pattern && hosts.is_empty()) {
+        let finding = Diagnostic::new(Reason::HostPattern, "HostRegexp gives no name");
+        let finding = finding.with_severity(Severity::Info).field(format!("spec.routes[{index}].match"));
+        view.report(finding.help(
+            "annotate external-dns.kubernetes.io/hostname (or your annotationPrefix) with the hosts or a wildcard",
+        ));
     }
+    hosts.extend(rules.iter().flat_map(|rule| &rule.hosts).cloned());
     if hosts.is_empty() {
-        view.report_no_hosts(FIELD);
-    } else if let Some(targets) = object.annotations.targets() {
-        // A Traefik serves the routes of all namespaces, and only the target identifies it.
-        let names = targets.iter().filter_map(|target| target.ip.as_ref().or(target.hostname.as_ref()));
-        let proxies = names.map(|name| NamespacedName::new("", &format!("traefik:{name}")));
-        for served in hosts.values_mut() {
-            served.forwarding.gateways.extend(proxies.clone());
+        if object.parents.is_empty() {
+            view.report_no_hosts(FIELD);
         }
-        view.export_route(SourceKind::Traefik, object, FIELD, hosts);
-    } else {
-        // It claims nothing, because an Ingress or the Service of Traefik often publishes these hosts.
-        view.report_no_target("Traefik reports no address for an IngressRoute");
+        return;
     }
+    let Some(targets) = object.annotations.targets() else {
+        // It claims nothing, because an Ingress or the Service of Traefik often publishes these hosts.
+        return view.report_no_target("Traefik reports no address for an IngressRoute");
+    };
+    // A Traefik serves the routes of all namespaces, and only the target identifies it.
+    let names = targets.iter().filter_map(|target| target.ip.as_ref().or(target.hostname.as_ref()));
+    let proxies: BTreeSet<_> = names.map(|name| NamespacedName::new("", &format!("traefik:{name}"))).collect();
+    let (mut table, children) = (RuleTable::default(), children(view));
+    for rule in rules {
+        let backends = view.count(&rule.backends);
+        if rule.hosts.is_empty() {
+            table.push_unnamed(&backends);
+        } else {
+            table.push(&matches(rule), false, &backends);
+        }
+    }
+    // Only a rule without `services` passes requests to the children.
+    let (passing, other): (Vec<_>, Vec<_>) = rules.iter().partition(|rule| rule.backends == RouteBackends::default());
+    let [passed, kept] = [&passing, &other].map(|all| all.iter().flat_map(|one| &one.hosts).collect::<BTreeSet<_>>());
+    let served = hosts.into_iter().map(|host| {
+        let mut served = Served { backends: table.of(&host), ..Served::default() };
+        served.forwarding.gateways.clone_from(&proxies);
+        if passed.contains(&host) || !passing.is_empty() && !kept.contains(&host) {
+            let was_down = served.backends.is_down();
+            served.backends.add(&children.of(&host));
+            if served.backends.is_down() && !was_down && !object.allows_unready {
+                served.backends.has_others = true;
+                served.forwarding.path.block(&targets, "no child route has a ready backend");
+            }
+        }
+        (host, served)
+    });
+    view.export_route(SourceKind::Traefik, object, FIELD, served);
+}
+
+/// Collects the rules of the routes below the viewed one, at any depth.
+fn children(view: &mut View<'_>) -> RuleTable {
+    let (mut table, mut seen, mut parents) = (RuleTable::default(), BTreeSet::from([view.name()]), vec![view.name()]);
+    while let Some(parent) = parents.pop() {
+        for name in view.referring(Reference::Parent(parent)).into_iter().filter(|name| seen.insert((*name).clone())) {
+            let Some(RouterObject { fact: RouterFact::IngressRoute(rules), allows_unready, .. }) =
+                view.router(ResourceKind::IngressRoute, name)
+            else {
+                continue;
+            };
+            parents.push(name.clone());
+            for rule in rules {
+                let mut backends = view.count(&rule.backends);
+                backends.has_others |= allows_unready;
+                table.push(&matches(rule), false, &backends);
+            }
+        }
+    }
+    table
+}
+
+fn matches(rule: &TraefikRule) -> Vec<HostMatch> {
+    rule.hosts.iter().cloned().map(HostMatch::Exact).collect()
 }

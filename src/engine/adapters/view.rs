@@ -6,13 +6,13 @@ use mcdns_model::{
     ClusterFact, ClusterName, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     WorkloadKind, WorkloadRef,
     check::Diagnostic,
-    discovery::{DiscoveryOptions, normal_host},
+    discovery::{DiscoveryOptions, IstioService, RouterFact, RouterObject, normal_host},
     export::{ClientPolicy, Export},
 };
 
 use super::{
     ImportedNames,
-    selectors::{Label, Selectors},
+    references::{Reference, References, labels},
 };
 use crate::{options::Options, small::SmallSet, store::Model};
 
@@ -23,7 +23,9 @@ pub(super) enum Dependency {
     Children(ResourceKind, Scope, NamespacedName),
     All(ResourceKind, Scope),
     Cluster(ClusterName),
-    Selecting(Box<Label>),
+    Referring(Box<(Scope, Reference)>),
+    /// The EndpointSlices of a proxy. No name is lost with them, so the deletion guard does not count their readers.
+    ProxySlices(Scope, NamespacedName),
 }
 
 /// The names of facts by their [`Dependency::Children`].
@@ -52,7 +54,7 @@ pub(super) struct View<'a> {
     pub(super) engine_options: &'a Options,
     pub(super) model: &'a Model,
     pub(super) children: &'a Children,
-    pub(super) selectors: &'a Selectors,
+    pub(super) references: &'a References,
     pub(super) now: Option<Timestamp>,
     pub(super) output: Output,
 }
@@ -104,14 +106,46 @@ impl<'a> View<'a> {
         self.model.objects_of_kind(kind, scope).map(|(name, object)| (name, &object.resource)).collect()
     }
 
-    /// Finds the exposed Services in the object's cluster whose selectors have all these labels, and at least one.
-    /// The oldest is first.
-    pub(super) fn services_selecting(&mut self, labels: &BTreeMap<String, String>) -> Vec<&'a NamespacedName> {
-        let Some((mut names, label)) = self.selectors.find(&self.key.scope, labels) else { return Vec::new() };
-        self.output.dependencies.push(Dependency::Selecting(label.into()));
-        let created = |name| self.model.resource(ResourceKind::IstioService, &self.key.scope, name)?.0.created;
-        names.sort_by_key(|name| created(*name).unwrap_or(Timestamp(i64::MAX)));
+    /// Reads an object of Istio, OpenShift or Traefik in the object's cluster.
+    pub(super) fn router(&mut self, kind: ResourceKind, name: &NamespacedName) -> Option<&'a RouterObject> {
+        if let Resource::Router(object) = self.get(kind, &self.key.scope, name)? { Some(object) } else { None }
+    }
+
+    /// Finds the objects in the object's cluster that have a reference.
+    pub(super) fn referring(&mut self, reference: Reference) -> Vec<&'a NamespacedName> {
+        let names = self.references.get(&self.key.scope, &reference).into_iter().flatten().collect();
+        self.output.dependencies.push(Dependency::Referring((self.key.scope.clone(), reference).into()));
         names
+    }
+
+    /// Finds the Services in the object's cluster whose selectors have all these labels, and at least one. The oldest
+    /// is first.
+    pub(super) fn services_selecting(
+        &mut self,
+        selector: &BTreeMap<String, String>,
+    ) -> Vec<(&'a NamespacedName, &'a IstioService)> {
+        let rarest =
+            labels(selector).min_by_key(|label| self.references.get(&self.key.scope, label).map(SmallSet::len));
+        let mut found = BTreeMap::new();
+        for name in rarest.map(|label| self.referring(label)).unwrap_or_default() {
+            if let Some((object, Resource::Router(router))) =
+                self.model.resource(ResourceKind::IstioService, &self.key.scope, name)
+                && let RouterFact::IstioService(service) = &router.fact
+                && selector.iter().all(|(key, value)| service.selector.get(key) == Some(value))
+            {
+                found.insert((object.created.unwrap_or(Timestamp(i64::MAX)), name), (name, service));
+            }
+        }
+        found.into_values().collect()
+    }
+
+    /// Whether the Service of a proxy has a ready endpoint; `None` if it has no EndpointSlice.
+    pub(super) fn has_ready_proxy(&mut self, service: &NamespacedName) -> Option<bool> {
+        let before = self.output.dependencies.len();
+        let slices = self.slices(&self.key.scope, service);
+        self.output.dependencies.truncate(before);
+        self.output.dependencies.push(Dependency::ProxySlices(self.key.scope.clone(), service.clone()));
+        slices.iter().map(|slice| slice.ready > 0).max()
     }
 
     /// Reads the inventory entry of a cluster.

@@ -161,6 +161,11 @@ impl<'a> Workload<'a> {
         }
     }
 
+    /// Whether it has several stored exports in some cluster, of which one counts.
+    pub(crate) fn has_alternatives(self) -> bool {
+        matches!(self.adapter, Adapter::Discovery(_, own) if own.clusters.values().any(|all| all.len() > 1))
+    }
+
     /// Returns the exports that are stored, each with its object. Only these can have a weight or be outside the
     /// clusters.
     pub(crate) fn stored_exports(self) -> impl Iterator<Item = &'a Exported> {

@@ -32,9 +32,17 @@ impl Engine {
 
     /// Replaces the dynamic records of a zone.
     pub fn replace_dynamic_records(&mut self, apex: &OwnerName, records: &Arc<DynamicRecords>) -> Update {
-        let names = self.layers.replace_dynamic_records(&self.facts, &self.traffic, apex, records);
+        let mut names = self.layers.replace_dynamic_records(&self.facts, &self.traffic, apex, records);
+        // These names may be the targets of records.
+        let users = self.recompute(&BTreeSet::new(), &[]);
+        names.extend(users.names);
         let cause = Causes::dynamic_update(apex);
-        Update { causes: Causes::all(&cause), asked: Some(cause), ..self.patch(AffectedNames::Names(names)) }
+        Update {
+            records: users.records,
+            causes: Causes::all(&cause),
+            asked: Some(cause),
+            ..self.patch(AffectedNames::Names(names))
+        }
     }
 
     /// Sets the SOA of a zone, both in the snapshots and in `patch`, which led to them.
@@ -43,7 +51,7 @@ impl Engine {
     ///
     /// There is no such zone.
     pub fn set_serial(&mut self, patch: &mut Patch, apex: &OwnerName, soa: Soa) -> Result<(), PatchError> {
-        self.layers.set_soa(apex, soa.clone())?;
+        self.layers.set_soa(apex, &soa)?;
         if let Some(zone) = patch.zones.get_mut(apex) {
             zone.soa = Some(soa);
         }

@@ -52,6 +52,7 @@ impl Engine {
 
     /// Copies the inputs that `records` need, or all. Nothing is computed until the copy takes a step.
     pub(crate) fn copy_for_simulation(&self, records: Option<&BTreeSet<RecordId>>) -> Self {
+        let records = records.filter(|_| !self.layers.has_own_targets());
         let traffic = self.traffic.copy_for_simulation(&self.facts);
         let mut copy = Self::from_parts(self.facts.copy_for_simulation(records), traffic);
         copy.guard = self.guard.copy_for_simulation();

@@ -36,6 +36,7 @@ impl Engine {
         let is_set_back = self.set_clock(now);
         let is_first = !std::mem::replace(&mut self.started, true);
         let mut accepted = self.guard.filter(observations, report, &self.facts, self.layers.previous_names());
+        self.facts.postpone_cleared(&mut accepted);
         let (mut touched, events) = self.store(&mut accepted);
         let domains_changed = self.review_domains(&touched);
         // The first objects come in bulk, from a directory or the saved state.
@@ -140,7 +141,7 @@ impl Engine {
         Update { records, ..self.patch(AffectedNames::Names(names)) }
     }
 
-    fn recompute(&mut self, touched: &BTreeSet<Touched>, clusters: &[ClusterName]) -> Recomputed {
+    pub(super) fn recompute(&mut self, touched: &BTreeSet<Touched>, clusters: &[ClusterName]) -> Recomputed {
         let Self { guard, facts, traffic, layers, .. } = self;
         let mut all = layers.recompute(facts, guard.read(facts), traffic, touched, clusters);
         // The progress of a drain depends on its records, and they depend on it.

@@ -42,7 +42,7 @@ impl Facts {
         let mut all = std::mem::take(&mut self.staged);
         for observation in &*accepted {
             let key = &observation.key;
-            let parent = Discovery::parent_of(key, &self.model);
+            let before = self.model.resource_at(key).map(|(object, _)| Arc::clone(object));
             let moves = self.model.slice_moves(observation);
             let left = moves.then(|| self.model.apply(&Observation { key: key.clone(), object: None }));
             for touched in left.flatten().into_iter().chain(self.model.apply(observation)) {
@@ -56,7 +56,7 @@ impl Facts {
                     all.insert(Touched::Domain(key.namespaced_name()));
                 }
                 if touched == Touched::Resource {
-                    self.discovery.note_changed(key, parent.clone(), &self.model);
+                    self.discovery.note_changed(key, before.as_deref(), &self.model);
                 } else {
                     all.insert(touched);
                 }
@@ -125,7 +125,8 @@ impl Facts {
     pub(crate) fn set_clock(&mut self, now: Option<Timestamp>) -> Option<i64> {
         let (before, now) = std::mem::replace(&mut self.now, now).zip(now).filter(|(before, now)| now < before)?;
         let millis = now.0.saturating_sub(before.0);
-        self.clusters.first_unready.values_mut().for_each(|time| time.0 = time.0.saturating_add(millis));
+        let cleared = self.cleared.values_mut().map(|(since, _)| since);
+        self.clusters.first_unready.values_mut().chain(cleared).for_each(|time| time.0 = time.0.saturating_add(millis));
         self.discovery.review_deadlines();
         Some(millis)
     }
@@ -137,7 +138,8 @@ impl Facts {
 
     /// Returns when the next grace period ends.
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
-        self.clusters.next_deadline().into_iter().chain(self.discovery.next_deadline()).min()
+        let cleared = self.cleared.values().map(|(since, _)| since.plus_seconds(self.options.grace_seconds));
+        cleared.chain(self.clusters.next_deadline()).chain(self.discovery.next_deadline()).min()
     }
 
     /// Whether `now` is before the last observation. If so, call [`crate::Engine::load`] at once.

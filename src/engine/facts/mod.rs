@@ -1,5 +1,6 @@
 //! The engine's inputs: stored objects, the exports that adapters derive from them, clusters, and site reports.
 
+mod cleared;
 mod clusters;
 mod cordon;
 mod imports;
@@ -21,8 +22,8 @@ use mcdns_model::{
     traffic::{Location, Policy},
 };
 
-use self::clusters::Clusters;
 pub(crate) use self::imports::ChangedImports;
+use self::{cleared::ClearedStatuses, clusters::Clusters};
 pub use self::{clusters::ClusterState, cordon::CORDON_ANNOTATION, remote::OwnReading};
 use crate::{
     adapters::Discovery,
@@ -37,6 +38,7 @@ pub struct Facts {
     model: Model,
     discovery: Discovery,
     clusters: Clusters,
+    cleared: ClearedStatuses,
     /// Whether the ServiceImports of the default cluster of `sources.clusterSet` have been read.
     has_default_imports: bool,
     /// The time of the last input; `None` without a clock.
@@ -47,8 +49,8 @@ pub struct Facts {
 
 impl Facts {
     pub(crate) fn new(options: Options) -> Self {
-        let (model, discovery, clusters, staged) = Default::default();
-        Self { options, model, discovery, clusters, has_default_imports: false, now: None, staged }
+        let (model, discovery, clusters, cleared, staged) = Default::default();
+        Self { options, model, discovery, clusters, cleared, has_default_imports: false, now: None, staged }
     }
 
     /// Copies the objects and cordons for a simulation: those that `records` need, or all.

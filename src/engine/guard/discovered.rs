@@ -63,6 +63,11 @@ impl<'a> DraftModel<'a> {
         for &key in keys {
             users.extend(self.discovery.gives_names(key).then_some(key));
             users.extend(self.discovery.users_by_name(key));
+            for (record, cluster) in self.discovery.records_of(key) {
+                let routes = self.previous.target_users(record).into_iter();
+                let exports = routes.filter_map(|route| self.model.discovered.get(route)?.clusters.get(cluster));
+                users.extend(exports.flatten().map(|one| &one.key));
+            }
             if let Some(parent) = Discovery::parent_of(key, self.model).filter(|_| by_parent(key)) {
                 users.extend(self.discovery.users_by_parent(key, parent));
             }

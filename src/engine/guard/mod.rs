@@ -91,6 +91,8 @@ pub(crate) trait PreviousNames {
     fn has_no_claims(&self, record: &RecordId) -> bool;
     /// Whether a DNSEndpoint exists and none of its entries was admitted.
     fn has_no_names(&self, endpoint: &EndpointId) -> bool;
+    /// Returns the records that have a name of this one as a target.
+    fn target_users(&self, record: &RecordId) -> Vec<&RecordId>;
     /// Counts the names that a Domain has in the version `old`, and those of them that it lacks in `new`.
     fn lost_by_edit(&self, old: &DomainVersion, new: &DomainVersion, facts: &Facts) -> NameLoss;
 }

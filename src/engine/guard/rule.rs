@@ -58,7 +58,7 @@ pub(super) struct DraftModel<'a> {
     pub(super) accepted: Vec<Observation>,
     /// Clusters, including the host, that have lost an object.
     pub(super) shrunk: BTreeSet<Scope>,
-    previous: &'a dyn PreviousNames,
+    pub(super) previous: &'a dyn PreviousNames,
     counts: &'a mut GroupCounts,
     /// Accepted changes in the host, and creations and deletions in members.
     changed: BTreeMap<ObjectKey, Option<Arc<Object>>>,

@@ -111,6 +111,8 @@ impl Inspector<'_> {
         explanation.hints.extend(self.cluster_set_hints(name));
         explanation.hints.extend(self.layer.dynamic_hints(name));
         explanation.hints.extend(self.view_hints(name));
+        let workload = self.owner_of(name).and_then(|key| self.layer.model().workload(&key));
+        explanation.hints.extend(workload.into_iter().flat_map(|workload| self.layer.context().hop_hints(workload)));
         explanation.hints.extend(self.owner_of(name).and_then(|record| {
             Some(format!("{record} comes from site {}", self.facts.record_object(&record)?.site()?))
         }));
@@ -431,6 +433,12 @@ impl Inspector<'_> {
                 _ => reason,
             };
             used = removal.is_none();
+        }
+        if let Some(why) = workload
+            .filter(|_| matches!(one.choice, Choice::NoReadyEndpoint { .. }))
+            .and_then(|it| self.layer.context().down_hops(it, &one.cluster))
+        {
+            reason = why;
         }
         if let Some(shared) = workload.and_then(Workload::shared_host)
             && !shared.pooled.clusters.contains_key(&one.cluster)

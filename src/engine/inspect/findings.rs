@@ -6,6 +6,7 @@ use mcdns_dns::RecordType;
 use mcdns_model::{
     ClusterName, ClusterSelection, NamespacedName, Object, ObjectKey, Origin, ResourceKind,
     check::{Diagnostic, FindingCode, Reason},
+    discovery::UNREADY_ANNOTATION,
     steering::Terms,
 };
 
@@ -27,6 +28,7 @@ impl Inspector<'_> {
                 .relevant_findings(self.facts.model(), |host| self.layer.context().is_outside_domains(host)),
         );
         findings.extend(self.facts.unknown_finding());
+        findings.extend(self.facts.cleared_findings());
         findings.extend(self.facts.left_out_findings());
         findings.extend(self.facts.discovery().domain_finding());
         findings.extend(self.cluster_set_findings());
@@ -70,7 +72,13 @@ impl Inspector<'_> {
             .filter_map(|claim| Some(format!("; {} answers for {}", self.wildcard_over(&claim.name)?, claim.name)));
         let help = match (state.rules.terms, state.claims().first()) {
             (Terms::Workload, Some(first)) => {
-                format!("`mcdns explain {}` shows the reason for each cluster", first.name)
+                let exports = || self.layer.model().workload(&key).into_iter().flat_map(Workload::stored_exports);
+                let is_idle = exports().any(|one| {
+                    one.export.forwarding.is_some() && one.export.endpoints.is_some_and(|all| all.total == 0)
+                });
+                let idle =
+                    is_idle.then(|| format!("; if requests start its Pods, annotate {UNREADY_ANNOTATION}: \"true\""));
+                format!("`mcdns explain {}` shows the reason for each cluster{}", first.name, idle.unwrap_or_default())
             }
             _ => format!("`mcdns explain` shows the reason for each cluster of {}", key.name),
         };

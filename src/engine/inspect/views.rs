@@ -98,7 +98,11 @@ impl Inspector<'_> {
                 continue;
             }
             for name in views.iter().filter(|name| known().all(|other| other != &***name)) {
-                let message = format!("serve.views has no view `{}`", shorten(name));
+                let message = if name.is_empty() {
+                    "is empty, so the object is in no view".to_owned()
+                } else {
+                    format!("serve.views has no view `{}`", shorten(name))
+                };
                 let finding = at_annotation(Reason::InvalidAnnotation, message, key.clone(), object);
                 findings.push(finding.help(suggestion(name, known(), "views")));
             }
@@ -139,8 +143,8 @@ impl Inspector<'_> {
                     let own = self.facts.record_object(&key).map(|object| &object.views);
                     let all = exports.map(|one| &one.export.views).chain(own).flatten();
                     let listed: BTreeSet<&str> = all.flat_map(|views| views.iter().map(|name| &**name)).collect();
-                    let listed = Vec::from_iter(listed).join(",");
-                    if listed.is_empty() {
+                    let (is_unknown, listed) = (listed.is_empty(), Vec::from_iter(listed).join(","));
+                    if is_unknown {
                         format!("{key} is not in view {view}, {UNKNOWN_VIEWS}")
                     } else {
                         format!(
@@ -175,7 +179,7 @@ impl Inspector<'_> {
             (None, Lookup::Found(export)) => export.addresses,
             (None, _) => workload.reported_in(cluster)?,
         };
-        self.layer.model().excludes(items).then(|| format!("none of its addresses is in view {view}"))
+        self.layer.model().excludes(cluster, items).then(|| format!("none of its addresses is in view {view}"))
     }
 }
 

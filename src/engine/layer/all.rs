@@ -67,6 +67,11 @@ impl Layers {
         &self.union
     }
 
+    /// Whether any record depends on another name.
+    pub(crate) fn has_own_targets(&self) -> bool {
+        !self.union.scope.own_targets.is_empty()
+    }
+
     pub(crate) fn target_history(&self) -> &TargetHistory {
         &self.union.target_history
     }
@@ -128,8 +133,15 @@ impl Layers {
             traffic.note_record(key, false);
         }
         let has_views = !self.views.is_empty();
-        let mut step =
-            StepInputs { facts, guard, traffic, dynamic: &self.dynamic, requesters: &self.requesters, has_views };
+        let mut step = StepInputs {
+            facts,
+            guard,
+            traffic,
+            dynamic: &self.dynamic,
+            requesters: &self.requesters,
+            has_views,
+            union_targets: BTreeMap::new(),
+        };
         for layer in [&mut self.union].into_iter().chain(&mut self.views) {
             layer.scope.zones = build_zones(facts, layer.scope.model(facts), self.signed_zones.clone());
             layer.rebuild(&mut step);
@@ -150,8 +162,15 @@ impl Layers {
         let records = touched.iter().filter_map(Touched::record);
         self.requesters.update(records, facts.model());
         let has_views = !self.views.is_empty();
-        let mut step =
-            StepInputs { facts, guard, traffic, dynamic: &self.dynamic, requesters: &self.requesters, has_views };
+        let mut step = StepInputs {
+            facts,
+            guard,
+            traffic,
+            dynamic: &self.dynamic,
+            requesters: &self.requesters,
+            has_views,
+            union_targets: BTreeMap::new(),
+        };
         let mut all = self.union.recompute(&mut step, touched, clusters);
         for layer in &mut self.views {
             // A change of a record in the union may also affect a view in which the record has nothing yet.
@@ -197,12 +216,16 @@ impl Layers {
         Update { views, ..update }
     }
 
-    /// Sets the SOA of a zone in all snapshots.
-    pub(crate) fn set_soa(&mut self, apex: &OwnerName, soa: Soa) -> Result<(), PatchError> {
-        let zone = ZonePatch { soa: Some(soa), ..ZonePatch::default() };
-        let patch = Patch { zones: BTreeMap::from([(apex.clone(), zone)]), ..Patch::default() };
-        // In place, because a copy of the table of zones for each serial would take quadratic time.
-        self.all_mut().try_for_each(|layer| layer.snapshot.update(&patch))
+    /// Sets the SOA of a zone in all snapshots. Each view keeps its own primary name server.
+    pub(crate) fn set_soa(&mut self, apex: &OwnerName, soa: &Soa) -> Result<(), PatchError> {
+        let has_views = !self.views.is_empty();
+        self.all_mut().try_for_each(|layer| {
+            let own = layer.scope.zones.by_apex(apex).filter(|_| has_views).map_or(soa, |zone| &zone.soa);
+            let zone =
+                ZonePatch { soa: Some(Soa { primary: own.primary.clone(), ..soa.clone() }), ..ZonePatch::default() };
+            // In place, because a copy of the table of zones for each serial would take quadratic time.
+            layer.snapshot.update(&Patch { zones: BTreeMap::from([(apex.clone(), zone)]), ..Patch::default() })
+        })
     }
 
     fn all_mut(&mut self) -> impl Iterator<Item = &mut Layer> {

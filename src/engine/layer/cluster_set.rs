@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_answer::{Entry, ViewState, Views, ZonePatch};
-use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl};
+use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl, rdata_target};
 use mcdns_model::{ClusterName, NamespacedName, discovery::ClusterSetOptions};
 
 use super::{AffectedNames, Context, Layer, zones::Zones};
@@ -95,11 +95,20 @@ impl Context<'_> {
     pub(crate) fn imported(&self, cluster: &ClusterName, name: &OwnerName) -> Option<(NamespacedName, Vec<Rrset>)> {
         let import = self.facts.discovery().options.cluster_set.as_ref()?.import_of(name)?;
         let (model, names) = (self.model, self.facts.discovery().imports.get(cluster, &import)?);
-        let rrsets: Vec<_> = names.get(name)?.iter().filter_map(|rrset| model.narrow(rrset.clone())).collect();
-        let addresses =
-            names.values().flatten().filter(|one| matches!(one.record_type, RecordType::A | RecordType::AAAA));
-        let is_in_view = model.view.is_none()
-            || !rrsets.is_empty() && addresses.flat_map(Rrset::data).any(|data| model.has_encoded(data));
+        let has_address = |owner: OwnerName| {
+            let all = names.get(&owner).into_iter().flatten().filter(|one| one.record_type != RecordType::SRV);
+            all.flat_map(Rrset::data).any(|data| model.has_encoded(data))
+        };
+        let narrow = |rrset: &Rrset| {
+            if model.view.is_none() || rrset.record_type != RecordType::SRV {
+                return model.narrow(rrset.clone());
+            }
+            let data = rrset.data().iter().filter(|data| rdata_target(RecordType::SRV, data).is_some_and(has_address));
+            let data: Vec<_> = data.cloned().collect();
+            (!data.is_empty()).then(|| Rrset::new(RecordType::SRV, rrset.ttl, data))
+        };
+        let rrsets: Vec<_> = names.get(name)?.iter().filter_map(narrow).collect();
+        let is_in_view = model.view.is_none() || !rrsets.is_empty();
         (is_in_view && self.zones.admit(&import.namespace, name).is_ok()).then_some((import, rrsets))
     }
 }

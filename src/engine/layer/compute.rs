@@ -117,6 +117,8 @@ pub(crate) struct ComputedRecord {
     removed: BTreeSet<OwnerName>,
     /// The choice among clusters without a policy or a drain.
     pub(crate) chosen: Chosen,
+    /// Whether that choice includes addresses behind which a hop is down, because there are no others.
+    pub(super) ignores_hops: bool,
     pub(crate) presence: Presence,
     /// Set if a policy or a drain applies; it then decides the addresses.
     pub(crate) traffic: Option<Box<Evaluation>>,
@@ -207,9 +209,10 @@ impl Context<'_> {
         claim: &NameClaim<'_>,
         all_clusters: bool,
     ) -> ComputedRecord {
-        let chosen = self.evaluator().choose_targets(workload, all_clusters);
+        let (chosen, ignores_hops) = self.evaluator().choose_targets(workload, all_clusters);
         let traffic = self.evaluator().evaluate(workload, claim, &chosen).map(Box::new);
-        let mut computed = ComputedRecord { chosen, traffic, terms: claim.rules.terms, ..ComputedRecord::default() };
+        let mut computed =
+            ComputedRecord { chosen, ignores_hops, traffic, terms: claim.rules.terms, ..ComputedRecord::default() };
         computed.presence = self.presence(workload, &computed);
         match claim.names {
             Names::Levels(template) => self.compute_levels(claim, template, computed),

@@ -4,6 +4,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName,
     check::{Diagnostic, FindingCode, Reason, Severity, mistakes::host_correction},
+    discovery::SourceKind,
     steering::{Choice, TargetProblem, Terms},
 };
 
@@ -37,7 +38,9 @@ impl Context<'_> {
             .map(|(name, one)| one.clone().diagnostic(Reason::RrsetTooLarge, Severity::Error).with_dns_name(name));
         let probes = computed.traffic.iter().flat_map(|traffic| self.evaluator().probe_findings(traffic));
         let probes = probes.chain(computed.traffic.as_ref().and_then(|traffic| traffic.family_finding()));
-        let probes = probes.chain(self.evaluator().unusable_outside_pools(workload));
+        let probes = probes
+            .chain(self.evaluator().unusable_outside_pools(workload))
+            .chain(self.hop_findings(workload, computed));
         let mut findings: Vec<Diagnostic> =
             refusals.chain(too_large).chain(probes).chain(self.name_advice(claim, computed)).map(locate).collect();
         for omitted in &computed.omitted {
@@ -206,10 +209,13 @@ fn at_target_annotation(finding: Diagnostic, workload: Workload<'_>, cluster: &C
     let Some(key) = &export.target_annotation else { return finding };
     let help = "list addresses or host names that clients can reach, separated by commas";
     match export.forwarding.iter().find_map(|forwarding| forwarding.gateways.first()) {
-        Some(gateway) => {
+        Some(_) if export.source == SourceKind::Istio => {
+            finding.help(format!("in the annotation {key} of the VirtualService or its Gateway, {help}"))
+        }
+        Some(gateway) if export.source == SourceKind::GatewayRoutes => {
             finding.help(format!("in the annotation {key} of Gateway {gateway} or its ListenerSet, {help}"))
         }
-        None => finding.field(format!("metadata.annotations[{key}]")).help(help),
+        _ => finding.field(format!("metadata.annotations[{key}]")).help(help),
     }
 }
 

@@ -3,7 +3,7 @@
 use mcdns_dns::OwnerName;
 use mcdns_model::{EndpointId, RecordId};
 
-use super::{Layer, zones::DomainInfo};
+use super::{Layer, record_state::RecordState, zones::DomainInfo};
 use crate::{
     facts::Facts,
     guard::{NameLoss, PreviousNames},
@@ -17,6 +17,11 @@ impl PreviousNames for Layer {
 
     fn has_no_names(&self, endpoint: &EndpointId) -> bool {
         self.foreign.has_no_names(endpoint)
+    }
+
+    fn target_users(&self, record: &RecordId) -> Vec<&RecordId> {
+        let names = self.records.get(record).into_iter().flat_map(RecordState::names);
+        names.filter_map(|name| self.target_users.of(&name.to_string())).flatten().collect()
     }
 
     fn lost_by_edit(&self, old: &DomainVersion, new: &DomainVersion, facts: &Facts) -> NameLoss {

@@ -10,6 +10,7 @@
 //! | `compute.rs`, `steering.rs`, `findings.rs` | the names, answers and findings of one record |
 //! | `levels.rs`, `presence.rs`, `usage.rs` | its level names, its presence in a view, and its health |
 //! | `record_state.rs`, `host_users.rs`, `target_history.rs` | what is kept of records between steps |
+//! | `hops.rs`, `own_targets.rs` | the way from an address to the application; targets that are names of the layer |
 //! | `events.rs` | the cause of each changed name |
 //! | `recompute.rs` | which records and names a change affects |
 //! | `claims.rs`, `sharing.rs` | precedence among records; routes and Ingresses that serve one host together |
@@ -30,10 +31,12 @@ mod dynamic;
 mod events;
 mod findings;
 mod foreign;
+mod hops;
 mod host_users;
 mod known_targets;
 mod levels;
 mod loss;
+mod own_targets;
 mod presence;
 mod recompute;
 mod record_state;
@@ -68,7 +71,8 @@ pub(crate) use self::{
 };
 use self::{
     claims::Claims, dynamic::DynamicZones, foreign::ForeignEndpoints, host_users::HostUsers,
-    known_targets::KnownTargets, target_history::TargetHistory, unsettled::ResolverWaits, zones::Zones,
+    known_targets::KnownTargets, own_targets::TargetUsers, target_history::TargetHistory, unsettled::ResolverWaits,
+    zones::Zones,
 };
 pub use self::{
     dynamic::DynamicRecords,
@@ -77,7 +81,7 @@ pub use self::{
 };
 use crate::{
     facts::Facts,
-    store::{SharedHost, ViewedModel},
+    store::{OwnTargets, SharedHost, ViewedModel},
     traffic::{Evaluator, LayerId, TrackedHealth, Traffic},
 };
 
@@ -89,6 +93,7 @@ struct Layer {
     records: BTreeMap<RecordId, RecordState>,
     foreign: ForeignEndpoints,
     host_users: HostUsers,
+    target_users: TargetUsers,
     /// The zone of `sources.clusterSet` for clients in clusters other than the default one.
     cluster_views: Option<Arc<Views>>,
     /// Collects [`Update::resettled`](crate::Update::resettled) for the next update.
@@ -110,6 +115,9 @@ struct LayerScope {
     view: Option<Arc<View>>,
     zones: Zones,
     shared_hosts: BTreeMap<Arc<str>, SharedHost>,
+    own_targets: OwnTargets,
+    /// The targets that lead back to themselves.
+    target_loops: BTreeSet<Arc<str>>,
 }
 
 /// The inputs for computing one record in a layer. They include no other record.
@@ -119,6 +127,7 @@ pub(crate) struct Context<'a> {
     traffic: &'a Traffic,
     model: ViewedModel<'a>,
     zones: &'a Zones,
+    target_loops: &'a BTreeSet<Arc<str>>,
     id: LayerId,
 }
 
@@ -139,11 +148,18 @@ pub(crate) enum AffectedNames {
 
 impl LayerScope {
     fn model<'a>(&'a self, facts: &'a Facts) -> ViewedModel<'a> {
-        ViewedModel::new(facts.model(), self.view.as_deref(), &self.shared_hosts)
+        ViewedModel::new(facts.model(), self.view.as_deref(), &self.shared_hosts, &self.own_targets)
     }
 
     fn context<'a>(&'a self, facts: &'a Facts, traffic: &'a Traffic) -> Context<'a> {
-        Context { facts, traffic, model: self.model(facts), zones: &self.zones, id: self.id }
+        Context {
+            facts,
+            traffic,
+            model: self.model(facts),
+            zones: &self.zones,
+            target_loops: &self.target_loops,
+            id: self.id,
+        }
     }
 }
 

@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_model::{
-    LoadBalancerItem,
-    steering::{Choice, Target},
-};
+use mcdns_model::{ClusterName, LoadBalancerItem, steering::Choice};
 
 use super::{Context, compute::ComputedRecord};
-use crate::{adapters::Workload, store::Lookup};
+use crate::{
+    adapters::Workload,
+    store::{IfDown, Lookup, host_names},
+};
 
 /// Whether a record has addresses in a view. Within one namespace, the earlier variant wins a contested name.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,7 +29,7 @@ impl<'a> Context<'a> {
     pub(super) fn presence(&self, workload: Workload<'_>, computed: &ComputedRecord) -> Presence {
         let contributions = &computed.chosen.contributions;
         let is_inside = |cluster| match workload.export_in(cluster) {
-            Lookup::Found(export) => self.model.has_any(export.addresses) == Some(true),
+            Lookup::Found(export) => self.model.has_any(cluster, export.addresses) == Some(true),
             _ => false,
         };
         if self.model.view.is_none()
@@ -49,21 +49,32 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Returns the host names whose addresses decide whether the load balancers of a workload are in the view.
+    /// Returns the host names whose addresses decide which load balancers of a workload count in the view.
     pub(super) fn deciding_hosts(&self, workload: Workload<'a>) -> BTreeSet<Arc<str>> {
-        if self.model.view.is_none() {
+        if self.model.view.is_none() && !workload.has_alternatives() {
             return BTreeSet::new();
         }
-        let mut all: Vec<&[LoadBalancerItem]> =
-            workload.stored_exports().map(|one| &one.export.addresses[..]).collect();
-        all.extend(workload.reported().iter().map(|(_, items)| &items[..]));
-        all.extend(self.evaluator().reported_pools(workload).iter().map(|pool| &pool.items[..]));
-        for cluster in workload.clusters() {
-            if let Lookup::Found(export) = workload.export_in(cluster) {
-                all.push(export.addresses);
+        let mut all = self.load_balancers(workload);
+        let pooled = workload.shared_host().into_iter().flat_map(|shared| shared.pooled.exports());
+        all.extend(pooled.map(|one| (&one.export.cluster, &one.export.addresses[..])));
+        all.into_iter()
+            .flat_map(|(cluster, items)| host_names(&self.model.resolve(cluster, items, IfDown::Local).items))
+            .collect()
+    }
+
+    /// Returns the load balancers in the objects of a workload, as written.
+    pub(super) fn load_balancers(&self, workload: Workload<'a>) -> Vec<(&'a ClusterName, &'a [LoadBalancerItem])> {
+        let mut all: Vec<_> =
+            workload.stored_exports().map(|one| (&one.export.cluster, &one.export.addresses[..])).collect();
+        if all.is_empty() {
+            for cluster in workload.clusters() {
+                if let Lookup::Found(export) = workload.export_in(cluster) {
+                    all.push((cluster, export.addresses));
+                }
             }
         }
-        let targets = all.into_iter().flat_map(Target::all_in);
-        targets.filter_map(|target| if let Target::HostName(host) = target { Some(host) } else { None }).collect()
+        all.extend(workload.reported().iter().map(|(cluster, items)| (cluster, &items[..])));
+        all.extend(self.evaluator().reported_pools(workload).iter().map(|pool| (&pool.cluster, &pool.items[..])));
+        all
     }
 }

@@ -1,15 +1,19 @@
 //! Recomputes the records that a change affects, and collects the names that may differ.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, RecordId, steering::Target};
+use mcdns_model::{ClusterName, EndpointId, RecordId, steering::Target};
 
 use super::{
     Layer,
     claims::{Claimant, Claims},
     compute::{Claim, ComputedRecord},
     dynamic::DynamicZones,
+    own_targets::TargetUsers,
     presence::Presence,
     record_state::RecordState,
     sharing::HostRequesters,
@@ -23,6 +27,9 @@ use crate::{
     traffic::{LayerId, Traffic},
 };
 
+/// The longest chain of own targets that one step follows.
+const MAX_TARGET_ROUNDS: usize = 16;
+
 /// What a layer needs from outside while it computes records.
 pub(super) struct StepInputs<'a> {
     pub(super) facts: &'a Facts,
@@ -32,6 +39,8 @@ pub(super) struct StepInputs<'a> {
     pub(super) dynamic: &'a DynamicZones,
     pub(super) requesters: &'a HostRequesters,
     pub(super) has_views: bool,
+    /// For a view: the own targets of the union, with their claimants. No resolver may supply one that the view lacks.
+    pub(super) union_targets: BTreeMap<Arc<str>, Vec<RecordId>>,
 }
 
 /// The names and records that may have changed.
@@ -74,10 +83,16 @@ impl Layer {
         let keys: Vec<RecordId> = self.scope.model(step.facts).workloads().filter_map(Workload::record_id).collect();
         self.scope.shared_hosts.clear();
         self.scope.share_hosts(step.facts, step.traffic, step.requesters, &keys);
+        self.target_users = TargetUsers::default();
+        let mut later = BTreeSet::new();
         for key in &keys {
-            self.recompute_record(step, key, None);
+            if self.target_users.update(&self.scope.context(step.facts, step.traffic), key) {
+                later.insert(key.clone());
+            } else {
+                self.recompute_record(step, key, None);
+            }
         }
-        let exists = |key: &RecordId| self.records.contains_key(key);
+        let exists = |key: &RecordId| self.records.contains_key(key) || later.contains(key);
         self.waits.retain(exists);
         self.target_history.retain(exists);
         step.traffic.retain(self.scope.id, exists);
@@ -92,6 +107,8 @@ impl Layer {
             self.foreign.insert(context, key, object);
         }
         self.names_to_republish.extend(self.foreign.names().filter(|name| self.foreign.is_routed(name)).cloned());
+        self.scope.own_targets.clear();
+        self.follow_own_targets(step, later, Recomputed::default());
     }
 
     /// Recomputes the records and DNSEndpoints that depend on `touched` and `clusters`.
@@ -116,6 +133,43 @@ impl Layer {
                 Touched::Domain(_) | Touched::Cluster(_) | Touched::Resource => {}
             }
         }
+        let context = self.scope.context(step.facts, step.traffic);
+        let (later, first) = records.into_iter().partition(|key| self.target_users.update(&context, key));
+        let changed = self.recompute_records(step, first, &foreign);
+        self.follow_own_targets(step, later, changed)
+    }
+
+    /// Computes `pending`, and the users of the own targets that depend on `all`. Adds the results to `all`.
+    fn follow_own_targets(
+        &mut self,
+        step: &mut StepInputs<'_>,
+        mut pending: BTreeSet<RecordId>,
+        mut all: Recomputed,
+    ) -> Recomputed {
+        for _ in 0..MAX_TARGET_ROUNDS {
+            pending.append(&mut self.define_own_targets(step, &all));
+            if pending.is_empty() {
+                break;
+            }
+            all.add(self.recompute_records(step, std::mem::take(&mut pending), &BTreeSet::new()));
+        }
+        if self.scope.id == LayerId::Union && step.has_views {
+            let reader = self.read(step.facts, step.traffic, step.dynamic);
+            let claimants = |host: &Arc<str>| {
+                let all = reader.claimants(&OwnerName::parse(host).ok()?);
+                Some((host.clone(), all.into_iter().map(Claimant::key).collect()))
+            };
+            step.union_targets = self.scope.own_targets.keys().filter_map(claimants).collect();
+        }
+        all
+    }
+
+    fn recompute_records(
+        &mut self,
+        step: &mut StepInputs<'_>,
+        mut records: BTreeSet<RecordId>,
+        foreign: &BTreeSet<EndpointId>,
+    ) -> Recomputed {
         let sharing = self.scope.share_hosts(step.facts, step.traffic, step.requesters, &records);
         records.extend(sharing);
 
@@ -133,7 +187,7 @@ impl Layer {
         records.extend(competitors);
 
         let mut names = affected.names;
-        for key in &foreign {
+        for key in foreign {
             self.foreign.update(
                 self.scope.context(step.facts, step.traffic),
                 key,

@@ -15,7 +15,7 @@ use mcdns_model::{
     export::{EndpointCount, Export},
 };
 
-use super::{Context, LayerScope};
+use super::{Context, LayerScope, hops::pool_paths};
 use crate::{
     facts::Facts,
     store::{Discovered, Exported, Model, SharedHost},
@@ -120,17 +120,19 @@ impl Context<'_> {
         let age = |one: &HostCandidate<'_>| (one.created.is_none(), one.created);
         all.sort_by(|one, other| age(one).cmp(&age(other)).then_with(|| one.id.compare_by_name(other.id)));
         let (namespace, created) = all.first().map(|oldest| (oldest.id.name.namespace.clone(), oldest.created))?;
+        let routes: Vec<_> = all.iter().map(|one| one.discovered).collect();
         all.retain(|one| !one.exports.is_empty());
         // A host name without addresses may belong to another view, and must not displace a load balancer of this one.
         let is_unresolved = |one: &HostCandidate<'_>| {
-            let items = one.exports().map(|one| &one.export.addresses).filter(|items| !items.is_empty());
-            self.model.view.is_some() && items.map(|items| self.model.has_any(items)).max() == Some(None)
+            let exports = one.exports().map(|one| &one.export).filter(|export| !export.addresses.is_empty());
+            self.model.view.is_some()
+                && exports.map(|one| self.model.has_any(&one.cluster, &one.addresses)).max() == Some(None)
         };
         all.sort_by_cached_key(|one| (is_unresolved(one), !one.has_backends));
 
         let mut owners = all.iter().filter(|one| one.id.name.namespace == namespace);
         let first = owners.next()?;
-        let shared = group(first, &all, created);
+        let shared = group(first, &all, &routes, created);
         // An idle group yields to another load balancer of its namespace, unless an external target or an unknown
         // member may answer.
         let policy = self.traffic.governing_policy(&shared.lead).and_then(|name| self.facts.policy(name));
@@ -141,13 +143,18 @@ impl Context<'_> {
         let other = owners.find(|one| {
             is_idle && !shared.members.contains_key(one.id) && one.exports().any(|one| can_replace(&one.export))
         });
-        Some(other.map_or(shared, |first| group(first, &all, created)))
+        Some(other.map_or(shared, |first| group(first, &all, &routes, created)))
     }
 }
 
 /// Joins the candidates that reach the same Gateways or load balancers as `first`, which is in the owning namespace.
-/// `all` has those with backends first, and then the oldest.
-fn group(first: &HostCandidate<'_>, all: &[HostCandidate<'_>], created: Option<Timestamp>) -> SharedHost {
+/// `all` has those with backends first, and then the oldest. `routes` includes those without an address in the view.
+fn group(
+    first: &HostCandidate<'_>,
+    all: &[HostCandidate<'_>],
+    routes: &[&Discovered],
+    created: Option<Timestamp>,
+) -> SharedHost {
     let namespace = &first.id.name.namespace;
     let is_owner = |one: &HostCandidate<'_>| one.id.name.namespace == *namespace;
     let suppliers = all.iter().filter(|one| one.id != first.id && is_owner(one) && one.extends(first));
@@ -198,7 +205,10 @@ fn group(first: &HostCandidate<'_>, all: &[HostCandidate<'_>], created: Option<T
     let mut pooled = Discovered::default();
     for (chosen, behind) in clusters.into_values() {
         let export = Export { ttl, ..chosen.export.clone() };
-        let export = if needs_backends { with_backends(export, &behind) } else { export };
+        let mut export = if needs_backends { with_backends(export, &behind) } else { export };
+        let routes = routes.iter().filter_map(|one| one.in_cluster(&export.cluster)).map(|one| &one.export);
+        let routes: Vec<_> = routes.filter(|one| has_backends(one)).collect();
+        pool_paths(&mut export, &behind, &routes);
         pooled.insert(Exported { key: chosen.key.clone(), object: chosen.object.clone(), export });
     }
     SharedHost { lead, namespace: namespace.clone(), created, members, pooled }
@@ -249,5 +259,5 @@ fn has_addresses(export: &Export) -> bool {
 }
 
 fn is_serving(export: &Export) -> bool {
-    has_addresses(export) && (export.allows_unready || export.endpoints.is_none_or(|count| count.ready > 0))
+    has_addresses(export) && export.has_ready_backend()
 }

@@ -21,7 +21,7 @@ use mcdns_plan::WantedName;
 
 use super::ServedView;
 use crate::{
-    store::Lookup,
+    store::{IfDown, Lookup},
     traffic::{Coverage, DrainState, Evaluation, merge_addresses},
 };
 
@@ -153,7 +153,8 @@ impl ServedView<'_> {
                 (Choice::Withdrawn, _) => down.push(one.clone()),
                 // Such a contribution has no targets.
                 (Choice::NoReadyEndpoint { .. }, Lookup::Found(export)) => {
-                    let (cluster, offer) = (one.cluster.clone(), Offer::LoadBalancer(export.addresses));
+                    let items = model.resolve(&one.cluster, export.addresses, IfDown::Local).items;
+                    let (cluster, offer) = (one.cluster.clone(), Offer::LoadBalancer(&items));
                     let ready = [Candidate { cluster, standing: Standing::Counted, offer }];
                     down.extend(choose_with(&ready, &model.host_addresses, loopback).contributions);
                 }

@@ -9,14 +9,21 @@ mod domains;
 mod exports;
 mod lists;
 mod output;
+mod own_targets;
 mod remote;
 mod reported;
 mod viewed;
 
 pub use self::remote::{Remote, RemoteCluster, RemoteEntry, RemoteHold, SiteServers};
 pub(crate) use self::{
-    domains::DomainVersion, exports::Discovered, exports::Exported, exports::SharedHost, lists::Lookup,
-    lists::stale_kinds, viewed::ViewedModel,
+    domains::DomainVersion,
+    exports::Discovered,
+    exports::Exported,
+    exports::SharedHost,
+    lists::Lookup,
+    lists::stale_kinds,
+    own_targets::{IfDown, OwnTarget, OwnTargets, Resolved, host_names},
+    viewed::ViewedModel,
 };
 
 use std::{

@@ -9,7 +9,7 @@ use mcdns_model::{
     view::{View, ViewNames},
 };
 
-use super::{Discovered, Exported, Lookup, Model, SharedHost};
+use super::{Discovered, Exported, IfDown, Lookup, Model, OwnTargets, Resolved, SharedHost, own_targets};
 
 /// The model, with the view that its workloads are read in.
 #[derive(Debug, Clone, Copy)]
@@ -19,6 +19,7 @@ pub(crate) struct ViewedModel<'a> {
     pub(crate) view: Option<&'a View>,
     /// Derived from the exports in the view, by host.
     pub(crate) shared_hosts: &'a BTreeMap<Arc<str>, SharedHost>,
+    pub(crate) own_targets: &'a OwnTargets,
 }
 
 impl<'a> ViewedModel<'a> {
@@ -26,13 +27,24 @@ impl<'a> ViewedModel<'a> {
         model: &'a Model,
         view: Option<&'a View>,
         shared_hosts: &'a BTreeMap<Arc<str>, SharedHost>,
+        own_targets: &'a OwnTargets,
     ) -> Self {
-        Self { model, view, shared_hosts }
+        Self { model, view, shared_hosts, own_targets }
+    }
+
+    /// Replaces the own targets in the load balancer of a cluster.
+    pub(crate) fn resolve<'i>(
+        &self,
+        cluster: &ClusterName,
+        items: &'i [LoadBalancerItem],
+        if_down: IfDown,
+    ) -> Resolved<'i> {
+        own_targets::resolve(self.own_targets, cluster, items, if_down)
     }
 
     /// Reads all workloads, each with only its own exports.
     pub(crate) fn unfiltered(model: &'a Model) -> Self {
-        Self::new(model, None, const { &BTreeMap::new() })
+        Self::new(model, None, const { &BTreeMap::new() }, const { &BTreeMap::new() })
     }
 
     /// Whether an object with this annotation is in the view.
@@ -57,8 +69,12 @@ impl<'a> ViewedModel<'a> {
     }
 
     /// Whether a load balancer has an address in the view; `None` if it or one of its host names has no address yet.
-    pub(crate) fn has_any(&self, items: &[LoadBalancerItem]) -> Option<bool> {
-        let targets = Target::all_in(items);
+    pub(crate) fn has_any(&self, cluster: &ClusterName, items: &[LoadBalancerItem]) -> Option<bool> {
+        let resolved = self.resolve(cluster, items, IfDown::Local);
+        if resolved.is_elsewhere {
+            return Some(false);
+        }
+        let targets = Target::all_in(&resolved.items);
         let mut answers = targets.iter().map(|target| {
             target.addresses(&self.host_addresses).iter().map(|address| self.has_address(*address)).max()
         });
@@ -67,21 +83,24 @@ impl<'a> ViewedModel<'a> {
     }
 
     /// Whether all addresses of a load balancer are known to be outside the view.
-    pub(crate) fn excludes(&self, items: &[LoadBalancerItem]) -> bool {
-        self.view.is_some() && self.has_any(items) == Some(false)
+    pub(crate) fn excludes(&self, cluster: &ClusterName, items: &[LoadBalancerItem]) -> bool {
+        self.view.is_some() && self.has_any(cluster, items) == Some(false)
     }
 
-    /// Like [`Discovered::in_cluster`], among the exports in the view.
+    /// Like [`Discovered::in_cluster`], among the exports in the view. One whose host names do not resolve comes last.
     pub(crate) fn export_of<'d>(&self, discovered: &'d Discovered, cluster: &ClusterName) -> Option<&'d Exported> {
-        if self.view.is_none() {
+        if self.view.is_none() && discovered.clusters.get(cluster)?.len() == 1 {
             return discovered.in_cluster(cluster);
         }
         let exports = discovered.clusters.get(cluster).filter(|exports| self.admits_all(exports.iter()))?.iter();
-        let exports = exports.filter(|one| !one.export.is_placed || !self.excludes(&one.export.addresses));
+        let exports = exports.filter(|one| !one.export.is_placed || !self.excludes(cluster, &one.export.addresses));
         // A host name without addresses may belong to another view, and must not displace a load balancer of this one.
         exports.min_by_key(|Exported { export, .. }| {
-            let is_inside = self.has_any(&export.addresses) == Some(true);
-            let may_be_inside = is_inside || Target::all_in(&export.addresses).iter().any(|one| self.is_unread(one));
+            let is_inside = self.has_any(cluster, &export.addresses) == Some(true);
+            let may_be_inside = is_inside
+                || Target::all_in(&self.resolve(cluster, &export.addresses, IfDown::Local).items)
+                    .iter()
+                    .any(|one| self.is_unread(one));
             (export.is_placed, !is_inside, !may_be_inside, export.addresses.is_empty())
         })
     }

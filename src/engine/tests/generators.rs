@@ -300,7 +300,7 @@ fn ingress(choices: &mut Choices) -> (ObjectKey, Resource) {
         annotations: choices.annotations(),
         ..IngressFact::default()
     };
-    (key, Resource::Ingress(Ingress { fact: fact.into(), backends: [].into() }.into()))
+    (key, Resource::Ingress(Ingress { fact: fact.into(), backends: [].into(), status_lost: None }.into()))
 }
 
 fn node(choices: &mut Choices) -> (ObjectKey, Resource) {

@@ -277,7 +277,7 @@ fn annotated(objects: impl Strategy<Value = Observation>) -> impl Strategy<Value
     let annotation = select(&["", "", "", "internal", "public", "internal,public", "inetrnal"][..]);
     (objects, annotation).prop_map(|(mut one, annotation)| {
         if let Some(object) = &mut one.object {
-            Arc::make_mut(object).views = parse_annotation(annotation);
+            Arc::make_mut(object).views = (!annotation.is_empty()).then(|| parse_annotation(annotation));
         }
         one
     })

@@ -262,7 +262,7 @@ impl Evaluator<'_> {
     fn add_clusters(&self, evaluation: &mut Evaluation, workload: Workload<'_>, chosen: &Chosen) {
         let policy = Arc::clone(&evaluation.policy);
         let has_placement = evaluation.source.is_some() && workload.placement().is_some();
-        let everywhere = has_placement.then(|| self.choose_targets(workload, true));
+        let everywhere = has_placement.then(|| self.choose_targets(workload, true).0);
         let reported = self.reported_pools(workload);
         for contribution in &everywhere.as_ref().unwrap_or(chosen).contributions {
             let (name, choice) = (&contribution.cluster, contribution.choice);

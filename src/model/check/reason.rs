@@ -309,6 +309,14 @@ reasons! {
         RouteWithoutTarget = "route-without-target",
         /// Services in several namespaces have the selector of a Gateway of Istio.
         GatewayServiceIgnored = "gateway-service-ignored",
+        /// Several routers of OpenShift have admitted a host, and one is used.
+        RouterIgnored = "router-ignored",
+        /// The status of an Ingress or a Route was cleared, and the last one stays in use.
+        StatusCleared = "status-cleared",
+        /// A hop before the application is down in the last clusters of a host.
+        HopDown = "hop-down",
+        /// A target that mcdns defines leads back to itself.
+        TargetLoop = "target-loop",
         /// A ServiceExport is invalid, is refused or has no Service.
         InvalidExport = "invalid-export",
         /// A ServiceImport has neither a `ClusterSetIP` nor a ready slice from Lighthouse.

@@ -213,7 +213,7 @@ impl Extension {
             Self::DomainRules(fact) => Resource::DomainRules(fact),
             Self::Service(fact) => Resource::Service(fact),
             Self::Slice(fact) => Resource::Slice(fact),
-            Self::Ingress(fact) => Resource::Ingress(Ingress { fact, backends: [].into() }.into()),
+            Self::Ingress(fact) => Resource::Ingress(Ingress { fact, backends: [].into(), status_lost: None }.into()),
             Self::NodeAddresses(fact) => Resource::NodeAddresses(fact),
             Self::Gateway(fact) => Resource::Gateway(GatewayObject { fact, details: GatewayDetails::default() }.into()),
             Self::ClusterIpSlice(fact) => Resource::ClusterIpSlice(fact),

@@ -89,7 +89,7 @@ fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
         (ResourceKind::Cluster, Resource::Cluster(host.into()), None),
         (ResourceKind::DiscoveredService, Resource::Service(std::sync::Arc::default()), Some(9)),
     ] {
-        let views = crate::view::parse_annotation("internal");
+        let views = Some(crate::view::parse_annotation("internal"));
         let object = Some(crate::Object { ttl, views, ..crate::Object::new(resource) }.into());
         let observation = crate::Observation { key: crate::ObjectKey::host(kind, "shop", "web"), object };
         assert_eq!(through_json(&observation), observation);

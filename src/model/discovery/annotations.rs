@@ -16,7 +16,7 @@ pub const UNREADY_ANNOTATION: &str = "mcdns.io/allow-without-endpoints";
 /// The prefix since external-dns 0.22, and the one before it.
 const PREFIXES: [&str; 2] = ["external-dns.kubernetes.io/", "external-dns.alpha.kubernetes.io/"];
 
-/// The annotations of an object that have a prefix of external-dns, as written.
+/// The annotations of an object that have a prefix of external-dns, or else the one in the settings, as written.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Annotations(pub BTreeMap<String, String>);
 
@@ -29,7 +29,8 @@ impl Annotations {
     /// Returns the full key and the value that apply. The newer prefix wins.
     pub fn entry(&self, key: &str) -> Option<(&str, &str)> {
         let under = |prefix| self.0.iter().find(|(full, _)| full.strip_prefix(prefix) == Some(key));
-        PREFIXES.into_iter().find_map(under).map(|(full, value)| (full.as_str(), value.trim()))
+        let custom = || self.0.iter().find(|(full, _)| full.split_once('/').is_some_and(|(_, short)| short == key));
+        PREFIXES.into_iter().find_map(under).or_else(custom).map(|(full, value)| (full.as_str(), value.trim()))
     }
 
     /// Returns the items of a comma-separated list.

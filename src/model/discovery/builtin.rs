@@ -11,7 +11,11 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::Annotations;
-use crate::LoadBalancerItem;
+use crate::{LoadBalancerItem, Timestamp};
+
+/// The labels with which controllers name the Gateway of a Service: that of GEP-1762, and that of Envoy Gateway.
+pub const GATEWAY_LABELS: [&str; 2] =
+    ["gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name"];
 
 /// A Service.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +36,7 @@ pub struct ServiceFact {
     /// `spec.externalName`, if its type uses that.
     #[serde(skip_serializing_if = "is_default")]
     pub external_name: Option<Arc<str>>,
-    /// Set if it has annotations of external-dns.
+    /// Set if it has annotations of external-dns, or labels that matter.
     #[serde(skip_serializing_if = "is_default")]
     pub annotated: Option<Box<AnnotatedService>>,
 }
@@ -80,6 +84,8 @@ pub struct Ingress {
     pub fact: Arc<IngressFact>,
     /// By the host of their rule. Rules without a host and the default backend have the empty host.
     pub backends: BTreeMap<String, HostBackends>,
+    /// When its status became empty. The fact then has the last addresses.
+    pub status_lost: Option<Timestamp>,
 }
 
 /// The backends of one host of an Ingress.
@@ -91,13 +97,21 @@ pub struct HostBackends {
     /// Whether it is served even if none of them has a ready endpoint.
     #[serde(skip_serializing_if = "is_default")]
     pub allows_unready: bool,
+    /// Whether it is a canary of ingress-nginx that gets no share of the requests.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_idle_canary: bool,
 }
 
 impl Ingress {
     /// Returns the backends of the most specific rule that matches a host.
     pub fn backends_of(&self, host: &str) -> Option<&HostBackends> {
+        Some(self.rule_of(host)?.1)
+    }
+
+    /// Like [`Ingress::backends_of`], with the host of that rule.
+    pub fn rule_of(&self, host: &str) -> Option<(&String, &HostBackends)> {
         let wildcard = host.split_once('.').map(|(_, parent)| format!("*.{parent}")).unwrap_or_default();
-        [host, &wildcard, ""].into_iter().find_map(|rule| self.backends.get(rule))
+        [host, &wildcard, ""].into_iter().find_map(|rule| self.backends.get_key_value(rule))
     }
 }
 

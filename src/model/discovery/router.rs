@@ -1,11 +1,17 @@
 //! The facts about the objects of *routers*: ingress controllers that have their own kinds of routes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use serde::{Deserialize, Serialize};
 
 use super::{Annotations, builtin::is_default};
-use crate::{LoadBalancerItem, NamespacedName};
+use crate::{LoadBalancerItem, NamespacedName, Timestamp};
+
+/// The annotation that chooses among the routers that have admitted a Route of OpenShift.
+pub const ROUTER_ANNOTATION: &str = "mcdns.io/router";
 
 /// An object of Istio, OpenShift or Traefik.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +27,9 @@ pub struct RouterObject {
     /// Whether it has [`UNREADY_ANNOTATION`](super::UNREADY_ANNOTATION).
     #[serde(default, skip_serializing_if = "is_default")]
     pub allows_unready: bool,
+    /// `spec.parentRefs` of an IngressRoute.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub parents: BTreeSet<NamespacedName>,
 }
 
 /// The contents of a [`RouterObject`]. All hosts are normalised.
@@ -61,11 +70,60 @@ pub struct VirtualService {
     pub export_to: Vec<String>,
     /// The destinations of its rules, except for those that only sidecars apply.
     pub backends: RouteBackends,
-    /// The destinations for each Gateway that applies only some of those rules, and none that delegates.
+    /// Only in objects that were stored without `rules`: the destinations of each Gateway that has rules of its own.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub by_gateway: Vec<(NamespacedName, RouteBackends)>,
     /// The objects that those rules delegate to.
     pub delegates: BTreeSet<NamespacedName>,
+    /// Those rules, in their order.
+    #[serde(skip_serializing_if = "is_default")]
+    pub rules: Vec<IstioRule>,
+}
+
+/// A rule of a VirtualService.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct IstioRule {
+    /// The Gateways that apply it; empty for all.
+    #[serde(skip_serializing_if = "is_default")]
+    pub gateways: BTreeSet<NamespacedName>,
+    /// The hosts that it matches; empty for all.
+    #[serde(skip_serializing_if = "is_default")]
+    pub hosts: Vec<HostMatch>,
+    /// Whether it takes all requests for those hosts.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_final: bool,
+    /// Its destinations.
+    pub backends: RouteBackends,
+    /// What it delegates to.
+    #[serde(skip_serializing_if = "is_default")]
+    pub delegates: BTreeSet<NamespacedName>,
+}
+
+/// A condition on the host of a request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HostMatch {
+    /// The whole host.
+    Exact(String),
+    /// Its beginning.
+    Prefix(String),
+}
+
+impl VirtualService {
+    /// Returns its rules, or their equivalent if it was stored without them.
+    pub fn all_rules(&self) -> Cow<'_, [IstioRule]> {
+        if !self.rules.is_empty() {
+            return Cow::Borrowed(&self.rules);
+        }
+        let rule = |gateway: Option<&NamespacedName>| {
+            let (backends, delegates) = match self.by_gateway.iter().find(|(name, _)| Some(name) == gateway) {
+                Some((_, own)) => (own.clone(), BTreeSet::new()),
+                None => (self.backends.clone(), self.delegates.clone()),
+            };
+            IstioRule { gateways: gateway.into_iter().cloned().collect(), backends, delegates, ..IstioRule::default() }
+        };
+        self.gateways.iter().map(Some).chain(self.gateways.is_empty().then_some(None)).map(rule).collect()
+    }
 }
 
 /// A Gateway of Istio.
@@ -76,9 +134,12 @@ pub struct IstioGateway {
     pub selector: BTreeMap<String, String>,
     /// The hosts of its servers, each after the only namespace that may use it.
     pub hosts: BTreeSet<(Option<String>, String)>,
+    /// The ports of the servers that list each host.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ports: BTreeMap<String, BTreeSet<u32>>,
 }
 
-/// A Service with a selector, and with a load balancer or external IPs.
+/// A Service with a selector.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct IstioService {
@@ -86,6 +147,12 @@ pub struct IstioService {
     pub selector: BTreeMap<String, String>,
     /// Its external IPs, or else its load balancer.
     pub addresses: Vec<LoadBalancerItem>,
+    /// Whether it has no external IPs, and is not of type `LoadBalancer`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_internal: bool,
+    /// Its ports and numeric target ports. Istio accepts either as the port of a server.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ports: BTreeSet<u32>,
 }
 
 /// A Route of OpenShift.
@@ -94,8 +161,15 @@ pub struct IstioService {
 pub struct OpenShiftRoute {
     /// `spec.host`.
     pub host: Option<String>,
-    /// The entries of `status.ingress` that have a verdict.
+    /// The entries of `status.ingress` that have a verdict on that host, and those that have disappeared.
     pub routers: Vec<RouterVerdict>,
+
+    /// The value of [`ROUTER_ANNOTATION`].
+    #[serde(skip_serializing_if = "is_default")]
+    pub router: Option<String>,
+    /// The Ingress that OpenShift has generated it from.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ingress: Option<String>,
     /// `spec.to` and `spec.alternateBackends`.
     pub backends: RouteBackends,
 }
@@ -112,6 +186,12 @@ pub struct RouterVerdict {
     pub target: Option<String>,
     /// The reason of the condition `Admitted`, if that is `False`.
     pub refusal: Option<String>,
+    /// Whether `wildcardPolicy` is `Subdomain`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub has_wildcard: bool,
+    /// When the entry disappeared from the status.
+    #[serde(skip_serializing_if = "is_default")]
+    pub lost: Option<Timestamp>,
 }
 
 /// An entry in `spec.routes` of an IngressRoute.
@@ -124,6 +204,18 @@ pub struct TraefikRule {
     pub has_pattern: bool,
     /// `services`.
     pub backends: RouteBackends,
+}
+
+impl From<RouterFact> for RouterObject {
+    fn from(fact: RouterFact) -> Self {
+        Self {
+            fact,
+            annotations: Annotations::default(),
+            mislabelled: [].into(),
+            allows_unready: false,
+            parents: [].into(),
+        }
+    }
 }
 
 impl RouterFact {

@@ -286,7 +286,7 @@ fn a_change_of_the_views_is_an_edit_without_a_new_generation() {
     settle(&mut servers, &ALL);
     servers[0].clock += 1_000_000;
     for (site, annotation) in [(0, "internal"), (1, "vpn"), (1, ""), (0, "public")] {
-        let views = mcdns_model::view::parse_annotation(annotation);
+        let views = (!str::is_empty(annotation)).then(|| mcdns_model::view::parse_annotation(annotation));
         let object = Object { views: views.clone(), ..Object::clone(&servers[site].host[&key("web")]) };
         servers[site].observe(vec![Observation { key: key("web"), object: Some(object.into()) }]);
         settle(&mut servers, &ALL);

@@ -45,7 +45,7 @@ pub fn read_with_diagnostics(
     format: Format,
     context: &Context<'_>,
 ) -> Result<(Content, Vec<Diagnostic>), SyntaxError> {
-    let file = read_file(text, format, context, &[]).map_err(|refusal| refusal.error)?;
+    let file = read_file(text, format, context, &[], None).map_err(|refusal| refusal.error)?;
     let FileContent::Objects(FileObjects { objects, wrong, has_nameless, ignored }, diagnostics) = file else {
         return Ok(Default::default());
     };

@@ -144,6 +144,7 @@ pub struct Directory {
     shown: String,
     options: Options,
     discovery: Vec<DiscoveryResource>,
+    annotation_prefix: Option<Arc<str>>,
     inventories: Inventories,
     table: Table,
     /// See [`FileBatch::unread`]. A file that appears later has no published names.
@@ -177,6 +178,7 @@ impl Directory {
             shown,
             options,
             discovery: Vec::new(),
+            annotation_prefix: None,
             inventories: Inventories::new(&InventoryOptions::default().system_namespace),
             table: Table::default(),
             unread: Vec::new(),
@@ -192,6 +194,12 @@ impl Directory {
     pub fn with_discovery(self, options: &DiscoveryOptions) -> Self {
         let inventories = Inventories::new(&options.inventories.system_namespace);
         Self { discovery: objects::discovery_resources(options), inventories, ..self }
+    }
+
+    /// Reads the annotations with this prefix, if any, in place of those of external-dns.
+    #[must_use]
+    pub fn with_annotation_prefix(self, prefix: Option<&str>) -> Self {
+        Self { annotation_prefix: prefix.map(Into::into), ..self }
     }
 
     /// Adds what was known before a restart; call it before the first [`Directory::load`]. If a file then cannot be
@@ -419,7 +427,8 @@ impl Directory {
         };
         let file = self.shown(path);
         let context = Context { file: &file, scope: &scope, selector: &self.options.selector };
-        let mut content = objects::read_file(&text, format, &context, &self.discovery);
+        let mut content =
+            objects::read_file(&text, format, &context, &self.discovery, self.annotation_prefix.as_deref());
         if let Ok(FileContent::Objects(FileObjects { objects, .. }, _)) = &mut content {
             let mut interner = interner.lock().unwrap_or_else(PoisonError::into_inner);
             for (key, object) in objects {

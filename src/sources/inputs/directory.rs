@@ -36,8 +36,9 @@ impl DirectorySource {
         recovered: RecoveredObjects,
     ) -> Result<(Self, SourceEvent), OpenError> {
         let has_fallback = !recovered.is_empty();
-        let mut directory =
-            Directory::new(path, directory_options(settings)).with_discovery(&settings.discovery_options());
+        let mut directory = Directory::new(path, directory_options(settings))
+            .with_discovery(&settings.discovery_options())
+            .with_annotation_prefix(settings.annotation_prefix());
         directory.recover(recovered);
         let batch = match directory.load() {
             Ok(batch) => batch,

@@ -91,6 +91,7 @@ impl KubernetesSource {
         let mut watches = Kubernetes::new(client, options)
             .with_karmada(karmada)
             .with_discovery(discovery)
+            .with_annotation_prefix(settings.annotation_prefix())
             .with_report(reader)
             .with_site_facts(!settings.site_options().name.is_empty());
         watches.recover(recovered);

@@ -154,7 +154,17 @@ pub(super) struct Aggregator {
 
 impl Aggregator {
     pub(super) fn new(setup: Kubernetes, clients: Clients, report: watch::Sender<Arc<Report>>) -> Self {
-        let Kubernetes { client, options, discovery, karmada, adopted, connect, report_reader, is_site } = setup;
+        let Kubernetes {
+            client,
+            options,
+            discovery,
+            annotation_prefix,
+            karmada,
+            adopted,
+            connect,
+            report_reader,
+            is_site,
+        } = setup;
         let discovered = discovery_resources(&discovery);
         let mut inventories = Inventories::new(&options.system_namespace);
         let mut adopted =
@@ -188,6 +198,7 @@ impl Aggregator {
             karmada: is_karmada_separate.then_some(&karmada_links),
             sender: &sender,
             host_only,
+            annotation_prefix: annotation_prefix.as_ref(),
             server: Server::Host,
         };
         host.spawn(resources, of_host, &start, &mut tasks);
@@ -226,6 +237,7 @@ impl Aggregator {
             clients: Arc::clone(&clients),
             secrets,
             resources,
+            annotation_prefix,
             is_site,
         };
         let mut aggregator = Self {

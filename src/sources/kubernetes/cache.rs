@@ -132,6 +132,7 @@ pub(super) struct ObjectSink {
     pub(super) sender: Sender,
     /// If true, statuses of records are read as facts.
     pub(super) host_only: bool,
+    pub(super) annotation_prefix: Option<Arc<str>>,
     namespaces: Namespaces,
     resource: &'static ResourceType,
     changes: Changes,
@@ -153,6 +154,7 @@ impl ObjectSink {
             meter,
             sender,
             host_only,
+            annotation_prefix: None,
             namespaces: Namespaces::new(),
             resource,
             changes: Changes::default(),
@@ -161,7 +163,15 @@ impl ObjectSink {
     }
 
     fn read(&mut self, text: &str) -> Result<One, Fault> {
-        read_one(text, self.resource, &self.scope, self.host_only, &mut self.namespaces).map_err(Fault::Garbage)
+        read_one(
+            text,
+            self.resource,
+            &self.scope,
+            self.host_only,
+            self.annotation_prefix.as_deref(),
+            &mut self.namespaces,
+        )
+        .map_err(Fault::Garbage)
     }
 
     /// Records the current state of an object.

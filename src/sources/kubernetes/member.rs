@@ -127,6 +127,7 @@ pub(super) struct Start<'a> {
     pub(super) karmada: Option<&'a watch::Receiver<Link>>,
     pub(super) sender: &'a Sender,
     pub(super) host_only: bool,
+    pub(super) annotation_prefix: Option<&'a Arc<str>>,
     pub(super) server: Server,
 }
 
@@ -139,7 +140,7 @@ impl Cluster {
         start: &Start<'_>,
         tasks: &mut JoinSet<()>,
     ) {
-        let Start { scope, link, karmada, sender, host_only, server } = *start;
+        let Start { scope, link, karmada, sender, host_only, annotation_prefix, server } = *start;
         let cluster: ClusterName = match scope {
             Scope::Member(cluster) => Arc::clone(cluster),
             Scope::Host | Scope::World => "".into(),
@@ -177,7 +178,8 @@ impl Cluster {
                 missing: Missing::No,
                 turn: (kind == ResourceKind::Endpoints).then_some(turn),
             });
-            let sink = ObjectSink::new(row, scope.clone(), cache, Arc::clone(&meter), sender.clone(), host_only);
+            let mut sink = ObjectSink::new(row, scope.clone(), cache, Arc::clone(&meter), sender.clone(), host_only);
+            sink.annotation_prefix = annotation_prefix.cloned();
             // An aggregated API server serves some kinds of Karmada, and need not stream lists as the main one does.
             let streaming = if row.is_in_karmada() { Arc::default() } else { Arc::clone(&self.streaming) };
             let mut watch =
@@ -333,6 +335,7 @@ pub(super) struct Common {
     /// Shows whether changes of Secrets are being watched.
     pub(super) secrets: Arc<Meter>,
     pub(super) resources: Vec<Subscription>,
+    pub(super) annotation_prefix: Option<Arc<str>>,
     /// Whether the installation has a site name, so that it can be linked.
     pub(super) is_site: bool,
 }
@@ -361,6 +364,7 @@ impl Member {
             karmada: None,
             sender,
             host_only: false,
+            annotation_prefix: common.annotation_prefix.as_ref(),
             server: Server::Member(spec.reach.inventory),
         };
         cluster.spawn(resource::within(&common.resources, &spec.reach), adopted, &start, &mut tasks);

@@ -152,6 +152,7 @@ pub struct Kubernetes {
     client: Client,
     options: Options,
     discovery: DiscoveryOptions,
+    annotation_prefix: Option<Arc<str>>,
     karmada: Option<Client>,
     adopted: BTreeMap<ObjectKey, Arc<Object>>,
     connect: Option<Connect>,
@@ -206,6 +207,7 @@ impl Kubernetes {
             client,
             options,
             discovery,
+            annotation_prefix: None,
             karmada: None,
             adopted: BTreeMap::new(),
             connect: None,
@@ -218,6 +220,12 @@ impl Kubernetes {
     #[must_use]
     pub fn with_discovery(self, discovery: DiscoveryOptions) -> Self {
         Self { discovery, ..self }
+    }
+
+    /// Reads the annotations with this prefix, if any, in place of those of external-dns.
+    #[must_use]
+    pub fn with_annotation_prefix(self, prefix: Option<&str>) -> Self {
+        Self { annotation_prefix: prefix.map(Into::into), ..self }
     }
 
     /// Reads the kinds of Karmada with this client, if any, instead of from the host.

@@ -36,7 +36,7 @@ mod tests {
             ("{\n  \"kind\": \"List\",\n}\n", "comma"),
             ("kind: [\n", "fix the file"),
         ] {
-            let refusal = read_file(text.as_bytes(), Format::Json, &context, &[]).err().expect("bad syntax");
+            let refusal = read_file(text.as_bytes(), Format::Json, &context, &[], None).err().expect("bad syntax");
             assert!(refusal.help.contains(cause), "{text}: {refusal:?}");
         }
     }

@@ -388,9 +388,13 @@ impl ResourceType {
         key: &ObjectKey,
         meta: &wire::Meta<'_>,
         body: Node<'_>,
+        annotation_prefix: Option<&str>,
         warnings: &mut Vec<FieldError>,
     ) -> Parsed {
-        (self.parser)(&mut Input { namespace: &key.namespace, name: &key.name, meta, body, warnings })
+        let mut input = Input { namespace: &key.namespace, name: &key.name, meta, body, annotation_prefix, warnings };
+        let resource = (self.parser)(&mut input)?;
+        resource.iter().try_for_each(super::discovery::limits::check)?;
+        Ok(resource)
     }
 
     fn is_in_group(&self, group: &str) -> bool {

@@ -160,6 +160,7 @@ pub(crate) fn read_file(
     format: Format,
     context: &Context<'_>,
     discovery: &[DiscoveryResource],
+    annotation_prefix: Option<&str>,
 ) -> Result<FileContent, Refusal> {
     let (text, undecodable) = match decode(octets) {
         Ok(text) => (text, None),
@@ -167,12 +168,12 @@ pub(crate) fn read_file(
     };
     let Some(first) = text.trim_start().chars().next() else { return Ok(FileContent::Blank) };
     if let Some(items) = json::plain_list(&text).filter(|_| undecodable.is_none()) {
-        return Ok(read_documents(&items, 1, Lines::new(&text, &[]), context, discovery));
+        return Ok(read_documents(&items, 1, Lines::new(&text, &[]), context, discovery, annotation_prefix));
     }
     let json = (format == Format::Json || first == '{').then(|| json::documents(&text));
     let converted = match json {
         Some(Ok(documents)) if undecodable.is_none() => {
-            return Ok(read_documents(&documents, 0, Lines::new(&text, &[]), context, discovery));
+            return Ok(read_documents(&documents, 0, Lines::new(&text, &[]), context, discovery, annotation_prefix));
         }
         Some(Err(error)) if format == Format::Json && matches!(first, '{' | '[') => Err(error.into()),
         _ => yaml::convert(&text),
@@ -192,6 +193,7 @@ pub(crate) fn read_file(
         Lines::new(&converted.json, &converted.lines),
         context,
         discovery,
+        annotation_prefix,
     ))
 }
 

@@ -67,6 +67,7 @@ pub(crate) fn read_one(
     resource: &ResourceType,
     scope: &Scope,
     host_only: bool,
+    annotation_prefix: Option<&str>,
     namespaces: &mut Namespaces,
 ) -> Result<One, String> {
     let parts: Parts<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
@@ -88,7 +89,7 @@ pub(crate) fn read_one(
     if !is_leaving(resource, &meta) {
         let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
         let mut object_generation = meta.generation;
-        let fact = resource.parse(&key, &meta, Node(text), &mut minor).unwrap_or_else(|error| {
+        let fact = resource.parse(&key, &meta, Node(text), annotation_prefix, &mut minor).unwrap_or_else(|error| {
             let mut refusal = Diagnostic::from(error).with_subject(&key);
             let last_valid = resource.is_traffic().then(|| last_valid(text, resource, &key, &meta)).flatten();
             if let Some((_, generation)) = &last_valid {
@@ -147,7 +148,7 @@ fn last_valid(
 ) -> Option<(Resource, Option<i64>)> {
     let object: Value = serde_json::from_str(text).ok()?;
     let LastValid { generation, spec } = LastValid::of(&object["status"])?;
-    let fact = resource.parse(key, meta, Node(&json!({"spec": spec}).to_string()), &mut Vec::new()).ok()??;
+    let fact = resource.parse(key, meta, Node(&json!({"spec": spec}).to_string()), None, &mut Vec::new()).ok()??;
     Some((fact, generation))
 }
 
@@ -157,7 +158,7 @@ pub fn read_objects(
     format: Format,
     context: &Context<'_>,
 ) -> Result<(RecoveredObjects, Vec<Diagnostic>), SyntaxError> {
-    match read_file(text, format, context, &[]).map_err(|refusal| refusal.error)? {
+    match read_file(text, format, context, &[], None).map_err(|refusal| refusal.error)? {
         FileContent::Objects(file, diagnostics) => Ok((file.objects, diagnostics)),
         FileContent::Blank | FileContent::NoDocuments => Ok(Default::default()),
     }
@@ -166,7 +167,7 @@ pub fn read_objects(
 /// Reads one object that the host has listed, as a watch does: with its status, and ignoring unknown fields.
 pub fn read_listed(text: &str, resource: &ResourceType) -> Result<(Vec<Observation>, Vec<Diagnostic>), String> {
     let One { key, object, companion, restored, findings, .. } =
-        read_one(text, resource, &Scope::Host, false, &mut Namespaces::new())?;
+        read_one(text, resource, &Scope::Host, false, None, &mut Namespaces::new())?;
 
     let companion = resource.companion.as_ref().map(|one| Observation { key: one.key(&key), object: companion });
     let observations = std::iter::once(Observation { key, object }).chain(companion).chain(restored);
@@ -185,7 +186,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str, kind: ResourceKind) -> Result<One, String> {
-        read_one(text, ResourceType::of(kind), &Scope::Member("us".into()), false, &mut Namespaces::new())
+        read_one(text, ResourceType::of(kind), &Scope::Member("us".into()), false, None, &mut Namespaces::new())
     }
 
     #[test]
@@ -213,7 +214,7 @@ mod tests {
     fn a_placement_counts_until_it_is_really_gone() {
         let text = r#"{"metadata":{"name":"web","deletionTimestamp":"2026-01-01T00:00:00Z"},"spec":{"placement":{}}}"#;
         let read = |kind| {
-            read_one(text, ResourceType::of(kind), &Scope::Host, false, &mut Namespaces::new())
+            read_one(text, ResourceType::of(kind), &Scope::Host, false, None, &mut Namespaces::new())
                 .expect("an object")
                 .object
         };

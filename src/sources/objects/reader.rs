@@ -35,6 +35,7 @@ pub(super) fn read_documents(
     mut lines: json::Lines<'_>,
     context: &Context<'_>,
     discovery: &[DiscoveryResource],
+    annotation_prefix: Option<&str>,
 ) -> FileContent {
     if depth == 0 && documents.iter().all(|document| *document == "null") {
         return FileContent::NoDocuments;
@@ -42,6 +43,7 @@ pub(super) fn read_documents(
     let mut reader = Reader {
         context,
         discovery,
+        annotation_prefix,
         content: FileObjects::default(),
         diagnostics: LimitedFindings::default(),
         namespaces: HashSet::new(),
@@ -69,6 +71,7 @@ struct Parts<'a> {
 struct Reader<'c> {
     context: &'c Context<'c>,
     discovery: &'c [DiscoveryResource],
+    annotation_prefix: Option<&'c str>,
     content: FileObjects,
     diagnostics: LimitedFindings,
     /// Namespaces are few and repeated in every object, so they are shared.
@@ -259,7 +262,7 @@ impl Reader<'_> {
             self.content.has_nameless = true;
         } else {
             let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
-            match misspelt.map_or_else(|| known.parse(&key, &meta, body, &mut minor), Err) {
+            match misspelt.map_or_else(|| known.parse(&key, &meta, body, self.annotation_prefix, &mut minor), Err) {
                 Err(error) => {
                     self.diagnostics.push(self.finding(line, error).with_subject(&key));
                     self.content.wrong.insert(key.clone());

@@ -701,7 +701,7 @@ fn findings_have_precise_reasons() {
         (format!("apiVersion: v1\nkind: Service\n{MANAGED}"), "wrong-folder"),
     ] {
         let context = Context { file: &"f".into(), scope: &Scope::Host, selector: &managed_selector() };
-        let file = read_file(text.as_bytes(), Format::Yaml, &context, &[]);
+        let file = read_file(text.as_bytes(), Format::Yaml, &context, &[], None);
         let Ok(FileContent::Objects(_, findings)) = file else { panic!("{text}") };
         assert_eq!(findings.iter().map(|one| one.reason.as_str()).collect::<Vec<_>>(), [reason], "{text}");
     }

@@ -25,7 +25,7 @@ pub(super) fn annotated(
     }
     let text = meta.annotations.as_ref()?.view.as_deref()?;
     let help = match kind {
-        _ if applies || kind.is_for_records() || kind == Kind::IstioService => return parse_annotation(text),
+        _ if applies || kind.is_for_records() || kind == Kind::IstioService => return Some(parse_annotation(text)),
         Kind::Gateway | Kind::ListenerSet | Kind::IstioGateway => "move it to the routes",
         Kind::Domain
         | Kind::Cluster

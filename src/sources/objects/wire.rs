@@ -164,7 +164,7 @@ impl<'de> Deserialize<'de> for Annotations {
                             continue;
                         }
                         VIEW_ANNOTATION => {
-                            annotations.view = any_as_text(map.next_value()?);
+                            annotations.view = Some(any_as_text(map.next_value()?).unwrap_or_default());
                             continue;
                         }
                         STAMP_ANNOTATION => {

@@ -55,7 +55,9 @@ impl Discovery {
             }
             _ => return hosts,
         };
-        for written in [annotations, &Annotations(labels.clone())] {
+        let mut mislabelled = Annotations(labels.clone());
+        mislabelled.0.retain(|key, _| Annotations::short_key(key).is_some());
+        for written in [annotations, &mislabelled] {
             hosts.extend(["hostname", "internal-hostname"].into_iter().flat_map(|key| written.hosts(key)));
         }
         hosts

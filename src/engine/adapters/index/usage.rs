@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use mcdns_model::{NamespacedName, Object, ObjectKey, ResourceKind, Scope, discovery::SourceKind};
+use mcdns_model::{
+    ClusterName, NamespacedName, Object, ObjectKey, RecordId, ResourceKind, Scope, discovery::SourceKind,
+};
 
 use super::{Dependency, Discovery, parent};
 use crate::store::Model;
@@ -21,6 +23,11 @@ impl Discovery {
             _ if self.unmerged.contains_key(key) => true,
             _ => self.derived.get(key).is_some_and(|derived| !derived.records.is_empty()),
         }
+    }
+
+    /// The records that an object exports, each with its cluster.
+    pub(crate) fn records_of(&self, key: &ObjectKey) -> &[(RecordId, ClusterName)] {
+        self.derived.get(key).map_or(&[], |derived| &derived.records)
     }
 
     /// The objects that give names and have read this one by its name.

@@ -350,6 +350,7 @@ impl ZoneInfo {
             return;
         }
         let mut servers = std::mem::take(&mut self.name_servers);
+        let had_primary = servers.iter().any(|server| server.name == self.soa.primary);
         servers.retain_mut(|server| {
             let is_static =
                 self.static_zone.as_deref().is_some_and(|one| !static_addresses(one, &server.name).is_empty());
@@ -363,6 +364,11 @@ impl ZoneInfo {
             !server.addresses.is_empty()
         });
         self.generated.insert(self.apex.clone(), vec![name_server_rrset(&servers)]);
+        if let Some(first) = servers.first().filter(|_| had_primary)
+            && servers.iter().all(|server| server.name != self.soa.primary)
+        {
+            self.soa.primary = first.name.clone();
+        }
         self.name_servers = servers;
     }
 

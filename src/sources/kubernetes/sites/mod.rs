@@ -112,6 +112,7 @@ impl SiteReader {
         let sites = Mirror::start(&origin, objects::sites(&namespace), |site| Site::parse(&site));
         let unlinked = Directory::new(settings.site_options().name, &namespace);
         let common = Common {
+            annotation_prefix: None,
             is_site: false,
             host: client.clone(),
             karmada: client,

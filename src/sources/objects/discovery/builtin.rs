@@ -9,8 +9,8 @@ use mcdns_model::{
     LabelOperator, LabelRequirement, LabelSelector, Resource, ResourceKind,
     check::{Reason, shorten},
     discovery::{
-        AnnotatedService, Annotations, DiscoveryOptions, HeadlessPod, HostBackends, Ingress, IngressFact,
-        NodeAddresses, PUBLISH_LABEL, ServiceFact, ServiceType, SliceFact, SourceKind, TTL_ANNOTATION,
+        AnnotatedService, Annotations, DiscoveryOptions, GATEWAY_LABELS, HeadlessPod, HostBackends, Ingress,
+        IngressFact, NodeAddresses, PUBLISH_LABEL, ServiceFact, ServiceType, SliceFact, SourceKind, TTL_ANNOTATION,
         UNREADY_ANNOTATION, normal_host,
     },
     view::VIEW_ANNOTATION,
@@ -77,10 +77,26 @@ pub(super) struct Metadata<'a> {
 }
 
 impl Metadata<'_> {
-    /// Returns the annotations of external-dns.
-    pub(super) fn external_dns(&self) -> Result<Annotations, FieldError> {
-        let all = self.annotations.iter().flatten();
-        let entries = all.filter(|(key, _)| Annotations::short_key(key).is_some()).map(|(key, value)| {
+    /// Returns the annotations of external-dns. Warns of an object that has them only under another prefix.
+    pub(super) fn external_dns(&self, input: &mut Input<'_>) -> Result<Annotations, FieldError> {
+        let (all, prefix) = (self.annotations.iter().flatten(), input.annotation_prefix);
+        let is_read =
+            |key: &str| prefix.map_or_else(|| Annotations::short_key(key).is_some(), |one| key.starts_with(one));
+        let mut keys = all.clone().filter_map(|(key, _)| key.split_once('/'));
+        if let Some((other, key)) = keys
+            .find(|(other, key)| other.contains("dns") && *other != "mcdns.io" && ["hostname", "target"].contains(key))
+            && !all.clone().any(|(key, _)| is_read(key))
+        {
+            let (other, message) = (shorten(other), "has no effect, because its prefix is not read");
+            let warning =
+                FieldError::new(Reason::IgnoredAnnotation, format!("metadata.annotations[{other}/{key}]"), message);
+            let remedy = prefix.map_or_else(
+                || format!("set sources.discovery.annotationPrefix: {other}/"),
+                |prefix| format!("write {prefix}{key}"),
+            );
+            input.warnings.push(warning.help(format!("if it is meant for mcdns, {remedy}")));
+        }
+        let entries = all.filter(|(key, _)| is_read(key)).map(|(key, value)| {
             let value: Option<String> = Node(value.get()).read(&format!("metadata.annotations[{key}]"))?;
             Ok((key.clone(), value.unwrap_or_default()))
         });
@@ -92,9 +108,14 @@ impl Metadata<'_> {
         Some(self.annotations.as_ref()?.get(key)?.get())
     }
 
+    /// Returns the value of an annotation that needs no escapes.
+    pub(super) fn word(&self, key: &str) -> Option<&str> {
+        Some(self.raw(key)?.trim_matches('"'))
+    }
+
     /// Reads [`UNREADY_ANNOTATION`].
     pub(super) fn allows_unready(&self, warnings: &mut Vec<FieldError>) -> bool {
-        let value = self.raw(UNREADY_ANNOTATION).map_or("false", |value| value.trim_matches('"'));
+        let value = self.word(UNREADY_ANNOTATION).unwrap_or("false");
         value.parse().unwrap_or_else(|_| {
             let field = format!("metadata.annotations[{UNREADY_ANNOTATION}]");
             let message = format!("`{}` is not a known value, and is ignored", shorten(value));
@@ -156,9 +177,11 @@ fn labelled_or_annotated(options: &DiscoveryOptions) -> Option<LabelSelector> {
     }
 }
 
-/// Parses a Service, and drops it if it neither asks for names nor is a backend that works without endpoints.
+/// Parses a Service, and drops it unless it asks for names, works without endpoints, or may be a proxy.
 fn notable_service(input: &mut Input<'_>) -> Parsed {
-    let is_notable = |one: &ServiceFact| one.is_labelled || one.annotated.is_some() || one.external_name.is_some();
+    let is_notable = |one: &ServiceFact| {
+        one.is_labelled || one.annotated.is_some() || one.external_name.is_some() || !one.load_balancer.is_empty()
+    };
     Ok(service(input)?.filter(|resource| matches!(resource, Resource::Service(one) if is_notable(one))))
 }
 
@@ -205,10 +228,10 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
     };
     let metadata = metadata.unwrap_or_default();
     metadata.report_unknown(&[PUBLISH_LABEL], input.warnings);
-    let annotations = metadata.external_dns()?;
+    let annotations = metadata.external_dns(input)?;
     let mut keys = input.meta.labels.iter().flat_map(|labels| &labels.0).map(|(key, _)| key.as_str());
-    let is_mislabelled = keys.any(|key| Annotations::short_key(key).is_some());
-    let annotated = (!annotations.0.is_empty() || is_mislabelled).then(|| AnnotatedService {
+    let needs_labels = keys.any(|key| Annotations::short_key(key).is_some() || GATEWAY_LABELS.contains(&key));
+    let annotated = (!annotations.0.is_empty() || needs_labels).then(|| AnnotatedService {
         annotations,
         labels: labels(input),
         cluster_ips,
@@ -315,13 +338,13 @@ pub(super) fn ingress(input: &mut Input<'_>) -> Parsed {
         tls_wildcards: wildcards.difference(&hosts).cloned().collect(),
         hosts: hosts.into_iter().collect(),
         load_balancer: load_balancer(status),
-        annotations: metadata.external_dns()?,
+        annotations: metadata.external_dns(input)?,
         labels: labels(input),
     };
     metadata.report_unknown(&[PUBLISH_LABEL, UNREADY_ANNOTATION], input.warnings);
     let backends =
         if is_acme_solver(input) { BTreeMap::new() } else { backends(input.body, &metadata, input.warnings) };
-    Ok(Some(Resource::Ingress(Ingress { fact: fact.into(), backends }.into())))
+    Ok(Some(Resource::Ingress(Ingress { fact: fact.into(), backends, status_lost: None }.into())))
 }
 
 /// Returns the backends of an Ingress. Some controllers need a Service in rules that never forward to it.
@@ -333,7 +356,10 @@ fn backends(body: Node<'_>, metadata: &Metadata<'_>, warnings: &mut Vec<FieldErr
     let mut hosts = crate::objects::ingress::backends(body).map_err(|error| warnings.push(error)).unwrap_or_default();
     let allows_unready = metadata.allows_unready(warnings);
     let action = |name: &Arc<str>| metadata.raw(&format!("alb.ingress.kubernetes.io/actions.{name}"));
+    let is_idle_canary = matches!(metadata.word("nginx.ingress.kubernetes.io/canary"), Some("true" | "True"))
+        && matches!(metadata.word("nginx.ingress.kubernetes.io/canary-weight"), None | Some("0"));
     for backends in hosts.values_mut() {
+        backends.is_idle_canary = is_idle_canary;
         let forwards = backends.services.iter().filter_map(action).any(|action| action.contains("forward"));
         backends.allows_unready |= allows_unready || forwards;
         backends.services.retain(|name| action(name).is_none());
@@ -349,7 +375,8 @@ pub(super) fn template_backends(body: Node<'_>) -> Parsed {
         metadata: Option<Metadata<'a>>,
     }
     let (metadata, mut warnings) = (body.read::<Object<'_>>("")?.metadata.unwrap_or_default(), Vec::new());
-    let ingress = Ingress { fact: Arc::default(), backends: backends(body, &metadata, &mut warnings) };
+    let ingress =
+        Ingress { fact: Arc::default(), backends: backends(body, &metadata, &mut warnings), status_lost: None };
     warnings.pop().map_or(Ok(Some(Resource::Ingress(ingress.into()))), Err)
 }
 

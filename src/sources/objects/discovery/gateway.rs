@@ -171,7 +171,7 @@ fn gateway(input: &mut Input<'_>) -> Parsed {
         addresses_lost: None,
         is_programmed: status.is_programmed(),
         is_behind: status.is_behind(input),
-        annotations: metadata.external_dns()?,
+        annotations: metadata.external_dns(input)?,
     };
     Ok(Some(wrap(GatewayFact::Gateway(fact), GatewayDetails { has_no_proxy: status.has_no_proxy(), ..details(input) })))
 }
@@ -185,7 +185,7 @@ fn listener_set(input: &mut Input<'_>) -> Parsed {
     let Acceptance { is_accepted, is_behind, .. } = status.acceptance(input);
     let listeners = status.without_refused(input, listeners(spec.listeners)?);
     let fact = ListenerSet { gateway: parent.name, listeners, is_accepted, is_behind };
-    let details = GatewayDetails { annotations: metadata.external_dns()?, ..details(input) };
+    let details = GatewayDetails { annotations: metadata.external_dns(input)?, ..details(input) };
     Ok(Some(wrap(GatewayFact::ListenerSet(fact), details)))
 }
 
@@ -208,7 +208,7 @@ fn route(input: &mut Input<'_>) -> Parsed {
         },
         parents: parents.iter().map(judged).collect(),
         earlier: Vec::new(),
-        annotations: metadata.external_dns()?,
+        annotations: metadata.external_dns(input)?,
     };
     let unsupported = references().enumerate().filter_map(|(index, one)| Some((index, one.unsupported_kind(input)?)));
     let details = GatewayDetails {

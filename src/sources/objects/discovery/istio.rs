@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_model::{
     LabelSelector, NamespacedName, Resource, ResourceKind,
     discovery::{
-        Annotations, DiscoveryOptions, IstioGateway, IstioService, RouteBackends, RouterFact, RouterObject, SourceKind,
-        VirtualService, normal_host, targets,
+        DiscoveryOptions, HostMatch, IstioGateway, IstioRule, IstioService, RouteBackends, RouterFact, RouterObject,
+        SourceKind, VirtualService, normal_host, targets,
     },
 };
 use serde::{Deserialize, de::IgnoredAny};
@@ -63,8 +63,20 @@ struct Rule {
 }
 
 #[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct Match {
     gateways: Option<Vec<String>>,
+    authority: Option<StringMatch>,
+    sni_hosts: Option<Vec<String>>,
+    uri: Option<StringMatch>,
+    #[serde(flatten)]
+    others: BTreeMap<String, serde_json::Value>,
+}
+
+#[derive(Deserialize)]
+struct StringMatch {
+    exact: Option<String>,
+    prefix: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -93,12 +105,57 @@ struct GatewaySpec {
 #[derive(Deserialize)]
 struct Server {
     hosts: Option<Vec<String>>,
+    port: Option<ServerPort>,
+}
+
+#[derive(Deserialize)]
+struct ServerPort {
+    number: Option<u32>,
+}
+
+impl Match {
+    /// Returns the hosts that it is limited to; `None` if it may match any.
+    fn hosts(&self) -> Option<Vec<HostMatch>> {
+        let exact = |text: &str| HostMatch::Exact(normal_host(text.split(':').next().unwrap_or_default()));
+        match (&self.authority, self.sni_hosts.as_deref()) {
+            (Some(StringMatch { exact: Some(text), .. }), _) => Some(vec![exact(text)]),
+            (Some(StringMatch { prefix: Some(text), .. }), _) if text.contains(':') => Some(vec![exact(text)]),
+            (Some(StringMatch { prefix: Some(text), .. }), _) => {
+                Some(vec![HostMatch::Prefix(text.to_ascii_lowercase())])
+            }
+            (None, Some(hosts @ [_, ..])) => {
+                hosts.iter().map(|one| (!one.starts_with('*')).then(|| exact(one))).collect()
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether the host is its only condition.
+    fn takes_all_requests(&self) -> bool {
+        let mut authorities = self.authority.iter().flat_map(|one| one.exact.iter().chain(&one.prefix));
+        self.gateways.is_none()
+            && authorities.all(|text| !text.contains(':'))
+            && self.uri.as_ref().is_none_or(|uri| uri.prefix.as_deref() == Some("/"))
+            && self.others.keys().all(|key| key == "name")
+    }
 }
 
 impl Rule {
-    fn applies_to(&self, input: &Input<'_>, gateway: &NamespacedName) -> bool {
-        let lists = self.matches.iter().flatten().map(|one| one.gateways.as_deref().unwrap_or_default());
-        lists.map(|list| list.is_empty() || gateways(input, list).contains(gateway)).max() != Some(false)
+    /// A rule cannot take the requests of another protocol, so it is final only if its route has just one.
+    fn convert(&self, input: &Input<'_>, has_one_protocol: bool) -> IstioRule {
+        let matches = || self.matches.iter().flatten();
+        let lists: Option<Vec<_>> = matches().map(|one| one.gateways.as_ref().filter(|all| !all.is_empty())).collect();
+        let hosts = matches().map(Match::hosts).collect::<Option<Vec<_>>>().unwrap_or_default().concat();
+        IstioRule {
+            gateways: lists.into_iter().flatten().flat_map(|list| gateways(input, list)).collect(),
+            is_final: has_one_protocol
+                && self.delegate.is_none()
+                && !hosts.is_empty()
+                && matches().all(Match::takes_all_requests),
+            hosts,
+            backends: backends(input, [self]),
+            delegates: self.delegate.iter().map(|one| reference(input, one.namespace.as_deref(), &one.name)).collect(),
+        }
     }
 
     fn is_for_sidecars(&self) -> bool {
@@ -111,27 +168,26 @@ fn all(options: &DiscoveryOptions) -> Option<LabelSelector> {
     options.has(SourceKind::Istio).then(LabelSelector::default)
 }
 
-fn route(input: &mut Input<'_>, spec: RouteSpec, _: IgnoredAny) -> RouterFact {
+fn route(input: &mut Input<'_>, spec: RouteSpec, _: IgnoredAny) -> RouterObject {
     let input = &*input;
+    let has_one_protocol = [&spec.http, &spec.tls, &spec.tcp].into_iter().flatten().count() == 1;
     let rules = [spec.http, spec.tls, spec.tcp].into_iter().flatten().flatten();
     let rules: Vec<Rule> = rules.filter(|rule| !rule.is_for_sidecars()).collect();
     let delegates = rules.iter().filter_map(|rule| rule.delegate.as_ref());
     let hosts = spec.hosts.iter().flatten().map(|host| normal_host(split(host).1));
     let gateways = gateways(input, spec.gateways.as_deref().unwrap_or_default());
-    let by_gateway = gateways.iter().filter_map(|gateway| {
-        let own: Vec<_> = rules.iter().filter(|rule| rule.applies_to(input, gateway)).collect();
-        let is_narrower = !own.is_empty() && own.len() < rules.len() && own.iter().all(|rule| rule.delegate.is_none());
-        is_narrower.then(|| (gateway.clone(), backends(input, own)))
-    });
+
     let export_to: Option<_> = spec.export_to.iter().flatten().map(|text| one_namespace(input, text)).collect();
     RouterFact::VirtualService(VirtualService {
         hosts: hosts.filter(|host| host.contains('.') && !host.ends_with(".svc.cluster.local")).collect(),
-        by_gateway: by_gateway.collect(),
+        by_gateway: Vec::new(),
+        rules: rules.iter().map(|rule| rule.convert(input, has_one_protocol)).collect(),
         gateways,
         export_to: export_to.unwrap_or_default(),
         backends: backends(input, &rules),
         delegates: delegates.map(|one| reference(input, one.namespace.as_deref(), &one.name)).collect(),
     })
+    .into()
 }
 
 fn backends<'r>(input: &Input<'_>, rules: impl IntoIterator<Item = &'r Rule>) -> RouteBackends {
@@ -144,21 +200,31 @@ fn backends<'r>(input: &Input<'_>, rules: impl IntoIterator<Item = &'r Rule>) ->
 
 fn gateways(input: &Input<'_>, written: &[String]) -> BTreeSet<NamespacedName> {
     let names = written.iter().filter(|text| !["", MESH].contains(&text.as_str())).map(|text| match split(text) {
-        (None, name) if let Some(name) = local_name(input, name) => name,
+        // Istio takes the second label as the namespace, whatever follows.
+        (None, name) if let [name, namespace, ..] = name.split('.').collect::<Vec<_>>()[..] => {
+            NamespacedName::new(namespace, name)
+        }
         (namespace, name) => reference(input, namespace, name),
     });
     names.collect()
 }
 
-fn gateway(input: &mut Input<'_>, spec: GatewaySpec, _: IgnoredAny) -> RouterFact {
-    let hosts = spec.servers.iter().flatten().flat_map(|server| server.hosts.iter().flatten()).map(|text| {
-        let (namespace, host) = split(text);
-        (namespace.and_then(|text| one_namespace(input, text)), normal_host(host))
-    });
-    RouterFact::IstioGateway(IstioGateway { hosts: hosts.collect(), selector: spec.selector.unwrap_or_default() })
+fn gateway(input: &mut Input<'_>, spec: GatewaySpec, _: IgnoredAny) -> RouterObject {
+    let mut gateway = IstioGateway { selector: spec.selector.unwrap_or_default(), ..IstioGateway::default() };
+    for server in spec.servers.iter().flatten() {
+        for (namespace, host) in server.hosts.iter().flatten().map(|text| split(text)) {
+            gateway.hosts.insert((namespace.and_then(|text| one_namespace(input, text)), normal_host(host)));
+            gateway
+                .ports
+                .entry(normal_host(host))
+                .or_default()
+                .extend(server.port.as_ref().and_then(|port| port.number));
+        }
+    }
+    RouterFact::IstioGateway(gateway).into()
 }
 
-/// Parses a Service, and drops it unless it exposes pods outside the cluster.
+/// Parses a Service, and drops it unless it has a selector.
 fn service(input: &mut Input<'_>) -> Parsed {
     #[derive(Deserialize)]
     struct Service<'a> {
@@ -173,15 +239,16 @@ fn service(input: &mut Input<'_>) -> Parsed {
         #[serde(rename = "externalIPs")]
         external_ips: Option<Vec<String>>,
         selector: Option<BTreeMap<String, String>>,
+        ports: Option<Vec<serde_json::Value>>,
     }
     let Service { spec, status } = input.body.read("")?;
-    let Some(Spec { kind, external_ips, selector: Some(selector) }) = spec else { return Ok(None) };
+    let Some(Spec { kind, external_ips, selector: Some(selector), ports }) = spec else { return Ok(None) };
     let addresses = external_ips.filter(|all| !all.is_empty()).map_or_else(|| load_balancer(status), targets);
-    if addresses.is_empty() && kind.as_deref() != Some("LoadBalancer") {
-        return Ok(None);
-    }
-    let (fact, annotations) = (RouterFact::IstioService(IstioService { selector, addresses }), Annotations::default());
-    Ok(Some(Resource::Router(RouterObject { fact, annotations, mislabelled: [].into(), allows_unready: false }.into())))
+    let is_internal = addresses.is_empty() && kind.as_deref() != Some("LoadBalancer");
+    let numbers = ports.iter().flatten().filter(|_| !is_internal).flat_map(|port| [&port["port"], &port["targetPort"]]);
+    let ports = numbers.filter_map(|number| number.as_u64()?.try_into().ok()).collect();
+    let fact = RouterFact::IstioService(IstioService { selector, addresses, is_internal, ports });
+    Ok(Some(Resource::Router(RouterObject::from(fact).into())))
 }
 
 /// Splits `[NAMESPACE/]NAME`.

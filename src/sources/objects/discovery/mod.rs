@@ -9,6 +9,7 @@ mod flomesh;
 mod gateway;
 mod istio;
 mod karmada;
+pub(super) mod limits;
 mod mcs;
 mod openshift;
 mod router;

@@ -2,7 +2,7 @@
 
 use mcdns_model::{
     ResourceKind,
-    discovery::{OpenShiftRoute, RouterFact, RouterVerdict, SourceKind, normal_host},
+    discovery::{OpenShiftRoute, RouterFact, RouterObject, RouterVerdict, SourceKind, normal_host},
 };
 use serde::Deserialize;
 
@@ -46,6 +46,7 @@ struct Status {
 struct Ingress {
     host: Option<String>,
     router_name: Option<String>,
+    wildcard_policy: Option<String>,
     router_canonical_hostname: Option<String>,
     conditions: Option<Vec<Condition>>,
 }
@@ -58,13 +59,37 @@ struct Condition {
     reason: Option<String>,
 }
 
-fn route(input: &mut Input<'_>, spec: Spec, status: Status) -> RouterFact {
+fn route(input: &mut Input<'_>, spec: Spec, status: Status) -> RouterObject {
+    let (host, verdicts) = (host(spec.host), status.ingress.into_iter().flatten().filter_map(verdict));
     let backends = spec.alternate_backends.iter().flatten().chain([&spec.to]).filter(|_| !is_acme_solver(input));
     RouterFact::OpenShiftRoute(OpenShiftRoute {
         backends: backends.map(|one| (Some(reference(input, None, &one.name)), one.weight != Some(0))).collect(),
-        host: host(spec.host),
-        routers: status.ingress.into_iter().flatten().filter_map(verdict).collect(),
+        // A router that no longer selects the Route leaves its entry for a former host behind.
+        routers: verdicts.filter(|one| host.as_ref().is_none_or(|host| *host == one.host)).collect(),
+        host,
+        ingress: owning_ingress(input),
+        ..OpenShiftRoute::default()
     })
+    .into()
+}
+
+fn owning_ingress(input: &Input<'_>) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Object {
+        metadata: Metadata,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Metadata {
+        owner_references: Option<Vec<Owner>>,
+    }
+    #[derive(Deserialize)]
+    struct Owner {
+        kind: String,
+        name: String,
+    }
+    let owners = input.body.read::<Object>("").ok()?.metadata.owner_references?;
+    owners.into_iter().find(|owner| owner.kind == "Ingress").map(|owner| owner.name)
 }
 
 fn verdict(entry: Ingress) -> Option<RouterVerdict> {
@@ -75,7 +100,8 @@ fn verdict(entry: Ingress) -> Option<RouterVerdict> {
         _ => return None,
     };
     let (name, target) = (entry.router_name.unwrap_or_default(), host(entry.router_canonical_hostname));
-    Some(RouterVerdict { name, host: host(entry.host)?, target, refusal })
+    let has_wildcard = entry.wildcard_policy.as_deref() == Some("Subdomain");
+    Some(RouterVerdict { name, host: host(entry.host)?, target, refusal, has_wildcard, lost: None })
 }
 
 fn host(text: Option<String>) -> Option<String> {

@@ -2,7 +2,7 @@
 
 use mcdns_model::{
     NamespacedName, Resource,
-    discovery::{RouterFact, RouterObject, UNREADY_ANNOTATION},
+    discovery::{ROUTER_ANNOTATION, RouterFact, RouterObject, UNREADY_ANNOTATION},
 };
 use serde::{Deserialize, de::DeserializeOwned};
 
@@ -12,10 +12,10 @@ use crate::objects::{
     field::FieldError,
 };
 
-/// Parses an object whose fact `convert` makes from its spec and its status.
+/// Parses an object whose contents `convert` makes from its spec and its status.
 pub(super) fn parse<Spec: DeserializeOwned, Status: DeserializeOwned + Default>(
     input: &mut Input<'_>,
-    convert: fn(&mut Input<'_>, Spec, Status) -> RouterFact,
+    convert: fn(&mut Input<'_>, Spec, Status) -> RouterObject,
 ) -> Parsed {
     #[derive(Deserialize)]
     struct Object<'a, Spec, Status> {
@@ -25,12 +25,17 @@ pub(super) fn parse<Spec: DeserializeOwned, Status: DeserializeOwned + Default>(
         status: Option<Status>,
     }
     let Object::<Spec, Status> { metadata, spec, status } = input.body.read("")?;
-    let fact = convert(input, spec.ok_or_else(|| FieldError::missing("spec"))?, status.unwrap_or_default());
+    let mut object = convert(input, spec.ok_or_else(|| FieldError::missing("spec"))?, status.unwrap_or_default());
     let metadata = metadata.unwrap_or_default();
-    metadata.report_unknown(fact.is_route().then_some(UNREADY_ANNOTATION).as_slice(), input.warnings);
-    let (annotations, allows_unready) = (metadata.external_dns()?, metadata.allows_unready(input.warnings));
+    let mut keys = Vec::from_iter(object.fact.is_route().then_some(UNREADY_ANNOTATION));
+    if let RouterFact::OpenShiftRoute(route) = &mut object.fact {
+        route.router = metadata.word(ROUTER_ANNOTATION).map(str::to_owned);
+        keys.push(ROUTER_ANNOTATION);
+    }
+    metadata.report_unknown(&keys, input.warnings);
+    let (annotations, allows_unready) = (metadata.external_dns(input)?, metadata.allows_unready(input.warnings));
     Ok(Some(Resource::Router(
-        RouterObject { fact, annotations, mislabelled: mislabelled(input), allows_unready }.into(),
+        RouterObject { annotations, mislabelled: mislabelled(input), allows_unready, ..object }.into(),
     )))
 }
 

@@ -2,7 +2,7 @@
 
 use mcdns_model::{
     ResourceKind,
-    discovery::{RouterFact, SourceKind, TraefikRule, normal_host},
+    discovery::{RouterFact, RouterObject, SourceKind, TraefikRule, normal_host},
 };
 use serde::{Deserialize, de::IgnoredAny};
 
@@ -19,8 +19,16 @@ pub(super) static ROWS: &[ResourceType] = &[discovery_row(
 )];
 
 #[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct Spec {
     routes: Vec<Rule>,
+    parent_refs: Option<Vec<Parent>>,
+}
+
+#[derive(Deserialize)]
+struct Parent {
+    namespace: Option<String>,
+    name: String,
 }
 
 #[derive(Deserialize)]
@@ -38,7 +46,9 @@ struct Backend {
     weight: Option<u32>,
 }
 
-fn route(input: &mut Input<'_>, spec: Spec, _: IgnoredAny) -> RouterFact {
+fn route(input: &mut Input<'_>, spec: Spec, _: IgnoredAny) -> RouterObject {
+    let parents =
+        spec.parent_refs.iter().flatten().map(|one| reference(input, one.namespace.as_deref(), &one.name)).collect();
     let rules = spec.routes.into_iter().enumerate().map(|(index, Rule { expression, services })| {
         // Traefik also skips such a rule, and serves the others.
         let Some(rule) = read_hosts(&expression) else {
@@ -56,7 +66,7 @@ fn route(input: &mut Input<'_>, spec: Spec, _: IgnoredAny) -> RouterFact {
         });
         TraefikRule { backends: backends.collect(), ..rule }
     });
-    RouterFact::IngressRoute(rules.collect())
+    RouterObject { parents, ..RouterFact::IngressRoute(rules.collect()).into() }
 }
 
 /// Finds the host matchers that are not negated in an expression; `None` if it is malformed.

@@ -4,9 +4,13 @@ use mcdns_core::discovery::SourceKind;
 use proptest::prelude::*;
 use rstest::rstest;
 
-use super::files::{Files, slice};
+use super::{
+    files::{Files, slice},
+    hops::annotate,
+    views::resolve,
+};
 
-const HOST: &str = "www.example.com";
+pub(super) const HOST: &str = "www.example.com";
 const FILE: &str = "members/ohio/web.yaml";
 
 pub(super) const ISTIO: &str = "
@@ -48,7 +52,7 @@ fn files(objects: &str) -> Files {
 }
 
 /// Returns the last octets of the addresses of [`HOST`].
-fn octets(files: &Files) -> String {
+pub(super) fn octets(files: &Files) -> String {
     files.addresses(HOST).join(" ").replace("192.0.2.", "")
 }
 
@@ -62,6 +66,7 @@ fn check(objects: &str, edits: &[(&str, &str, &str, &str)]) {
         assert_eq!(octets(&files), expected, "{new}: {}", files.findings());
         assert!(files.findings().contains(words), "{new}: {}", files.findings());
         files.put(FILE, objects);
+        files.wait(3600);
     }
 }
 
@@ -79,7 +84,10 @@ fn a_virtual_service_gets_the_addresses_of_the_gateways_that_serve_it() {
             (", infra/edge", "", "", "only inside the mesh"),
             ("www.example.com", "'*'", "", "has no host name"),
             ("http:", "exportTo: [.], http:", "", "not exported to Gateway infra/edge"),
-            ("http:", "exportTo: [., infra], http:", "1", ""),
+            ("http:", "exportTo: [., infra], http:", "", "add istio, the namespace of its Pods"),
+            ("http:", "exportTo: [istio], http:", "1", ""),
+            ("infra/edge", "edge.infra", "1", ""),
+            ("infra/edge", "edge.infra.svc", "1", ""),
             ("http:", "exportTo: [., '*'], http:", "1", ""),
             ("{istio: edge}", "{}", "", "no Service with its selector"),
             ("proxy, istio: edge", "proxy, istio: other", "", "no Service with its selector"),
@@ -144,11 +152,12 @@ fn a_route_leads_to_the_first_router_that_admits_it() {
         OPENSHIFT,
         &[
             ("'True'", "'False', reason: HostAlreadyClaimed", "", "default has refused the route (HostAlreadyClaimed)"),
-            ("'True'", "Unknown", "", "no router has admitted"),
-            ("host: www", "host: new", "1", "no router has admitted"),
+            ("'True'", "Unknown", "1", "for the grace period"),
+            ("name: web}", "name: idle}", "", "annotate mcdns.io/allow-without-endpoints"),
+            ("host: www", "host: new", "", "no router has admitted"),
             ("host: www.example.com", "subdomain: www", "1", ""),
             ("192.0.2.1", "''", "", "no routerCanonicalHostname"),
-            ("ingress: [", &other("True"), "2", ""),
+            ("ingress: [", &other("True"), "2", "choose one with the annotation mcdns.io/router"),
             ("ingress: [", &other("False"), "1", "has refused"),
             ("name: web,", "name: web, annotations: {dns/target: 192.0.2.8},", "8", ""),
             ("name: web}", "name: web, weight: 0}", "", "no endpoints"),
@@ -158,11 +167,63 @@ fn a_route_leads_to_the_first_router_that_admits_it() {
 }
 
 #[test]
+fn a_stale_router_is_passed_over_and_a_router_can_be_chosen() {
+    let first = "ingress: [{host: www.example.com, routerName: old, routerCanonicalHostname: old.test,
+        conditions: [{type: Admitted, status: 'True'}]}, ";
+    let objects = OPENSHIFT.replace("ingress: [", first);
+    let mut files = files(&objects);
+    assert_eq!(octets(&files), "1");
+    resolve(&mut files, "old.test", &[]);
+    assert_eq!(octets(&files), "1");
+    resolve(&mut files, "old.test", &["192.0.2.2"]);
+    assert_eq!(octets(&files), "2");
+    files.put(FILE, &annotate(&objects, "web", "mcdns.io/router: default"));
+    assert_eq!((&*octets(&files), &*files.findings()), ("1", ""));
+    files.put(FILE, &annotate(&objects, "web", "mcdns.io/router: defualt"));
+    assert_eq!(octets(&files), "2");
+    assert!(files.findings().contains("did you mean `default`"), "{}", files.findings());
+    files.put(FILE, &objects.replace("[{host: www", "[{host: former"));
+    files.wait(3600);
+    assert_eq!((&*octets(&files), files.addresses("former.example.com").len()), ("1", 0));
+}
+
+#[test]
+fn the_routes_of_one_ingress_share_their_host() {
+    let route = |name| {
+        OPENSHIFT.replace("name: web,", &format!("name: {name}, ownerReferences: [{{kind: Ingress, name: web}}],"))
+    };
+    let mut files = files(&route("web-a"));
+    files.put("members/paris/web.yaml", &route("web-b").replace("192.0.2.1", "192.0.2.2"));
+    assert_eq!((&*octets(&files), &*files.findings()), ("1 2", ""));
+}
+
+#[test]
+fn wildcards_give_what_the_router_serves() {
+    let route = files(&OPENSHIFT.replace("routerName:", "wildcardPolicy: Subdomain, routerName:"));
+    assert_eq!(route.addresses("*.example.com"), ["192.0.2.1"]);
+    let istio = files(&ISTIO.replace("'*.example.com'", HOST).replacen(HOST, "'*.example.com'", 1));
+    assert_eq!((&*octets(&istio), &*istio.findings(), istio.addresses("*.example.com").len()), ("1", "", 0));
+}
+
+#[rstest]
+#[case("authority: {exact: www.example.com}", "")]
+#[case("authority: {prefix: www.}, uri: {prefix: /}", "")]
+#[case("authority: {exact: www.example.com}, uri: {prefix: /api}", "1")]
+#[case("authority: {exact: www.example.com}, port: 80", "1")]
+#[case("authority: {regex: www.*}", "1")]
+fn each_host_of_a_virtual_service_has_the_backends_of_its_rules(#[case] condition: &str, #[case] expected: &str) {
+    let first = format!("http: [{{match: [{{{condition}}}], route: [{{destination: {{host: idle}}}}]}}, ");
+    let files = files(&ISTIO.replacen("http: [", &first, 1).replace(", web]", ", b.example.com]"));
+    assert_eq!((&*octets(&files), files.addresses("b.example.com").len()), (expected, 1));
+}
+
+#[test]
 fn each_host_of_an_ingress_route_has_the_backends_of_its_rules() {
     check(
         TRAEFIK,
         &[
             ("external-dns.kubernetes.io/target", "note", "", "annotate external-dns.kubernetes.io/target"),
+            ("192.0.2.1", "lb.test", "", "metadata.annotations[external-dns.kubernetes.io/target]: target in ohio"),
             ("Host(", "HostRegexp(", "", "HostRegexp gives no name"),
             (
                 "}},\n spec: {routes: [{match: 'Host",

@@ -290,6 +290,7 @@ fn a_host_outlives_the_load_balancer_that_joined_its_objects() {
         object["status"] = json!({});
         world.put("ohio", name, &object);
     }
+    world.files.wait(3600);
     world.expect("2", "");
 }
 

@@ -63,7 +63,7 @@ fn the_annotation_confines_names(
     let mut files = Files::with_views(&[source], &VIEWS);
     files.put("members/ohio/slice.yaml", &slice("web", true));
     for (value, expected) in
-        [("''", &VIEWS[..]), ("internal", &VIEWS[..1]), ("'public, internal'", &VIEWS), ("[internal]", &[])]
+        [("''", &VIEWS[..0]), ("internal", &VIEWS[..1]), ("'public, internal'", &VIEWS), ("[internal]", &[])]
     {
         files.put(path, &annotated(objects, value));
         assert_eq!(views_with(&files, name), expected, "{value}: {}", files.findings());

@@ -51,7 +51,7 @@ fn put(files: &mut Files, path: &str, targets: &str, view: &str) {
         _ => ("networking.k8s.io/v1", json!({"rules": [{"host": HOST}]})),
     };
     let labels = json!({"mcdns.io/publish": "true", "kubefed.io/managed": "true", "kubernetes.io/service-name": name});
-    let annotations = json!({"mcdns.io/view": view, "external-dns.alpha.kubernetes.io/hostname": HOST});
+    let annotations = json!({view_key(view): view, "external-dns.alpha.kubernetes.io/hostname": HOST});
     let slice = json!({
         "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
         "metadata": {"name": name, "namespace": namespace, "labels": labels},
@@ -67,16 +67,20 @@ fn put(files: &mut Files, path: &str, targets: &str, view: &str) {
 
 fn put_host(files: &mut Files, version: &str, kind: &str, view: &str, spec: &str) {
     let namespace = if kind == "Drain" { "kube-federation-system" } else { "shop" };
-    let metadata = format!("{{name: web, namespace: {namespace}, annotations: {{mcdns.io/view: '{view}'}}}}");
+    let metadata = format!("{{name: web, namespace: {namespace}, annotations: {{{}: '{view}'}}}}", view_key(view));
     let text = format!("{{apiVersion: {version}/v1alpha1, kind: {kind}, metadata: {metadata}, spec: {{{spec}}}}}");
     files.put(&format!("host/{kind}.yaml"), &text);
+}
+
+fn view_key(view: &str) -> &'static str {
+    if view.is_empty() { "unused" } else { "mcdns.io/view" }
 }
 
 fn put_policy(files: &mut Files, fields: &str) {
     put_host(files, "mcdns.io", "TrafficPolicy", "", &format!("targetRefs: [{{kind: Service, name: web}}], {fields}"));
 }
 
-fn resolve(files: &mut Files, host: &str, addresses: &[&str]) {
+pub(super) fn resolve(files: &mut Files, host: &str, addresses: &[&str]) {
     let addresses = addresses.iter().map(|one| one.parse().expect("an address")).collect();
     let object = Some(Arc::new(Object::new(Resource::HostAddresses(HostAddressesFact { addresses, ttl: None }))));
     let key = ResourceKind::HostAddresses.key(Scope::World, &NamespacedName::new("", host));
@@ -108,6 +112,7 @@ fn an_internal_and_a_public_object_share_a_host(#[values("Service", "Ingress")] 
     assert_eq!(at(&files, HOST), ["10.0.0.1 fd00::1", "192.0.2.1 2001:db8::1"]);
     assert_finding(&files, "name-taken", false);
     put(&mut files, &format!("ohio/{kind}/shop/a"), "", "");
+    files.wait(3600);
     assert_eq!(at(&files, HOST), ["", "192.0.2.1 2001:db8::1"]);
 }
 
@@ -142,6 +147,9 @@ fn a_misspelt_view_exposes_nothing_and_is_reported() {
     assert_eq!(at(&files, GLOBAL), ["", ""]);
     assert_finding(&files, "serve.views has no view `internl`", true);
     assert_finding(&files, "no view has any of its addresses", true);
+    put(&mut files, "ohio/Service/shop/web", "10.0.0.1 192.0.2.1", " ");
+    assert_eq!(at(&files, GLOBAL), ["", ""]);
+    assert_finding(&files, "is empty, so the object is in no view", true);
 }
 
 #[rstest]
@@ -239,6 +247,18 @@ fn all_names_of_an_import_follow_its_addresses() {
             assert_eq!(exists.collect::<Vec<_>>(), expected, "{name}");
         }
     }
+    let headless = "{apiVersion: multicluster.x-k8s.io/v1beta1, kind: ServiceImport,
+ metadata: {name: db, namespace: shop}, spec: {type: Headless}}
+---
+{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, ports: [{name: sql, port: 1}],
+ endpoints: [{addresses: [10.0.0.1]}, {addresses: [192.0.2.1]}], metadata: {name: db-1, namespace: shop,
+ labels: {multicluster.kubernetes.io/service-name: db, multicluster.kubernetes.io/source-cluster: paris}}}";
+    files.put("members/ohio/db.yaml", headless);
+    for (view, label) in files.engine.served().zip(["10-0-0-1", "192-0-2-1"]) {
+        let wanted = view.wanted_name(&owner("clusterset.local"), &owner("_sql._tcp.db.shop.svc.clusterset.local"));
+        let rrset = &wanted.expect("a name").rrsets[0];
+        assert!(rrset.data().iter().all(|data| display_rdata(rrset.record_type, data).contains(label)));
+    }
 }
 
 #[test]
@@ -325,6 +345,8 @@ proptest! {
             });
             (names.collect::<Vec<_>>(), files.findings())
         };
+        // A new engine knows no earlier status, so the grace periods must be over.
+        files.wait(3600);
         let incremental = all(&files);
         files.restart(&views());
         prop_assert_eq!(incremental, all(&files));

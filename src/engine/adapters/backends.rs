@@ -1,0 +1,141 @@
+//! Counts the endpoints behind the hosts of a route, at a cost that grows with the sum of its hosts and rules.
+
+use std::collections::BTreeMap;
+
+use mcdns_model::{
+    NamespacedName,
+    discovery::{HostMatch, RouteBackends},
+    export::EndpointCount,
+};
+
+use super::view::View;
+
+/// The most Services that are listed for one host. Others only add to its total, and may count once for each rule.
+const MAX_LISTED: usize = 32;
+
+/// The counted backends of some rules.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Backends {
+    pub(super) services: BTreeMap<NamespacedName, EndpointCount>,
+    /// The endpoints of the Services that are not listed; `None` if no Service needs to be ready.
+    unlisted: Option<EndpointCount>,
+    /// Whether they work without a counted endpoint.
+    pub(super) has_others: bool,
+}
+
+impl Backends {
+    pub(super) fn add_service(&mut self, name: &NamespacedName, count: EndpointCount) {
+        if self.services.len() < MAX_LISTED || self.services.contains_key(name) {
+            self.services.insert(name.clone(), count);
+            self.unlisted.get_or_insert_default();
+        } else {
+            self.add_unlisted(count);
+        }
+    }
+
+    pub(super) fn add(&mut self, other: &Self) {
+        for (name, count) in &other.services {
+            self.add_service(name, *count);
+        }
+        if let Some(count) = other.unlisted {
+            self.add_unlisted(count);
+        }
+        self.has_others |= other.has_others;
+    }
+
+    fn add_unlisted(&mut self, count: EndpointCount) {
+        self.unlisted = Some(self.unlisted.into_iter().chain([count]).sum());
+    }
+
+    /// Returns the sum of the endpoints, if any Service needs to be ready.
+    pub(super) fn total(&self) -> Option<EndpointCount> {
+        Some(self.services.values().copied().chain([self.unlisted?]).sum())
+    }
+
+    /// Whether no request can be served.
+    pub(super) fn is_down(&self) -> bool {
+        !self.has_others && self.total().is_some_and(|count| count.ready == 0)
+    }
+}
+
+/// The backends of an ordered list of rules, by the hosts that the rules match.
+#[derive(Default)]
+pub(super) struct RuleTable {
+    exact: BTreeMap<String, Matched>,
+    prefixes: BTreeMap<String, Matched>,
+    /// Of the rules that match any host; `None` if there are none.
+    common: Option<Backends>,
+    all: Backends,
+}
+
+#[derive(Default)]
+struct Matched {
+    backends: Backends,
+    /// Whether no request reaches later rules.
+    is_closed: bool,
+}
+
+impl RuleTable {
+    /// Appends a rule, which applies to all hosts if it lists none. A final rule takes all requests for its hosts.
+    pub(super) fn push(&mut self, hosts: &[HostMatch], is_final: bool, backends: &Backends) {
+        self.all.add(backends);
+        if hosts.is_empty() {
+            self.common.get_or_insert_default().add(backends);
+        }
+        for host in hosts {
+            let matched = match host {
+                HostMatch::Exact(host) => self.exact.entry(host.clone()).or_default(),
+                HostMatch::Prefix(prefix) => self.prefixes.entry(prefix.clone()).or_default(),
+            };
+            if matched.is_closed {
+                continue;
+            }
+            matched.backends.add(backends);
+            matched.is_closed = is_final;
+            if let Some(common) = self.common.as_ref().filter(|_| is_final) {
+                matched.backends.add(common);
+            }
+        }
+    }
+
+    /// Appends a rule that counts only for the hosts that no rule names.
+    pub(super) fn push_unnamed(&mut self, backends: &Backends) {
+        self.all.add(backends);
+    }
+
+    /// Returns the backends of a host. Any rule may serve a wildcard, or a host that none of them names.
+    pub(super) fn of(&self, host: &str) -> Backends {
+        let prefixes = (0..=host.len()).filter_map(|length| self.prefixes.get(host.get(..length)?));
+        let matched: Vec<_> = prefixes.chain(self.exact.get(host)).collect();
+        if matched.is_empty() && (self.common.is_none() || host.starts_with('*')) {
+            return self.all.clone();
+        }
+        let mut backends = self.common.clone().filter(|_| !matched.iter().any(|one| one.is_closed)).unwrap_or_default();
+        for one in matched {
+            backends.add(&one.backends);
+        }
+        backends
+    }
+}
+
+impl View<'_> {
+    /// Counts the endpoints of Services. An empty list has no ready endpoint, because all its weights are 0.
+    pub(super) fn count_services(&mut self, services: Option<&[NamespacedName]>) -> Backends {
+        let unlisted = services.filter(|all| all.is_empty()).map(|_| EndpointCount::default());
+        let mut backends = Backends { unlisted, ..Backends::default() };
+        for name in services.unwrap_or_default() {
+            if self.is_external_name(name) {
+                backends.has_others = true;
+            } else {
+                backends.add_service(name, self.endpoints(&self.key.scope, name));
+            }
+        }
+        backends
+    }
+
+    pub(super) fn count(&mut self, written: &RouteBackends) -> Backends {
+        let mut backends = self.count_services(written.services.as_deref());
+        backends.has_others |= written.has_others;
+        backends
+    }
+}

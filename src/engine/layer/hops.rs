@@ -1,0 +1,136 @@
+//! Follows the requests for a host through several objects, and describes the hops in findings and explanations.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    ClusterName,
+    check::{Diagnostic, Reason, Severity},
+    export::{Export, Hop, HopState, Path},
+    steering::Target,
+};
+
+use super::{Context, compute::ComputedRecord};
+use crate::{
+    adapters::Workload,
+    store::{IfDown, Lookup, host_names},
+};
+
+/// Sets the path of a shared host in one cluster. `behind` are the exports behind its addresses, and `routes` all that
+/// have backends for the host there.
+pub(super) fn pool_paths(export: &mut Export, behind: &[&Export], routes: &[&Export]) {
+    let (mut path, mut working, mut is_reached) = (Path::default(), BTreeSet::new(), false);
+    let proxies = |is_ready| {
+        let all = routes.iter().filter(|one| one.has_ready_backend() == is_ready).flat_map(|one| &one.forwarding);
+        all.flat_map(|one| &one.path.proxies).collect::<BTreeSet<_>>()
+    };
+    let dead_ends = &proxies(false) - &proxies(true);
+    for one in behind.iter().filter(|one| one.has_ready_backend()) {
+        let mut own = one.forwarding.as_ref().map(|one| one.path.clone()).unwrap_or_default();
+        // An Ingress in front of a gateway has the Pods of that gateway as its backend.
+        let services = one.forwarding.iter().flat_map(|one| &one.services).filter(|(name, _)| dead_ends.contains(name));
+        if let Some((name, _)) = services.clone().next()
+            && !one.allows_unready
+            && one.endpoints.is_some_and(|all| all.ready == services.map(|(_, count)| count.ready).sum::<usize>())
+        {
+            own.block(&one.addresses, &format!("the routes behind Service {name} have no ready backend"));
+            own.proxies.insert(name.clone());
+        }
+        let open: Vec<_> = one.addresses.iter().filter(|item| !own.blocked.contains(item)).collect();
+        is_reached |= !open.is_empty() || own.blocked.is_empty();
+        working.extend(open);
+        path.add(&own);
+    }
+    let Some(forwarding) = export.forwarding.as_mut().filter(|_| is_reached || !path.blocked.is_empty()) else {
+        return;
+    };
+    let is_blocked = |item: &&_| !is_reached || path.blocked.contains(*item) && !working.contains(item);
+    path.blocked = export.addresses.iter().filter(is_blocked).cloned().collect();
+    if path.blocked.is_empty() {
+        path.hops.retain(|hop| hop.state != HopState::Down);
+    }
+    Arc::make_mut(forwarding).path = path;
+}
+
+impl Context<'_> {
+    pub(super) fn is_in_a_zone(&self, host: &str) -> bool {
+        OwnerName::parse(host).is_ok_and(|name| self.zones.zone_of(&name).is_some())
+    }
+
+    /// Returns the hops of a workload in a cluster, apart from its backends.
+    fn hops(&self, workload: Workload<'_>, cluster: &ClusterName) -> Vec<Hop> {
+        let Lookup::Found(export) = workload.export_in(cluster) else { return Vec::new() };
+        let target = |(host, is_down): (Arc<str>, bool)| {
+            let is_local = self.model.own_targets.get(&host).is_some_and(|one| one.clusters.contains_key(cluster));
+            let (state, text) = match (is_local, is_down) {
+                (true, true) => (HopState::Down, "is unready, failing or drained in this cluster"),
+                (true, false) => (HopState::Up, "stands for its load balancer in this cluster"),
+                (false, _) => (HopState::Unknown, "is not in this cluster, so its global answer applies"),
+            };
+            Hop { state, text: format!("the target {host} {text}").into() }
+        };
+        let followed = self.model.resolve(cluster, export.addresses, IfDown::Local).followed;
+        followed
+            .into_iter()
+            .map(target)
+            .chain(export.forwarding.iter().flat_map(|one| &one.path.hops).cloned())
+            .collect()
+    }
+
+    /// Describes the hops that are down in a cluster, if any are.
+    pub(crate) fn down_hops(&self, workload: Workload<'_>, cluster: &ClusterName) -> Option<String> {
+        let down = self.hops(workload, cluster).into_iter().filter(|hop| hop.state == HopState::Down);
+        Some(down.map(|hop| hop.text).collect::<Vec<_>>().join("; ")).filter(|text| !text.is_empty())
+    }
+
+    /// Describes all hops of a route or an Ingress, in one line for each cluster.
+    pub(crate) fn hop_hints(&self, workload: Workload<'_>) -> Vec<String> {
+        let describe = |cluster: &ClusterName| {
+            let Lookup::Found(export) = workload.export_in(cluster) else { return None };
+            let hops = self.hops(workload, cluster);
+            let mut texts: Vec<_> = hops.iter().map(|hop| hop.text.to_string()).collect();
+            let undefined = host_names(export.addresses).filter(|host| {
+                !self.model.own_targets.contains_key(host)
+                    && !self.target_loops.contains(host)
+                    && self.is_in_a_zone(host)
+            });
+            texts.extend(
+                undefined.map(|host| format!("mcdns does not define the target {host}, so it asks the resolver")),
+            );
+            if let Some(forwarding) = &export.forwarding {
+                if forwarding.path.proxies.is_empty()
+                    && hops.iter().all(|hop| hop.state == HopState::Unknown || forwarding.path.hops.contains(hop))
+                {
+                    texts.push("the proxy is not checked, because no Service of it is known".to_owned());
+                }
+                texts.push(export.endpoints.map_or_else(
+                    || "the backends are not counted".to_owned(),
+                    |count| format!("{} of {} backend endpoints are ready", count.ready, count.total),
+                ));
+            }
+            (export.is_placed && !texts.is_empty()).then(|| format!("hops in {cluster}: {}", texts.join("; ")))
+        };
+        workload.clusters().into_iter().filter_map(describe).collect()
+    }
+
+    /// Reports the clusters that stay in use although a hop is down, and the loops among targets.
+    pub(super) fn hop_findings(&self, workload: Workload<'_>, computed: &ComputedRecord) -> Vec<Diagnostic> {
+        let (contributions, mut findings) = (&computed.chosen.contributions, Vec::new());
+        for one in contributions.iter().filter(|one| computed.ignores_hops && one.choice.is_used()) {
+            findings.extend(self.down_hops(workload, &one.cluster).map(|why| {
+                let message =
+                    format!("{} stays in the answer because no other cluster can serve, but {why}", one.cluster);
+                Diagnostic::new(Reason::HopDown, message)
+                    .help("`mcdns explain` of the host shows the hops in each cluster")
+            }));
+        }
+        let targets = contributions.iter().flat_map(|one| &one.targets);
+        let looping = targets.filter(|one| matches!(one, Target::HostName(host) if self.target_loops.contains(host)));
+        findings.extend(looping.collect::<BTreeSet<_>>().into_iter().map(|host| {
+            let message = format!("the target {host} leads back to itself, so the resolver is asked for it");
+            Diagnostic::new(Reason::TargetLoop, message)
+                .help("give one name of the loop the address of a load balancer")
+        }));
+        findings.into_iter().map(|finding| finding.with_severity(Severity::Warning)).collect()
+    }
+}

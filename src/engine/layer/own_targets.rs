@@ -1,0 +1,191 @@
+//! Defines the targets that are names of this layer, so that no resolver is asked for them.
+//!
+//! A record with such a target is computed after the others, and again whenever the definition changes. A name that
+//! only a wildcard covers stays with the resolver, because another writer may define it at a provider. So does a loop:
+//! some load balancers report a host name that is defined elsewhere, and that their own Ingress lists.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::{OwnerName, RecordType, display_rdata};
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, RecordId,
+    discovery::targets,
+    steering::{Choice, Contribution},
+    traffic::{AddressVerdict, Removal},
+};
+
+use super::{
+    Context, Layer, LayerReader, Presence, Recomputed, WantedContent, compute::ComputedRecord, recompute::StepInputs,
+};
+use crate::{
+    adapters::Workload,
+    store::{Lookup, OwnTarget, OwnTargets, host_names},
+};
+
+type Hosts = BTreeSet<Arc<str>>;
+
+/// The records that have targets inside the zones.
+#[derive(Debug, Default)]
+pub(super) struct TargetUsers {
+    by_host: BTreeMap<Arc<str>, BTreeSet<RecordId>>,
+    by_record: BTreeMap<RecordId, Hosts>,
+}
+
+impl TargetUsers {
+    /// Returns the records that have this target.
+    pub(super) fn of(&self, host: &str) -> Option<&BTreeSet<RecordId>> {
+        self.by_host.get(host)
+    }
+
+    /// Notes the current targets of a record. Returns whether any is inside the zones.
+    pub(super) fn update(&mut self, context: &Context<'_>, key: &RecordId) -> bool {
+        for host in self.by_record.remove(key).into_iter().flatten() {
+            if self.by_host.get_mut(&host).is_some_and(|users| users.remove(key) && users.is_empty()) {
+                self.by_host.remove(&host);
+            }
+        }
+        let written = context.model.workload(key).map(|workload| context.load_balancers(workload)).unwrap_or_default();
+
+        for host in
+            written.into_iter().flat_map(|(_, items)| host_names(items)).filter(|host| context.is_in_a_zone(host))
+        {
+            self.by_host.entry(host.clone()).or_default().insert(key.clone());
+            self.by_record.entry(key.clone()).or_default().insert(host);
+        }
+        self.by_record.contains_key(key)
+    }
+}
+
+impl Layer {
+    /// Defines the targets in use again, and returns the records for which that changes anything.
+    pub(super) fn define_own_targets(&mut self, step: &StepInputs<'_>, changed: &Recomputed) -> BTreeSet<RecordId> {
+        let (reader, before) = (self.read(step.facts, step.traffic, step.dynamic), &self.scope.own_targets);
+        let (mut defined, mut next) = (OwnTargets::new(), BTreeMap::new());
+        let mut pending: Vec<_> = self.target_users.by_host.keys().cloned().collect();
+        while let Some(host) = pending.pop() {
+            let Some(name) = OwnerName::parse(&host).ok().filter(|_| !defined.contains_key(&host)) else { continue };
+            let owner = reader.owner_of(&name).filter(|key| !changed.records.contains(key));
+            let known = before
+                .get(&host)
+                .filter(|one| owner.is_some() && one.record == owner && !changed.names.contains(&name));
+            let elsewhere = || {
+                step.union_targets.contains_key(&host).then(|| OwnTarget { is_elsewhere: true, ..OwnTarget::default() })
+            };
+            let Some(mut target) = known.cloned().or_else(|| reader.define(&name).or_else(elsewhere).map(Arc::new))
+            else {
+                continue;
+            };
+            let hidden = reader.hidden_clusters(step.union_targets.get(&host).map_or(&[], Vec::as_slice));
+            if hidden != target.hidden {
+                Arc::make_mut(&mut target).hidden = hidden;
+            }
+            pending.extend(next.entry(host.clone()).or_insert(target.host_names()).iter().cloned());
+            defined.insert(host, target);
+        }
+        let loops: Hosts = defined.keys().filter(|host| reachable(&next, host).contains(host)).cloned().collect();
+        defined.retain(|host, _| !loops.contains(host));
+        let differs = |host: &Arc<str>| {
+            before.get(host) != defined.get(host) || self.scope.target_loops.contains(host) != loops.contains(host)
+        };
+        let users = self.target_users.by_host.iter();
+        let users = users.filter(|(host, _)| differs(host) || reachable(&next, host).into_iter().any(differs));
+        let mut records: BTreeSet<_> = users.flat_map(|(_, users)| users).cloned().collect();
+        let hosts: BTreeSet<_> = records.iter().filter_map(RecordId::shareable_host).cloned().collect();
+        let shared = hosts.iter().filter_map(|host| self.scope.shared_hosts.get(host));
+        records.extend(shared.flat_map(|shared| shared.members.keys()).cloned());
+        (self.scope.own_targets, self.scope.target_loops) = (defined, loops);
+        records
+    }
+}
+
+/// Returns the host names that a target leads to in one step or more.
+fn reachable<'a>(next: &'a BTreeMap<Arc<str>, Hosts>, start: &str) -> BTreeSet<&'a Arc<str>> {
+    let (mut seen, mut pending) = (BTreeSet::new(), Vec::from_iter(next.get(start)));
+    while let Some(hosts) = pending.pop() {
+        pending.extend(hosts.iter().filter(|host| seen.insert(*host)).filter_map(|host| next.get(host)));
+    }
+    seen
+}
+
+impl LayerReader<'_> {
+    /// Returns the clusters where one of these records has exports, but none in this view.
+    fn hidden_clusters(&self, records: &[RecordId]) -> BTreeSet<ClusterName> {
+        let model = self.model();
+        let all = records.iter().filter_map(|key| model.discovered.get(key));
+        all.flat_map(|one| one.clusters.keys().filter(move |cluster| model.export_of(one, cluster).is_none()))
+            .cloned()
+            .collect()
+    }
+
+    /// Returns what a name stands for as a target; `None` if this layer does not define it.
+    fn define(&self, name: &OwnerName) -> Option<OwnTarget> {
+        let zones = self.zones();
+        let zone = zones.zone_of(name).filter(|zone| zones.list[*zone].delegation_above(name).is_none())?;
+        let mut target = OwnTarget::default();
+        for rrset in self.compose(zone, name).into_iter().flat_map(|entry| entry.rrsets) {
+            if matches!(rrset.record_type, RecordType::A | RecordType::AAAA | RecordType::CNAME) {
+                let texts = rrset.data().iter().map(|data| display_rdata(rrset.record_type, data));
+                target.global.extend(targets(texts));
+                target.ttl = target.ttl.into_iter().chain([rrset.ttl]).min();
+            }
+        }
+        let key = self
+            .owner_of(name)
+            .filter(|key| !self.is_reserved(name) && (target.global.is_empty() || self.is_present(key)));
+        let Some(key) = key else { return (!target.global.is_empty()).then_some(target) };
+        let (workload, computed) = self.model().workload(&key).zip(self.context.compute(&key, false))?;
+        if matches!(computed.wanted.get(name), Some(WantedContent::Prefix(_))) {
+            target.global = targets(computed.globals.first().map(|(global, _)| global.to_string()));
+            return Some(target);
+        }
+        for one in &computed.chosen.contributions {
+            if self.context.names_of(&computed, &one.cluster).contains(name) {
+                target.clusters.extend(local_part(workload, &computed, one));
+                // The users of the name must wait for the resolver too.
+                let unread = one
+                    .targets
+                    .iter()
+                    .filter(|target| one.choice == Choice::NoAddress && self.model().is_unread(target));
+                target.global.extend(targets(unread.map(ToString::to_string)));
+            }
+        }
+        if target.global.is_empty() && computed.fallback_ttl.is_some() {
+            let all = &self.context.facts.clusters().levels;
+            let above =
+                computed.levels().flat_map(|(global, levels)| levels.all(all, global)).find(|(level, _)| level == name);
+            target.global = targets(above.map(|(_, above)| above.to_string()));
+        }
+        Some(OwnTarget { record: Some(key), is_elsewhere: computed.presence == Presence::Elsewhere, ..target })
+    }
+}
+
+/// Returns the load balancer of a workload in a cluster that has it, and whether it is down.
+fn local_part(
+    workload: Workload<'_>,
+    computed: &ComputedRecord,
+    one: &Contribution,
+) -> Option<(ClusterName, (Vec<LoadBalancerItem>, bool))> {
+    let items = match workload.export_in(&one.cluster) {
+        Lookup::Found(export) => export.addresses,
+        Lookup::Unread => workload.reported_in(&one.cluster)?,
+        Lookup::Absent => return None,
+    };
+    let fails = |address| {
+        computed
+            .traffic
+            .as_ref()
+            .is_some_and(|traffic| traffic.published_health.verdict(address) == AddressVerdict::Failing)
+    };
+    let passing: Vec<_> = one.addresses.iter().filter(|address| !fails(**address)).map(ToString::to_string).collect();
+    let mut pools = computed.traffic.iter().flat_map(|traffic| traffic.pools.iter().zip(&traffic.published.pools));
+    let is_drained =
+        pools.any(|(pool, decided)| pool.name == one.cluster && matches!(decided.removal, Some(Removal::Drained(_))));
+    let is_down = is_drained
+        || matches!(one.choice, Choice::NoReadyEndpoint { .. } | Choice::NoLoadBalancer)
+        || !one.addresses.is_empty() && passing.is_empty();
+    let items = if is_down || passing.len() == one.addresses.len() { items.to_vec() } else { targets(passing) };
+    Some((one.cluster.clone(), (items, is_down)))
+}

@@ -1,0 +1,96 @@
+//! Replaces the targets that mcdns itself defines with what they stand for in one cluster.
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::Ttl;
+use mcdns_model::{ClusterName, LoadBalancerItem, RecordId, steering::Target};
+
+/// The own targets of one view, by host name. They form no loop.
+pub(crate) type OwnTargets = BTreeMap<Arc<str>, Arc<OwnTarget>>;
+
+/// A name in one of the zones that some workload uses as a target.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct OwnTarget {
+    /// The record that has the name, if one does.
+    pub(crate) record: Option<RecordId>,
+    /// For each cluster that has the workload of that record: its load balancer, and whether that is down.
+    pub(crate) clusters: BTreeMap<ClusterName, (Vec<LoadBalancerItem>, bool)>,
+    /// The clusters where another workload has the name, but only in other views.
+    pub(crate) hidden: BTreeSet<ClusterName>,
+    /// The answer at the name, for all other clusters.
+    pub(crate) global: Vec<LoadBalancerItem>,
+    pub(crate) ttl: Option<Ttl>,
+    /// Whether only other views have addresses at the name.
+    pub(crate) is_elsewhere: bool,
+}
+
+/// A load balancer without own targets.
+#[derive(Debug, Default)]
+pub(crate) struct Resolved<'a> {
+    pub(crate) items: Cow<'a, [LoadBalancerItem]>,
+    /// The own targets that were followed, each with whether it is down in the cluster.
+    pub(crate) followed: BTreeMap<Arc<str>, bool>,
+    pub(crate) ttl: Option<Ttl>,
+    /// Whether it is empty because its targets are in other views.
+    pub(crate) is_elsewhere: bool,
+}
+
+/// What takes the place of a target that is down in the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfDown {
+    Nothing,
+    Local,
+    Global,
+}
+
+impl OwnTarget {
+    /// Returns the host names that it leads to in any cluster.
+    pub(crate) fn host_names(&self) -> BTreeSet<Arc<str>> {
+        self.clusters.values().map(|(items, _)| items).chain([&self.global]).flat_map(|all| host_names(all)).collect()
+    }
+}
+
+/// Returns the host names of a load balancer, in normal form.
+pub(crate) fn host_names(items: &[LoadBalancerItem]) -> impl Iterator<Item = Arc<str>> + use<> {
+    let targets = if items.iter().any(|item| item.hostname.is_some()) { Target::all_in(items) } else { Vec::new() };
+    targets.into_iter().filter_map(|target| if let Target::HostName(host) = target { Some(host) } else { None })
+}
+
+pub(super) fn resolve<'a>(
+    targets: &OwnTargets,
+    cluster: &ClusterName,
+    items: &'a [LoadBalancerItem],
+    if_down: IfDown,
+) -> Resolved<'a> {
+    let mut resolved = Resolved::default();
+    if targets.is_empty() {
+        return Resolved { items: items.into(), ..resolved };
+    }
+    let (mut pending, mut kept) = (items.to_vec(), Vec::new());
+    while let Some(LoadBalancerItem { ip, hostname }) = pending.pop() {
+        let host = host_names(&[LoadBalancerItem { ip: None, hostname: hostname.clone() }]).next();
+        let Some((host, target)) = host.and_then(|host| targets.get_key_value(&host)) else {
+            kept.push(LoadBalancerItem { ip, hostname });
+            continue;
+        };
+        kept.extend(ip.map(|ip| LoadBalancerItem { ip: Some(ip), hostname: None }));
+        let local = target.clusters.get(cluster);
+        if resolved.followed.insert(host.clone(), local.is_some_and(|(_, is_down)| *is_down)).is_some() {
+            continue;
+        }
+        resolved.ttl = resolved.ttl.into_iter().chain(target.ttl).min();
+        let is_hidden = local.is_none() && target.hidden.contains(cluster);
+        resolved.is_elsewhere |= target.is_elsewhere || is_hidden;
+        pending.extend_from_slice(match (local, if_down) {
+            _ if is_hidden => &[],
+            (Some((_, true)), IfDown::Nothing) => &[],
+            (Some((_, true)), IfDown::Global) | (None, _) => &target.global,
+            (Some((items, _)), _) => items,
+        });
+    }
+    Resolved { is_elsewhere: resolved.is_elsewhere && kept.is_empty(), items: kept.into(), ..resolved }
+}
