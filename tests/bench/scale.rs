@@ -1,6 +1,7 @@
 //! Whether cost grows in proportion to the input: each dimension is measured at one size and at ten times that size.
 
 mod requests;
+mod routes;
 mod traffic;
 
 use std::{
@@ -68,7 +69,7 @@ struct Cost {
 
 /// Reports for each dimension how the cost above that of the small federation grows.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
-    let dimensions = || DIMENSIONS.iter().chain(traffic::DIMENSIONS);
+    let dimensions = || DIMENSIONS.iter().chain(traffic::DIMENSIONS).chain(routes::DIMENSIONS);
     let names: Vec<_> = dimensions().map(|one| one.0).chain(requests::REQUESTS.iter().map(|one| one.0)).collect();
     let matches = |name: &str, shape: &str| name.to_lowercase().contains(&shape.to_lowercase());
     for shape in &setup.shapes {
@@ -138,6 +139,9 @@ fn start(setup: &Setup, directory: &Path, accepts_updates: bool) -> anyhow::Resu
         json!({"serve": {"zones": [{"apex": STATIC_APEX}]}})
     };
     content["version"] = json!(1);
+    if directory.join(routes::STEM).with_extension("yaml").exists() {
+        content["sources"]["discovery"]["from"] = json!(routes::SOURCES);
+    }
     content["serve"]["zones"][0]["file"] = json!(directory.join(MASTER_FILE));
     fs::write(&settings, content.to_string())?;
     let arguments = [
