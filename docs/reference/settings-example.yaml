@@ -27,6 +27,7 @@ sources:
     domain: galactic
     from: [labels, annotations, gatewayRoutes, serviceExports, flomesh]
     selector: {matchLabels: {dns: public}}
+    annotationPrefix: dns.example.com/
   clusterSet: {zone: clusterset.local, cluster: ohio-1}
   karmada: {kubeconfig: /etc/mcdns/karmada, members: auto}
   argocd: {namespace: argocd}
