@@ -22,6 +22,7 @@ use crate::{
     Admin,
     answer::answer,
     error::{ApiError, Result},
+    objects,
     paging::Limit,
     publishers::{self, Publication},
     views::{self, select_view},
@@ -224,6 +225,9 @@ pub(crate) async fn explain(
         .view(move |state| in_views(state.engine(), view.as_deref(), client, |engine| explain(state, engine)))
         .await??;
     add_publishers(admin, &mut explained);
+    if let Some(service) = objects::suggested_service(&explained.explanation.name) {
+        objects::explain(admin, service).await?.add_hints(&mut explained.explanation);
+    }
     Ok(explained)
 }
 
@@ -238,12 +242,20 @@ fn add_publishers(admin: &Admin, explained: &mut ExplainedName) {
     explained.other_views.iter_mut().for_each(|other| add_publishers(admin, other));
 }
 
+/// Returns the changes of a name and, if it is a `dnsPrefix` name, those of the global name that it leads to.
+pub(crate) fn changes_behind(state: &State, name: &OwnerName) -> Vec<Arc<Change>> {
+    let global = state.engine().inspect().prefix_target(name);
+    let mut changes: Vec<_> = global.iter().chain([name]).flat_map(|name| state.history().of(name)).collect();
+    changes.sort_by_key(|change| std::cmp::Reverse(change.at));
+    changes
+}
+
 /// Returns the changes of a name, or the latest ones of all names.
 pub(crate) async fn history(admin: &Admin, name: Option<&str>, limit: Option<Limit>) -> Result<Vec<Changed>> {
     let name = name.map(parse_name).transpose()?;
     admin.require_federation("federation to explain")?;
     let changes = admin.view(move |state| match name {
-        Some(name) => state.history().of(&name),
+        Some(name) => changes_behind(state, &name),
         None => state.history().latest(limit.unwrap_or_default().0),
     });
     let changes = changes.await?;

@@ -30,6 +30,8 @@ pub mod host_metrics;
 mod index;
 mod metrics;
 pub mod names;
+#[doc(hidden)]
+pub mod objects;
 pub mod overview;
 mod paging;
 mod parameters;
@@ -113,6 +115,10 @@ pub struct Admin {
     /// Their views.
     #[doc(hidden)]
     pub publisher_views: PublisherViews,
+    /// Explains the objects that no source selects.
+    #[doc(hidden)]
+    pub selection: objects::Selection,
+
     shared_index: index::SharedIndex,
     events: events::Events,
     /// Lets one simulation run at a time.
@@ -143,6 +149,8 @@ impl Admin {
             until_unready: Duration::ZERO,
             destinations: Vec::new(),
             publisher_views: PublisherViews::default(),
+            selection: objects::Selection::default(),
+
             shared_index: index::SharedIndex::default(),
             events: events::Events::default(),
             simulations: Arc::new(Semaphore::new(1)),
@@ -169,6 +177,10 @@ impl Admin {
             families
                 .counter("mcdns_faults_total", "Faults of the program outside of queries")
                 .value(&[], faults::all().count);
+            let mut family = families.gauge("mcdns_verdict", "The verdict of each check: 0 ok, 1 warning, 2 error");
+            for (check, verdict) in runtime.verdicts() {
+                family.value(&[("check", &check)], verdict as u64);
+            }
             if let Some(publishing) = runtime.publishing() {
                 publish_metrics::collect_publishers(&publishing.reports(), families);
                 publish_metrics::collect_backlogs(publishing.backlogs(), families);

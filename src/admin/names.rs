@@ -185,7 +185,7 @@ pub(crate) async fn detail(
             detail.explanation = Some(explain::with_hints(&name, explanation, state.source_diagnostics()));
             detail.traffic = engine.explain_traffic(&name, state.clients(), client);
             detail.routing = engine.routing(&name, state.clients(), client);
-            let changes = state.history().of(&name);
+            let changes = crate::explain::changes_behind(state, &name);
             detail.history = changes.iter().take(RECENT_CHANGES).map(|change| Changed::from(&**change)).collect();
             Ok(detail)
         })

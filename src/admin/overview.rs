@@ -4,10 +4,17 @@ use std::collections::BTreeMap;
 
 use mcdns_engine::{ClusterState, NameState};
 use mcdns_model::{
-    check::Severity,
+    check::{
+        Severity,
+        checklist::{Check, Verdict},
+    },
     health::{Health, Standing},
 };
-use mcdns_runtime::{State, now, plural};
+use mcdns_runtime::{
+    State,
+    internal::{ServerReadiness, describe_name_state},
+    now, plural,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -30,6 +37,12 @@ const MAX_OF_A_KIND: usize = 5;
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Overview {
+    /// That of the worst check.
+    #[serde(default)]
+    pub verdict: Verdict,
+    /// The checklist of this replica. `mcdns status` adds the checks of the host cluster.
+    #[serde(default)]
+    pub checks: Vec<Check>,
     /// Whether `/readyz` succeeds.
     pub ready: bool,
     /// Whether the replica is the elected leader.
@@ -174,7 +187,11 @@ pub(crate) async fn overview(admin: &Admin, view: Option<&str>) -> Result<Overvi
     attention.extend(of_clusters(&clusters, &drains).into_iter().chain(of_findings(&index)));
     attention.sort_by_key(|one| one.severity);
     let views = index.views.iter().filter_map(|one| one.view.as_ref());
+    let runtime = admin.runtime.clone();
+    let checks = admin.view(move |state| runtime.checklist(state)).await?;
     Ok(Overview {
+        verdict: Verdict::of(&checks),
+        checks,
         ready: readiness.is_ready && !admin.runtime.is_shutting_down(),
         leader,
         generation: readiness.generation,
@@ -237,7 +254,7 @@ fn shortened(items: impl Iterator<Item = Attention>, what: &str, link: &str) -> 
     items
 }
 
-fn of_server(admin: &Admin, readiness: &readiness::Readiness) -> Vec<Attention> {
+fn of_server(admin: &Admin, readiness: &ServerReadiness) -> Vec<Attention> {
     let (status, findings) = (admin.runtime.status(), "/ui/findings");
     let errors = (!readiness.is_ready).then_some(&readiness.summary).into_iter().chain(&readiness.problems);
     let errors = errors.map(|line| attention(Severity::Error, line.clone(), findings));
@@ -276,16 +293,7 @@ fn of_copies(state: &State) -> Vec<Attention> {
 
 fn of_names(index: &ViewIndex) -> impl Iterator<Item = Attention> {
     index.totals.states.iter().filter(|(_, count)| **count > 0).filter_map(|(state, count)| {
-        let (severity, what) = match state {
-            NameState::NoAddresses => (Severity::Error, "without an address"),
-            NameState::FailedOpen => {
-                (Severity::Error, "failed open: no IPv4 or no IPv6 address passes its health check")
-            }
-            NameState::AllUnready => (Severity::Error, "served only from unready clusters"),
-            NameState::FailedOver => (Severity::Warning, "failed over to a less preferred tier"),
-            NameState::Degraded => (Severity::Warning, "with a pool or an address down"),
-            _ => return None,
-        };
+        let (severity, what) = describe_name_state(*state)?;
         let link = link("/ui/names", &[("state", &format!("{state:?}")), ("view", index.name().unwrap_or_default())]);
         let view = index.name().map(|name| format!(" (view {name})")).unwrap_or_default();
         Some(attention(severity, format!("{} {what}{view}", plural(*count, "name")), &link))

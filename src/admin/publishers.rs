@@ -64,7 +64,7 @@ pub(crate) fn list(admin: &Admin) -> Vec<PublisherSummary> {
         let skipped = report.skipped.iter().map(|one| (one.owner.to_string(), one.why.to_string()));
         let refused = report.quarantined.iter().map(|one| (one.owner.to_string(), one.words.clone()));
         let Publication { publisher, state, message } =
-            publication(&report, dry_run(admin, &report).unwrap_or_else(|| report.zone_condition()));
+            publication(admin, &report, dry_run(admin, &report).unwrap_or_else(|| report.zone_condition()));
         let delegations = admin.runtime.publishing().into_iter().flat_map(Publishing::delegations);
         let delegations = delegations
             .filter(|(name, _, parent)| *name == publisher && parent.report().borrow().zone == report.zone)
@@ -96,7 +96,7 @@ pub(crate) fn of_name(admin: &Admin, apex: &OwnerName, name: &OwnerName) -> Vec<
         } else if condition.status == "True" {
             condition = dry_run(admin, report).unwrap_or(condition);
         }
-        publication(report, condition)
+        publication(admin, report, condition)
     };
     let Some(publishing) = admin.runtime.publishing() else { return Vec::new() };
     let delegations = publishing.delegations().filter(|(_, zone, _)| *zone == apex);
@@ -104,7 +104,7 @@ pub(crate) fn of_name(admin: &Admin, apex: &OwnerName, name: &OwnerName) -> Vec<
         .reports_of(apex)
         .iter()
         .map(at)
-        .chain(delegations.map(|(_, zone, parent)| delegation(zone, parent)))
+        .chain(delegations.map(|(_, zone, parent)| delegation(admin, zone, parent)))
         .collect()
 }
 
@@ -119,9 +119,10 @@ pub(crate) fn delegation_hints(
     in_view.filter_map(|(publisher, zone, _)| Delegation::hint(view, publisher, zone, name)).collect()
 }
 
-fn delegation(zone: &OwnerName, parent: &ZoneHandle) -> Publication {
+fn delegation(admin: &Admin, zone: &OwnerName, parent: &ZoneHandle) -> Publication {
     let report = parent.report().borrow().clone();
-    let own = publication(&report, parent.dry_run_condition().unwrap_or_else(|| report.delegation_condition(zone)));
+    let own =
+        publication(admin, &report, parent.dry_run_condition().unwrap_or_else(|| report.delegation_condition(zone)));
     let separator = if own.message.is_empty() { "" } else { ": " };
     Publication { message: format!("delegation in {}{separator}{}", report.zone, own.message), ..own }
 }
@@ -130,10 +131,13 @@ fn dry_run(admin: &Admin, report: &ZoneReport) -> Option<PublishedCondition> {
     admin.runtime.publishing()?.handle(&report.publisher, &report.zone)?.dry_run_condition()
 }
 
-fn publication(report: &ZoneReport, condition: PublishedCondition) -> Publication {
+fn publication(admin: &Admin, report: &ZoneReport, condition: PublishedCondition) -> Publication {
+    let standby = || admin.runtime.publishing()?.handle(&report.publisher, &report.zone)?.standby_condition();
     let (state, message) = match condition.status {
         "True" if report.pending > 0 => ("Pending", "changes in the zone are being written".to_owned()),
-        "Unknown" if !report.leading => (condition.reason, "only the leader publishes".to_owned()),
+        "Unknown" if !report.leading => {
+            (condition.reason, standby().map_or_else(|| "only the leader publishes".to_owned(), |one| one.message))
+        }
         _ => (condition.reason, condition.message),
     };
     Publication { publisher: report.publisher.clone(), state: state.to_owned(), message }

@@ -172,7 +172,9 @@ impl SiteSummary {
     pub fn problem(&self) -> Option<(&'static str, String)> {
         let stale = "its last report stays in force";
         let (state, what) = match (self.contact, &self.refusal) {
-            _ if self.token_rejected => ("Token rejected", "rejects this site's token; run `mcdns link`".to_owned()),
+            _ if self.token_rejected => {
+                ("Token rejected", "rejects this site's token; run `mcdns link CONTEXT...`".to_owned())
+            }
             (SiteContact::Silent, _) if self.sequence.is_some() => ("Silent", format!("is silent; {stale}")),
             (_, Some(why)) => ("Refused", format!("has sent a report that is refused: {why}")),
             _ if self.sequence.is_none() => ("No report", "has no report here yet".to_owned()),

@@ -140,7 +140,7 @@ impl Output {
     /// Writes a line to standard error.
     pub fn say(&self, line: &str) {
         if self.stderr == Stderr::Log {
-            tracing::info!(text = line, "told");
+            tracing::info!(text = line, "notice");
             return;
         }
         // A failure to write to standard error cannot be reported anywhere.

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use mcdns_model::{discovery::DiscoveryOptions, site::SiteRole};
 
-use super::{Flags, SYSTEM_NAMESPACE, SettingsError, discovery, field, kubernetes, layers::Layers, site, tree::Node};
+use super::{
+    Flags, SYSTEM_NAMESPACE, Settings, SettingsError, discovery, field, kubernetes, layers::Layers, site, tree::Node,
+};
 
 /// Returns the options of discovery in the text of a settings file. `name` is its name in findings.
 ///
@@ -21,6 +23,53 @@ pub fn discovery_options_in(text: &str, name: &str) -> Result<DiscoveryOptions, 
     findings.append(&mut layers.findings);
     findings.retain(|finding| finding.field.as_ref().is_some_and(|field| field.starts_with(&list)));
     if findings.is_empty() { Ok(options) } else { Err(SettingsError::new(findings)) }
+}
+
+impl Settings {
+    /// Whether the settings come from a file.
+    #[doc(hidden)]
+    pub fn has_file(&self) -> bool {
+        self.source.file.is_some()
+    }
+
+    /// Takes the settings that change answers from the text of an installation's file, apart from its master files.
+    /// Variables still override them. Returns `None` if the text is not YAML.
+    #[doc(hidden)]
+    pub fn with_installed(&self, text: &str) -> Option<Self> {
+        let name: Arc<str> = "settings.yaml".into();
+        let root = Node::parse(text, &name).ok()?;
+        let (document, locations, _) = field::locate(&name, Some(&root));
+        let mut layers = Layers::new(name, locations, self.source.environment.iter().cloned());
+        let Self {
+            grace,
+            advertise,
+            mut zones,
+            signing,
+            empty_levels,
+            status_entries,
+            allow_loopback_targets,
+            probes,
+            dns_endpoint_groups,
+            views,
+            ..
+        } = Self::read(&mut layers, &document, &Flags::default());
+        for zone in &mut zones {
+            zone.file = None;
+        }
+        Some(Self {
+            grace,
+            advertise,
+            zones,
+            signing,
+            empty_levels,
+            status_entries,
+            allow_loopback_targets,
+            probes,
+            dns_endpoint_groups,
+            views,
+            ..self.clone()
+        })
+    }
 }
 
 /// What a link needs to know of the settings of a site. It is no interface.

@@ -22,7 +22,7 @@ pub(crate) const NO_REASON: &str = "true";
 /// What to do for a cluster without a KubeFedCluster, whose object may be on another API server.
 const OTHER_INVENTORIES: &str = "\n  help: for a cluster of Karmada, FSM or Argo CD, use `kubectl annotate` on its Cluster \
                                  or Secret: mcdns.io/cordon=true cordons it, and mcdns.io/cordon- undoes that\n  \
-                                 help: for a cluster of a linked site, this host needs its Sites; `mcdns link` restores them";
+                                 help: for a cluster of a linked site, this host needs its Sites; `mcdns link CONTEXT...` restores them";
 
 /// Sets the annotation, with the reason as its value, or removes it (`None`). Returns its previous value.
 ///

@@ -47,10 +47,14 @@ pub mod drain;
 pub mod events;
 pub mod holds;
 mod host;
+#[doc(hidden)]
+pub mod installation;
 pub mod join;
 pub mod lease;
 #[doc(hidden)]
 pub mod link;
+#[doc(hidden)]
+pub mod member_events;
 pub mod named;
 mod notice;
 #[doc(hidden)]

@@ -3,12 +3,8 @@
 use std::{pin::pin, time::Duration};
 
 use futures::future::{Either, select};
-use k8s_openapi::api::{coordination::v1::Lease, core::v1::Pod};
-use kube::{
-    Api, Client,
-    api::{ApiResource, DynamicObject, ListParams},
-    client::UpgradeConnectionError,
-};
+use k8s_openapi::api::core::v1::Pod;
+use kube::{Api, Client, client::UpgradeConnectionError};
 use mcdns_model::check::OneLine;
 use serde_json::Value;
 use tokio::{io::DuplexStream, time::timeout};
@@ -22,11 +18,14 @@ const PORT: &str = "admin";
 /// Time limit of each request to the API server.
 const LIMIT: Duration = Duration::from_secs(10);
 const BUFFER: usize = 64 << 10;
+const PROXY_HELP: &str =
+    "\n  help: networkPolicy.adminFrom must admit the API server, and admin.authenticate must not be `all`";
 
 /// A running Pod of mcdns.
 #[derive(Clone)]
 pub struct Replica {
-    pods: Api<Pod>,
+    client: Client,
+    namespace: String,
     /// The name of the Pod.
     pub name: String,
     port: u16,
@@ -39,7 +38,7 @@ pub enum ReplicaError {
     /// The API server denies permission.
     #[error(
         "cannot {action}: {cause}\n  help: this needs list on pods, and get and create on pods/portforward, in the \
-         namespace of mcdns"
+         namespace of mcdns; to read only, the chart's viewer role is enough"
     )]
     Api {
         /// What was tried.
@@ -68,56 +67,97 @@ pub enum ReplicaError {
 
 /// Lists the replicas in the system namespace, or else in any: the holder of `lease` first, then those that are ready.
 pub async fn find(client: &Client, namespace: &str, lease: &str) -> Result<Vec<Replica>, ReplicaError> {
-    let params = ListParams::default().labels(SELECTOR);
-    // The parser of the typed `Pod` is large, and slow to compile.
-    let resource = ApiResource::erase::<Pod>(&());
-    let namespaced =
-        |resource: &ApiResource| Api::<DynamicObject>::namespaced_with(client.clone(), namespace, resource);
-    let is_replica = |pod: &DynamicObject| pod.data["status"]["phase"] == "Running" && admin_port(pod).is_some();
-    let mut pods = Vec::new();
-    for (api, place) in [
-        (namespaced(&resource), format!("namespace {}", OneLine(namespace))),
-        (Api::all_with(client.clone(), &resource), "other namespaces".to_owned()),
-    ] {
-        pods = request(format!("list the Pods of mcdns in {place}"), api.list(&params)).await?.items;
-        pods.retain(is_replica);
-        if !pods.is_empty() {
-            break;
-        }
-    }
+    let is_replica = |pod: &Value| pod["status"]["phase"] == "Running" && admin_port(pod).is_some();
+    let mut pods = list_own(client, namespace, "api/v1", "pods", is_replica).await?;
     if pods.is_empty() {
         return Err(ReplicaError::NotFound);
     }
     // Any replica will do for a caller who may not read the Lease.
-    let lease = timeout(LIMIT, namespaced(&ApiResource::erase::<Lease>(&())).get(lease)).await;
-    let holder = lease
-        .ok()
-        .and_then(|lease| lease.ok()?.data["spec"]["holderIdentity"].as_str().map(str::to_owned))
-        .unwrap_or_default();
-    let leader = holder.rsplit_once('_').map(|(name, _)| name);
-    pods.sort_by_key(|pod| {
-        let mut conditions = items(&pod.data["status"]["conditions"]);
-        (
-            pod.metadata.name.as_deref() != leader,
-            !conditions.any(|one| one["type"] == "Ready" && one["status"] == "True"),
-        )
-    });
-    let replica = |pod: DynamicObject| {
-        let port = admin_port(&pod)?;
-        Some(Replica {
-            pods: Api::namespaced(client.clone(), &pod.metadata.namespace?),
-            name: pod.metadata.name?,
-            port,
-        })
+    let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{lease}");
+    let lease = get(client, "read the Lease", &path).await.unwrap_or_default();
+    let leader = lease["spec"]["holderIdentity"].as_str().and_then(|holder| Some(holder.rsplit_once('_')?.0));
+    pods.sort_by_key(|pod| (pod["metadata"]["name"].as_str() != leader, !is_ready(pod)));
+    let replica = |pod: &Value| {
+        let [namespace, name] = ["namespace", "name"].map(|field| pod["metadata"][field].as_str().map(str::to_owned));
+        Some(Replica { client: client.clone(), namespace: namespace?, name: name?, port: admin_port(pod)? })
     };
-    Ok(pods.into_iter().filter_map(replica).collect())
+    Ok(pods.iter().filter_map(replica).collect())
+}
+
+/// Lists the objects of mcdns in the first place that has any: `namespace`, all namespaces, or that of the context.
+/// Each gets its plural in the field `resource`.
+pub(crate) async fn list_own(
+    client: &Client,
+    namespace: &str,
+    api: &str,
+    plural: &str,
+    is_wanted: fn(&Value) -> bool,
+) -> Result<Vec<Value>, ReplicaError> {
+    let (mut forbidden, mut is_listed) = (None, false);
+    for namespace in [Some(namespace), None, Some(client.default_namespace())] {
+        let scope = namespace.map(|name| format!("namespaces/{name}/")).unwrap_or_default();
+        let place =
+            namespace.map_or_else(|| "other namespaces".to_owned(), |name| format!("namespace {}", OneLine(name)));
+        let path = format!("/{api}/{scope}{plural}?labelSelector={}", SELECTOR.replace('=', "%3D"));
+        match get(client, &format!("list the {plural} of mcdns in {place}"), &path).await {
+            Ok(list) => {
+                let mut found: Vec<_> =
+                    items(&list["items"]).filter(|one| one.is_object() && is_wanted(one)).cloned().collect();
+                for object in &mut found {
+                    object["resource"] = plural.into();
+                }
+                if !found.is_empty() || namespace.is_none() {
+                    return Ok(found);
+                }
+                is_listed = true;
+            }
+            Err(error @ ReplicaError::Api { .. }) => forbidden = forbidden.or(Some(error)),
+            Err(error) => return Err(error),
+        }
+    }
+    forbidden.filter(|_| !is_listed).map_or(Ok(Vec::new()), Err)
+}
+
+/// Reads a path of the API server; null if it does not exist.
+pub(crate) async fn get(client: &Client, action: &str, path: &str) -> Result<Value, ReplicaError> {
+    let read = async {
+        match client.request(http::Request::get(path).body(Vec::new()).map_err(kube::Error::HttpError)?).await {
+            Err(kube::Error::Api(status)) if status.code == 404 => Ok(Value::Null),
+            other => other,
+        }
+    };
+    request(action.to_owned(), read).await
+}
+
+pub(crate) fn is_ready(pod: &Value) -> bool {
+    items(&pod["status"]["conditions"]).any(|one| one["type"] == "Ready" && one["status"] == "True")
 }
 
 impl Replica {
+    /// Returns the client and the path at which the API server proxies the admin port; `None` if that is forbidden.
+    #[doc(hidden)]
+    pub async fn proxy(&self) -> Result<Option<(Client, String)>, ReplicaError> {
+        let Self { client, namespace, name, port } = self;
+        let action = format!("reach Pod {} through the API server", OneLine(name));
+        // An admin port with a certificate forbids plain requests.
+        for scheme in ["http", "https"] {
+            let path = format!("/api/v1/namespaces/{namespace}/pods/{scheme}:{name}:{port}/proxy");
+            match get(client, &action, &format!("{path}/api/v1/publishers")).await {
+                Ok(_) => return Ok(Some((client.clone(), path))),
+                Err(ReplicaError::Failed { action, cause, .. }) => {
+                    return Err(ReplicaError::Failed { action, cause, help: PROXY_HELP });
+                }
+                Err(_) => {}
+            }
+        }
+        Ok(None)
+    }
+
     /// Opens one connection to the admin port. It arrives there from loopback.
     pub async fn connect(&self) -> Result<DuplexStream, ReplicaError> {
         let action = format!("forward a port of Pod {}", OneLine(&self.name));
-        let mut forwarder = request(action.clone(), self.pods.portforward(&self.name, &[self.port])).await?;
+        let pods = Api::<Pod>::namespaced(self.client.clone(), &self.namespace);
+        let mut forwarder = request(action.clone(), pods.portforward(&self.name, &[self.port])).await?;
         let channels = forwarder.take_stream(self.port).zip(forwarder.take_error(self.port));
         let (mut forwarded, error) =
             channels.ok_or(ReplicaError::Failed { action, cause: "no stream".to_owned(), help: "" })?;
@@ -137,12 +177,12 @@ impl Replica {
     }
 }
 
-fn admin_port(pod: &DynamicObject) -> Option<u16> {
-    let mut ports = items(&pod.data["spec"]["containers"]).flat_map(|container| items(&container["ports"]));
+fn admin_port(pod: &Value) -> Option<u16> {
+    let mut ports = items(&pod["spec"]["containers"]).flat_map(|container| items(&container["ports"]));
     ports.find(|port| port["name"] == PORT)?["containerPort"].as_u64()?.try_into().ok()
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
+pub(crate) fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 

@@ -186,7 +186,7 @@ impl Inventories {
 fn joined_twice(twin: &str) -> Diagnostic {
     let message = format!("is the same cluster as {twin}, so cordoning or draining only one withdraws no address");
     let finding = Diagnostic::new(Reason::ClusterJoinedTwice, message).with_severity(Severity::Warning);
-    finding.help("remove one of the two members, for example with `mcdns unjoin`")
+    finding.help("remove one of the two members, for example with `mcdns unjoin NAME`")
 }
 
 fn cluster_fact(object: &Object) -> Option<&ClusterFact> {

@@ -8,7 +8,7 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
-use mcdns_model::{NamespacedName, steering::Target};
+use mcdns_model::{NamespacedName, check::shorten, steering::Target};
 use mcdns_plan::{Plan, WantedName};
 use tokio::{
     sync::{Notify, oneshot, watch},
@@ -18,7 +18,7 @@ use tokio::{
 use crate::{
     Limitations, PublishError, PublishedCondition, RoutedName, Step, WantedSource, ZoneReport,
     delegation::{Cuts, Delegation},
-    lease::ZoneLease,
+    lease::{LeaseStatus, ZoneLease},
     notices::Notices,
     report::Unsent,
 };
@@ -158,6 +158,20 @@ impl ZoneHandle {
                 "dry run: {create} to create, {replace} to replace, {delete} to delete, {held} held, {} skipped",
                 report.troubled().len()
             ))
+        })
+    }
+
+    /// The condition that names the site which publishes the zone; `None` unless that is another site.
+    #[doc(hidden)]
+    pub fn standby_condition(&self) -> Option<PublishedCondition> {
+        let LeaseStatus { holder: Some(holder), is_held: false, error: None, .. } = self.lease.as_ref()?.status()
+        else {
+            return None;
+        };
+        Some(PublishedCondition {
+            status: "Unknown",
+            reason: "Standby",
+            message: format!("site {} publishes", shorten(&holder)),
         })
     }
 

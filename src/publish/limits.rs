@@ -2,9 +2,12 @@
 
 use std::net::IpAddr;
 
-use mcdns_dns::{Rrset, Ttl, rdata_address};
+use mcdns_dns::{OwnerName, Rrset, Ttl, rdata_address};
 use mcdns_engine::ServedView;
-use mcdns_model::{check::Diagnostic, view::is_private};
+use mcdns_model::{
+    check::{Diagnostic, FindingCode},
+    view::is_private,
+};
 
 use crate::{
     Destination, NamesToPublish, RoutedName,
@@ -55,6 +58,14 @@ pub fn conflicts(destination: &Destination, view: &ServedView<'_>) -> Vec<Diagno
         findings.extend(notices::findings(&found, publisher.name(), apex));
     }
     findings
+}
+
+/// The finding for an entry in a publisher's `zones` that mcdns has no zone for.
+pub fn zone_without_domain(publisher: &str, apex: &OwnerName) -> Diagnostic {
+    let message =
+        format!("publisher {publisher} has the zone {apex}, but no Domain does, so nothing is published there");
+    Diagnostic::new(FindingCode::DomainMissing, message)
+        .help("create a Domain for that zone, or correct `zones` of the publisher")
 }
 
 /// Loopback addresses do not count, because no load balancer has one by accident.

@@ -11,12 +11,7 @@ use std::{
 use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::{DrainedNames, EmptyLevels, Engine, ServedView, Update};
-use mcdns_model::{
-    RecordId,
-    check::{Diagnostic, shorten},
-    site::SiteName,
-    steering::Target,
-};
+use mcdns_model::{RecordId, check::Diagnostic, site::SiteName, steering::Target};
 use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, PlanOptions, WantedName};
 use tokio::sync::{Semaphore, watch};
 
@@ -24,7 +19,7 @@ use crate::{
     Leadership, Limitation, Neighbour, PublishError, PublishedCondition, PublishedZone, Publisher, PublisherViews,
     Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
     delegation::{Delegation, written_zones},
-    lease::{LeaseStatus, SiteView, ZoneLease},
+    lease::{LeaseStatus, SiteView},
     start,
 };
 
@@ -476,14 +471,7 @@ impl Publishing {
                 report if report.zone == *apex => report.zone_condition(),
                 parent => parent.delegation_condition(apex),
             };
-            match handle.lease.as_ref().map(ZoneLease::status) {
-                Some(LeaseStatus { holder: Some(holder), is_held: false, error: None, .. }) => PublishedCondition {
-                    status: "Unknown",
-                    reason: "Standby",
-                    message: format!("site {} publishes", shorten(&holder)),
-                },
-                _ => handle.dry_run_condition().unwrap_or(own),
-            }
+            handle.standby_condition().or_else(|| handle.dry_run_condition()).unwrap_or(own)
         };
         zones.map(|(publisher, _, handle)| (format!("Published.{publisher}"), condition(handle))).collect()
     }

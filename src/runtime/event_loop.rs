@@ -39,8 +39,8 @@ const ERROR_PAUSE: Duration = Duration::from_secs(1);
 const REOPEN_PAUSE: Duration = Duration::from_millis(100);
 /// Pause between attempts to write a zone copy.
 const SAVE_PAUSE: Duration = Duration::from_secs(5);
-/// Time between checks of certificates and secret files.
-const SECRETS_PERIOD: Duration = Duration::from_secs(10);
+/// Time between checks of certificates, secret files and the verdict.
+const POLL_PERIOD: Duration = Duration::from_secs(10);
 
 /// What a command plugs into the runtime.
 #[derive(Default)]
@@ -77,7 +77,7 @@ pub struct Runtime {
     clock: ClockReading,
     reopen_at: Option<Instant>,
     save_at: Option<Instant>,
-    check_secrets_at: Instant,
+    poll_at: Instant,
     /// The end of the lame-duck period, once it has started.
     exit_at: Option<Instant>,
     /// The initial commit, until subscribers have it.
@@ -125,7 +125,7 @@ impl Runtime {
             clock,
             reopen_at: None,
             save_at: None,
-            check_secrets_at: Instant::now() + SECRETS_PERIOD,
+            poll_at: Instant::now() + POLL_PERIOD,
             exit_at: None,
             initial: Some(commit),
         })
@@ -185,7 +185,7 @@ impl Runtime {
             () = sleep_until(deadline) => drop(self.step(Input::Tick)),
             () = sleep_until(self.reopen_at), if active => self.resume(),
             () = sleep_until(self.save_at) => self.save_copies(),
-            () = sleep_until(Some(self.check_secrets_at)), if active => self.check_secrets(),
+            () = sleep_until(Some(self.poll_at)), if active => self.poll(),
         }
         true
     }
@@ -269,7 +269,18 @@ impl Runtime {
         }
     }
 
+    /// Returns whether the verdict of any check has changed.
+    fn update_verdicts(&self) -> bool {
+        let handle = &self.inbox.handle;
+        let Some(checks) = faults::survive(|| handle.checklist(&self.state)) else { return false };
+        let verdicts: Vec<_> = checks.into_iter().map(|check| (check.name, check.verdict)).collect();
+        handle.verdicts.send_replace(verdicts.clone()) != verdicts
+    }
+
     fn fan_out(&mut self, commit: &Commit) {
+        if commit.review || commit.initial {
+            self.update_verdicts();
+        }
         for subscriber in &mut self.subscribers {
             faults::survive(|| subscriber.commit(commit, &self.state));
         }
@@ -281,9 +292,13 @@ impl Runtime {
         self.distribute_settings();
     }
 
-    fn check_secrets(&mut self) {
-        self.check_secrets_at = Instant::now() + SECRETS_PERIOD;
+    fn poll(&mut self) {
+        self.poll_at = Instant::now() + POLL_PERIOD;
         self.server.check_certificates();
+        // Some problems, such as a full disk, cause no review.
+        if self.update_verdicts() {
+            self.step(Input::Refresh([].into()));
+        }
         if self.reload.reread_secrets() {
             self.distribute_settings();
         }

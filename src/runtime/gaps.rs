@@ -140,7 +140,7 @@ impl Permissions {
 fn readiness(gaps: &[&Gap]) -> Readiness {
     let has = |gap: Gap| gaps.contains(&&gap);
     Readiness::Unready(if has(Gap::Link) {
-        "this site has site.join and is not linked; run `mcdns link`"
+        "this site has site.join and is not linked; run `mcdns link CONTEXT...`"
     } else if has(Gap::ServerReport) {
         "the report of another server site is missing"
     } else if has(Gap::SavedState) && has(Gap::Sites) {
@@ -153,7 +153,7 @@ fn readiness(gaps: &[&Gap]) -> Readiness {
     } else if has(Gap::Keys) {
         "the DNSSEC keys have not been compared with the other sites yet"
     } else if has(Gap::Lease { is_found: true }) {
-        "linked sites have a publishing lease, but this site is not linked; run `mcdns link`"
+        "linked sites have a publishing lease, but this site is not linked; run `mcdns link CONTEXT...`"
     } else if gaps.iter().any(|gap| matches!(gap, Gap::Signing { is_omitted: true, .. })) {
         "the settings omit dnssec for a zone that this site has signed; restore it, or set dnssec.enabled to false"
     } else if has(Gap::Startup) && has(Gap::Probes) {

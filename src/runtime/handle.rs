@@ -5,6 +5,7 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
+use mcdns_model::check::checklist::Verdict;
 use mcdns_publish::Publishing;
 use mcdns_serve::{PolicyStore, SnapshotStore};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -21,6 +22,7 @@ pub struct RuntimeHandle {
     status: watch::Receiver<Status>,
     store: Arc<SnapshotStore>,
     pub(crate) unready_reason: watch::Sender<Option<&'static str>>,
+    pub(crate) verdicts: watch::Sender<Vec<(String, Verdict)>>,
     pub(crate) has_publishers: Arc<AtomicBool>,
     pub(crate) is_shutting_down: Arc<AtomicBool>,
     pub(crate) publishing: Arc<OnceLock<Publishing>>,
@@ -54,6 +56,7 @@ impl RuntimeHandle {
             status: status.1,
             store: Arc::default(),
             unready_reason: watch::Sender::default(),
+            verdicts: watch::Sender::default(),
             has_publishers: Arc::default(),
             is_shutting_down: Arc::default(),
             publishing: Arc::default(),
@@ -77,6 +80,12 @@ impl RuntimeHandle {
     /// [`State::unready_reason`] as of the last step.
     pub fn unready_reason(&self) -> Option<&'static str> {
         *self.unready_reason.borrow()
+    }
+
+    /// The verdict of each check, at most ten seconds old. This never waits for the engine.
+    #[doc(hidden)]
+    pub fn verdicts(&self) -> Vec<(String, Verdict)> {
+        self.verdicts.borrow().clone()
     }
 
     /// True from the start of the lame-duck period, in which the server still answers.

@@ -11,6 +11,7 @@
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 
 mod agent;
+mod checklist;
 mod clock;
 mod commit;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
@@ -24,6 +25,7 @@ mod journal;
 mod log;
 mod overlay;
 mod publishers;
+mod readiness;
 mod reload;
 mod reports;
 mod server;
@@ -58,11 +60,13 @@ pub use status::Status;
 pub mod internal {
     pub use crate::{
         agent::run_agent,
+        checklist::describe_name_state,
         commit::{Commit, Subscriber},
         event_loop::Components,
         gaps::{Action, Gap},
         journal::{OpenState, open_state, saved_report, saved_sites},
         publishers::{lease_check::check_leases, site_view},
+        readiness::ServerReadiness,
         site_rounds::load_sites,
         source::{Change, Source, SourceEvent, SourceStatus},
         state::{Input, Setup},

@@ -26,11 +26,15 @@ pub struct ChangeLog {
     updates: usize,
 }
 
-/// Logs each finding as a warning.
+/// Logs each finding as a warning, unless it only informs.
 pub fn log_findings(findings: &[Finding]) {
     for finding in findings {
         let headline = Finding { help: None, ..finding.clone() };
-        tracing::warn!(finding = %headline, help = finding.help, "new finding");
+        if finding.severity == mcdns_model::check::Severity::Info {
+            tracing::info!(finding = %headline, help = finding.help, "new finding");
+        } else {
+            tracing::warn!(finding = %headline, help = finding.help, "new finding");
+        }
     }
 }
 

@@ -13,7 +13,8 @@ use mcdns_model::{
 
 use crate::Peer;
 
-pub(crate) const REMEDY: &str = "to change that, repeat `mcdns link --agent` with --clusters or --namespaces";
+pub(crate) const REMEDY: &str =
+    "to change that, repeat `mcdns link CONTEXT... --agent CONTEXT` with --clusters or --namespaces";
 
 impl Peer {
     /// The names in an agent's Site that match nothing in its report, such as `namespace shpo`.

@@ -27,7 +27,13 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
     };
     let (own, coordinator) = (roster.name(), roster.coordinator());
     if roster.is_known() && roster.awaits_link() {
-        add(own, Reason::SiteNotLinked, Severity::Warning, "has site.join and is not linked", "run `mcdns link`");
+        add(
+            own,
+            Reason::SiteNotLinked,
+            Severity::Warning,
+            "has site.join and is not linked",
+            "run `mcdns link CONTEXT...`",
+        );
     }
     if roster.is_server() && !roster.is_coordinator() && !roster.servers().any(|(name, _)| Some(name) == coordinator) {
         let text = "is linked to no coordinator";
@@ -35,7 +41,7 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
     }
     for site in roster.missing_links().map(|(site, _)| site).collect::<BTreeSet<_>>() {
         let text = "is linked at another server but not here, so queries for unknown names fail";
-        let help = format!("run `mcdns link` for all sites, or `mcdns unlink {site} --force`");
+        let help = format!("run `mcdns link CONTEXT...` for all sites, or `mcdns unlink {site} --force`");
         add(site, Reason::SitesOutdated, Severity::Error, text, &help);
     }
     for site in roster.ignored.keys() {
@@ -44,18 +50,20 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
     }
     for (site, _) in roster.links().filter(|(_, link)| link.is_deleted) {
         let text = "stays linked, although its Site was deleted from this host";
-        let help = format!("apply the Site again, or run `mcdns link`; to end the link, run `mcdns unlink {site}`");
+        let help =
+            format!("apply the Site again, or run `mcdns link CONTEXT...`; to end the link, run `mcdns unlink {site}`");
         add(site, Reason::SiteDeleted, Severity::Warning, text, &help);
     }
-    let check_pods = "check its Pods and their logs; if its tokens have expired, run `mcdns link`; if it is gone for \
-                      good, run `mcdns unlink`";
+    let check_pods = "check its Pods and their logs; if its tokens have expired, run `mcdns link CONTEXT...`; if it is gone for \
+                      good, run `mcdns unlink SITE`";
     for (site, _) in roster.unreported().filter(|(_, peer)| !peer.needs_tokens()) {
         let text = "has no report here, so queries for unknown names fail";
         add(site, Reason::SiteReportMissing, Severity::Error, text, check_pods);
     }
     for (site, peer) in roster.peers().iter().filter(|_| roster.is_server()) {
         if let Some(reason) = &peer.refusal {
-            let help = "run the same release at all sites, and run `mcdns link` again to make their Sites equal";
+            let help =
+                "run the same release at all sites, and run `mcdns link CONTEXT...` again to make their Sites equal";
             add(site, Reason::SiteReportRefused, Severity::Error, &format!("sent a refused report: {reason}"), help);
         }
         let problem = match peer.contact {
@@ -66,7 +74,7 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
         if peer.needs_tokens() {
             let text =
                 format!("rejects the token of site {own} and sends no reports, so queries for unknown names fail");
-            add(site, Reason::SiteTokenRejected, Severity::Error, &text, "run `mcdns link` for all sites");
+            add(site, Reason::SiteTokenRejected, Severity::Error, &text, "run `mcdns link CONTEXT...` for all sites");
         } else if let Some(problem) = problem {
             let text = format!("{problem}; its clusters count as unreachable, and its last report stays in force");
             add(site, Reason::SiteSilent, Severity::Warning, &text, check_pods);

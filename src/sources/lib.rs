@@ -28,6 +28,7 @@ pub mod webhook;
 
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
+mod lookup;
 mod nacos;
 mod topology;
 
@@ -48,6 +49,7 @@ pub mod internal {
             site_report::read_report,
             sites::{SiteReader, once::read_sites},
         },
+        lookup::{MemberObjects, get_object},
         objects::{
             one::{read_listed, read_objects},
             traffic::validate_drain,

@@ -73,6 +73,7 @@ fn every_operation_answers_as_the_openapi_document_says() {
         (&demo, "get /clusters", ""),
         (&demo, "get /names", "limit=3"),
         (&demo, "get /names/{name}", "client=192.0.2.1"),
+        (&demo, "get /object", "kind=Service&namespace=shop&name=api"),
         (&demo, "get /explain", "name=hello.example.com"),
         (&demo, "get /policies", ""),
         (&demo, "get /probes", ""),
@@ -186,10 +187,7 @@ fn the_overview_and_a_name_show_what_is_down_and_where_traffic_goes() {
     let program = Program::run(&federation);
     let admin = program.admin.to_string();
     let status = run(&["status", "--admin", &admin]).expect_code(0).stdout;
-    assert!(
-        status.contains("Nothing needs attention") && status.contains("us-east-2\tohio-2\tReady\t1\t0\t8.3%"),
-        "{status}"
-    );
+    assert!(status.contains("Verdict: ok") && status.contains("us-east-2\tohio-2\tReady\t1\t0\t8.3%"), "{status}");
 
     edit(&federation.join("members/tokyo-1/web.yaml"), "ready: true", "ready: false");
     program.until_data(WEB, &["192.0.2.11", "192.0.2.12", "192.0.2.21"]);
@@ -216,10 +214,7 @@ fn the_overview_and_a_name_show_what_is_down_and_where_traffic_goes() {
         json!(["ohio-1"])
     );
     let status = run(&["status", "--admin", &admin]).expect_code(1).stdout;
-    assert!(
-        status.contains("error:   1 name without an address") && status.contains("cluster ohio-1 is cordoned"),
-        "{status}"
-    );
+    assert!(status.contains("1 name without an address") && status.contains("cluster ohio-1 is cordoned"), "{status}");
     run(&["simulate", "--fail-cluster", "ohio-2", "--admin", &admin]).expect_code(1);
     assert_eq!(
         run(&["dashboard", "--admin", &admin, "--no-browser"]).expect_code(0).stdout,

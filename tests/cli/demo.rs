@@ -47,6 +47,12 @@ fn stopping_a_backend_moves_the_answer_and_starting_it_moves_it_back() {
     until_page("/metrics", "mcdns_traffic_records{state=\"failed_over\"} 1\n");
     until_page("/metrics", "mcdns_traffic_transitions_total{kind=\"failover\"} 1\n");
 
+    let ask = |arguments: &[&str]| run(&[arguments, &["--admin", &demo.admin.to_string()]].concat());
+    assert!(ask(&["explain", "hello.example.com", "--history"]).stdout.contains(&tokyo.ip().to_string()));
+    assert!(
+        ask(&["simulate", "--fail-cluster", "tokyo-1"]).expect_code(1).stdout.contains("hello.example.com\ttokyo-1")
+    );
+
     paste(&demo, "  touch ");
     until_answer(ohio, "hello from ohio-1\n");
     demo.stop().expect_code(0);
@@ -59,14 +65,19 @@ fn the_printed_commands_work_and_nothing_is_left_behind() {
     fs::create_dir(&temporary).unwrap();
     let demo = Program::spawn(mcdns(&DEMO).current_dir("/").env("TMPDIR", &temporary));
     let directory = fs::read_dir(&temporary).unwrap().next().unwrap().unwrap().path();
-    finish(tool("diff").args(["-r", "-x", "hello.yaml", "-x", "backends", "deploy/demo/two-regions"]).arg(&directory))
-        .expect_code(0);
+    finish(
+        tool("diff")
+            .args(["-r", "-x", "hello.yaml", "-x", "api.yaml", "-x", "backends", "deploy/demo/two-regions"])
+            .arg(&directory),
+    )
+    .expect_code(0);
 
     let paste = |part| paste(&demo, part);
     assert!(paste("# region").contains("198.51.100.31"));
     paste("ready: false");
     demo.until_data("web.shop.galactic.svc.example.com", &["192.0.2.11", "192.0.2.12", "192.0.2.21"]);
-    assert!(paste(" explain ").contains("CNAME web.shop.galactic.svc.example.com."));
+    assert!(paste(" explain service/").contains("api.shop.galactic.svc.example.com: addresses of 2"));
+    assert!(paste(" explain web").contains("CNAME web.shop.galactic.svc.example.com."));
 
     demo.stop().expect_code(0);
     assert!(!directory.exists());

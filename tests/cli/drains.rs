@@ -82,6 +82,7 @@ fn a_dry_run_and_a_wait_name_what_keeps_the_cluster() {
     let waited = at(&program, "drain ohio-1 --wait --timeout 1s").expect_code(1);
     assert_says(&waited, &format!("Blocked: these names have no healthy pool to move to, and keep ohio-1: {CHECKOUT}"));
     assert_says(&waited, "timed out");
+    assert_says(&at(&program, "drain ohio-1 --wait").expect_code(1), "is blocked, and continues");
     assert_eq!(program.data(CHECKOUT), ["192.0.2.41"]);
 }
 

@@ -90,7 +90,10 @@ fn examples_that_ask_others_are_of_one_command() {
 #[test]
 fn paths_in_examples_are_those_of_an_operator_or_exist() {
     for example in examples() {
-        for word in words(&example).iter().filter(|word| word.contains('/') && !word.contains("://")) {
+        for word in words(&example)
+            .iter()
+            .filter(|word| word.contains('/') && !word.contains("://") && !word.starts_with("service/"))
+        {
             let known = ["/etc/", "/srv/"].iter().any(|top| word.starts_with(top)) || repository().join(word).exists();
             assert!(known, "mcdns {example}: there is no {word}");
         }

@@ -21,7 +21,7 @@ fn the_command_lists_all_warnings_that_status_counts() {
     let ask = |arguments: &[&str]| run(&[arguments, &["--admin", &admin]].concat());
 
     let status = ask(&["status"]).told();
-    assert!(status.contains("1001 warnings") && status.contains("`mcdns findings`"), "{status}");
+    assert!(status.contains("and 996 more") && status.contains("`mcdns findings --admin"), "{status}");
     assert_eq!(ask(&["findings"]).expect_code(0).stdout.matches("warning[refused-setting]").count(), 1001);
     let listed: Vec<Value> =
         serde_json::from_str(&ask(&["findings", "--severity", "warning", "-o", "json"]).stdout).unwrap();

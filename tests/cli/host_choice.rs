@@ -92,6 +92,40 @@ fn commands_use_the_directory_of_the_settings_unless_a_flag_names_a_host() {
 }
 
 #[test]
+fn only_commands_that_read_fall_back_to_the_local_server() {
+    let (site, program) = (Site::new(), Program::run(DEMO.as_ref()));
+    let kubeconfig = site.kubeconfig(&host(&[]), "down");
+    let run = |line: &str| {
+        let mut command = crate::program::mcdns(&line.split(' ').collect::<Vec<_>>());
+        let output = command
+            .env("KUBECONFIG", &kubeconfig)
+            .env("MCDNS_ADMIN_LISTEN", program.admin.to_string())
+            .output()
+            .expect("a program");
+        (
+            output.status.code(),
+            String::from_utf8_lossy(&output.stderr).contains(&format!("asking http://{}", program.admin)),
+        )
+    };
+    for line in [
+        "status",
+        "findings",
+        "sites",
+        "release",
+        "explain web.example.com",
+        "simulate --fail-cluster ohio-2",
+        "dashboard --no-browser",
+    ] {
+        assert_eq!(run(line), (Some(0), true), "{line}");
+        assert_eq!(run(&format!("{line} --context down")), (Some(2), false), "{line}");
+    }
+    for line in ["cordon ohio-1", "drain ohio-1", "dnssec rollover example.com"] {
+        assert_eq!(run(line), (Some(2), false), "{line}");
+    }
+    assert_eq!(program.api("GET overview")["attention"], json!([]));
+}
+
+#[test]
 fn status_advises_permissions_only_if_they_are_missing() {
     let (site, host) = (Site::new(), host(&[]));
     site.set_sources(&json!({"kubernetes": {"kubeconfig": site.kubeconfig(&host, "up")}}));

@@ -58,3 +58,4 @@ mod traffic;
 mod transfers;
 mod unread;
 mod updates;
+mod verdict;

@@ -181,7 +181,7 @@ async fn the_first_objects_of_a_host_come_with_the_reports_that_only_other_serve
         let ohio = hosts.start("ohio", true).await;
         assert!(ohio.runtime.view(report_of_tokyo).await.flatten().is_some());
         let why = until(async || ohio.runtime.view(|state| finding(state, "site-unreachable")).await?).await;
-        assert!(why.contains("site paris") && why.contains("`mcdns link`"), "{why}");
+        assert!(why.contains("site paris") && why.contains("`mcdns link CONTEXT...`"), "{why}");
         let status = |name| hosts.0["ohio"].object("sites", SYSTEM, name).expect("a Site")["status"].take();
         until(async || status("tokyo")["firstReportTime"].is_string().then_some(())).await;
         assert_eq!(status("paris")["conditions"][0]["reason"], "AwaitingReport");

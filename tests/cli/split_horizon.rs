@@ -211,7 +211,9 @@ fn an_annotation_prefix_replaces_those_of_external_dns() {
         r#"external-dns.kubernetes.io/hostname":"vault"#,
         r#"dns.example.org/hostname":"vault"#,
     );
-    for (prefix, unread) in [("null", "dns.example.org/"), ("dns.example.org/", "external-dns.kubernetes.io/")] {
+    for (prefix, help) in
+        [("null", "annotationPrefix: dns.example.org/"), ("dns.example.org/", "write dns.example.org/hostname")]
+    {
         replace(
             &file,
             &format!("version: 1\nsources: {{discovery: {{from: annotations, annotationPrefix: {prefix}}}}}"),
@@ -219,6 +221,6 @@ fn an_annotation_prefix_replaces_those_of_external_dns() {
         let output = crate::program::run(&["records", text(&directory), "--settings", text(&file)]);
         let names = ["app.example.com", "vault.example.com"].map(|name| output.stdout.contains(name));
         assert_eq!(names, [prefix == "null", prefix != "null"], "{}", output.stdout);
-        assert!(output.stderr.contains(&format!("annotationPrefix: {unread}")), "{}", output.stderr);
+        assert!(output.stderr.contains(help), "{}", output.stderr);
     }
 }

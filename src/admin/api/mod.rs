@@ -59,6 +59,7 @@ pub(crate) fn router() -> Router<Arc<Admin>> {
         .routes(routes!(reads::names))
         .routes(routes!(reads::name))
         .routes(routes!(reads::explain))
+        .routes(routes!(reads::object))
         .routes(routes!(reads::history))
         .routes(routes!(reads::policies))
         .routes(routes!(reads::probes))

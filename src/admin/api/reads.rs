@@ -18,6 +18,7 @@ use crate::{
     explain::{self, Changed, ExplainedName},
     findings::ReportedFinding,
     names::{self, NameDetail, NameSummary, NamesQuery},
+    objects::{self, ExplainedObject},
     overview::{self, ClusterSummary, Overview},
     paging::{Limit, Page},
     plan::{self, PlanAnswer, PlanFormat, PlanQuery},
@@ -149,6 +150,24 @@ pub(super) async fn name(
     responses((status = OK, description = "As `mcdns explain -o json` prints it.", body = ExplainedName)))]
 pub(super) async fn explain(State(admin): Shared, Params(query): Params<ExplainQuery>) -> Result<Json<ExplainedName>> {
     explain::explain(&admin, &query.name, query.record_type, query.client, query.view).await.map(Json)
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ObjectQuery {
+    /// `Service`, `Ingress`, or a kind of route.
+    kind: String,
+    /// Its namespace.
+    namespace: String,
+    /// Its name.
+    name: String,
+}
+
+/// Where a Service, an Ingress or a route exists, whether it is selected, and its names.
+#[utoipa::path(get, path = "/object", params(ObjectQuery), responses((status = OK, description = "As `mcdns explain KIND/NAME -o json` prints it.", body = ExplainedObject)))]
+pub(super) async fn object(State(admin): Shared, Params(query): Params<ObjectQuery>) -> Result<Json<ExplainedObject>> {
+    objects::explain(&admin, objects::parse_workload(&query.kind, &query.namespace, &query.name)?).await.map(Json)
 }
 
 /// Changes of names.

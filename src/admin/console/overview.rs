@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use mcdns_model::check::OneLine;
+use mcdns_model::check::{
+    OneLine,
+    checklist::{Check, Verdict},
+};
 
 use super::{
     Query, View, link,
@@ -28,10 +31,11 @@ pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
     let ready = overview.clusters.iter().filter(|cluster| cluster.health == "Ready").count();
     let live = html! {
         section.card #attention {
-            h2 { "Needs attention" }
-            @if overview.attention.is_empty() {
+            h2 { "Verdict: " (overview.verdict.as_str()) }
+            @if overview.attention.is_empty() && overview.verdict == Verdict::Ok {
                 p.calm { (Tone::Good.icon()) "Nothing needs attention." }
             } @else {
+                (checklist(&overview.checks))
                 ul.attention {
                     @for item in &overview.attention {
                         li { (widgets::severity(item.severity)) a href=(item.link) { (item.message) } }
@@ -69,6 +73,17 @@ pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
         @if !overview.sites.is_empty() { section.card #sites { h2 { "Sites" } (site_table(&overview.sites)) } }
     };
     Ok(View::new("Overview", html! {}).live(live))
+}
+
+/// The problems of the failing checks.
+fn checklist(checks: &[Check]) -> Markup {
+    let rows = html! {
+        @for check in checks { @for problem in &check.problems {
+            @let tone = if problem.verdict == Verdict::Error { Tone::Bad } else { Tone::Warn };
+            tr { td { (tone.badge(&check.name)) } td { (problem.message) } td { (problem.help) } }
+        } }
+    };
+    html! { @if Verdict::of(checks) != Verdict::Ok { (widgets::table(&["Check", "Cause", "Next step"], &rows)) } }
 }
 
 fn view_table(views: &[ViewSummary]) -> Markup {

@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 use crate::{dns, federation, internal, report, site, traffic};
 
 /// Version of the schemas; incremented with every change of one.
-pub const VERSION: u32 = 9;
+pub const VERSION: u32 = 10;
 
 /// Annotation of a definition that holds its [`VERSION`].
 pub const VERSION_ANNOTATION: &str = "mcdns.io/crd-version";
@@ -169,6 +169,11 @@ const KINDS: &[Kind] = &[
             column("Role", ".spec.role", "server or agent"),
             column("Ready", READY, "Whether the site is heard and its report is accepted"),
             column("Reason", READY_REASON, "Why it is ready or not"),
+            column(
+                "Delivered",
+                r#".status.conditions[?(@.type=="Delivered")].status"#,
+                "Whether it accepts the reports of this site",
+            ),
             wide("Message", READY_MESSAGE, "What is wrong"),
             wide("Endpoint", ".spec.apiEndpoint", "Its API server"),
             AGE,
@@ -240,6 +245,7 @@ const KINDS: &[Kind] = &[
             column("Ready", READY, "Whether the zone is served"),
             column("Reason", READY_REASON, "Why it is or is not"),
             column("Held", HELD, "Whether a mass deletion is held"),
+            column("Verdict", r#".status.conditions[?(@.type=="Healthy")].reason"#, "The verdict of `mcdns status`"),
             wide("Hold", HELD_MESSAGE, "Deletions that are held until someone releases them"),
             SUPERSEDED,
             REMEDY,

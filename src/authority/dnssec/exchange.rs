@@ -85,7 +85,7 @@ impl Exchange {
     }
 
     pub(super) fn findings(&self) -> Vec<Diagnostic> {
-        let help = "run `mcdns link` again, which grants the rights, and use the same release at all sites";
+        let help = "run `mcdns link CONTEXT...` again, which grants the rights, and use the same release at all sites";
         let problems = lock(&self.problems);
         problems.values().map(|message| Diagnostic::new(Reason::KeysUnshared, message.clone()).help(help)).collect()
     }

@@ -29,19 +29,46 @@ pub(crate) trait Describe {
 
 impl Describe for clap::Command {
     fn describe(self) -> Self {
-        self.version(concat!(env!("CARGO_PKG_VERSION"), " (", env!("SOURCE_COMMIT"), ")"))
-            .about("Authoritative DNS for federated Kubernetes clusters")
-            .long_about(
-                "mcdns watches the member clusters of a federation for Services and Ingresses that are reachable, and \
-                 serves DNS records for them at three levels: availability zone, region, global. It is an \
-                 authoritative DNS server with no external dependencies.",
-            )
+        let template = format!(
+            "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{}{{options}}{{after-help}}",
+            grouped(&self)
+        );
+        self.help_template(template)
+            .version(concat!(env!("CARGO_PKG_VERSION"), " (", env!("SOURCE_COMMIT"), ")"))
+            .about("mcdns is DNS for services that run in several Kubernetes clusters.")
+            .long_about(None)
             .after_help(TOP_EXAMPLES)
             .styles(STYLES)
             .subcommand_required(true)
             .arg_required_else_help(true)
             .max_term_width(110)
     }
+}
+
+/// The commands under their headings in the help.
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("Serve", &["demo", "run", "serve"]),
+    ("Inspect", &["status", "explain", "findings", "dashboard", "lookup", "records", "plan", "simulate"]),
+    ("Members and sites", &["clusters", "join", "unjoin", "sites", "link", "unlink", "coordinator"]),
+    ("Operate", &["drain", "undrain", "cordon", "uncordon", "release", "dnssec"]),
+    ("Configure", &["check", "settings", "completions"]),
+];
+
+/// Renders the groups of commands and the heading of the options, because clap has only one list of commands.
+fn grouped(program: &clap::Command) -> String {
+    let style = STYLES.get_header();
+    let group = |(heading, names): (&str, &[&'static str])| {
+        let commands = names.iter().filter_map(|name| {
+            Some(clap::Command::new(name).about(program.find_subcommand(name)?.get_about()?.clone()))
+        });
+        let list = clap::Command::new("")
+            .subcommands(commands)
+            .disable_help_subcommand(true)
+            .styles(STYLES)
+            .max_term_width(110);
+        format!("{}\n", list.help_template(format!("{style}{heading}:{style:#}\n{{subcommands}}")).render_help().ansi())
+    };
+    format!("{}{style}Options:{style:#}\n", GROUPS.map(group).concat())
 }
 
 /// What this program was asked to do.
@@ -65,7 +92,7 @@ pub(crate) enum Command {
     Records(InView<Records>),
     Check(InView<Check>),
     Lookup(LookupArguments),
-    Explain(InView<Explain>),
+    Explain(ExplainArguments),
     Simulate(Simulate),
     Plan(Plan),
     Status(InView<Status>),
@@ -73,7 +100,7 @@ pub(crate) enum Command {
     Dashboard(Dashboard),
     Clusters(Clusters),
     Sites(Sites),
-    Join(Join),
+    Join(JoinArguments),
     Unjoin(Unjoin),
     Link(Link),
     Unlink(Unlink),
@@ -91,7 +118,7 @@ pub(crate) enum Command {
 // Adds `--view` to the released arguments of a command. A doc comment would replace the help of that command.
 #[derive(Debug, Args)]
 pub(crate) struct InView<T: Args> {
-    /// Use this entry of serve.views [default: the last; explain shows all, or that of --client]
+    /// Use this entry of serve.views [default: the last]
     #[arg(long, value_name = "NAME", display_order = 100)]
     pub(crate) view: Option<String>,
     #[command(flatten)]
@@ -117,6 +144,41 @@ pub(crate) struct LookupArguments {
 impl From<Lookup> for LookupArguments {
     fn from(command: Lookup) -> Self {
         Self { allow_refused: false, command }
+    }
+}
+
+// Extends the released arguments of `explain`.
+#[derive(Debug, Args)]
+pub(crate) struct ExplainArguments {
+    /// Namespace of the object [default: that of the context, else default]
+    #[arg(short, long, value_name = "NAMESPACE")]
+    pub(crate) namespace: Option<String>,
+    /// Use this entry of serve.views [default: all, or that of --client]
+    #[arg(long, value_name = "NAME", display_order = 100)]
+    pub(crate) view: Option<String>,
+    #[command(flatten)]
+    pub(crate) command: Explain,
+}
+
+impl From<Explain> for ExplainArguments {
+    fn from(command: Explain) -> Self {
+        Self { namespace: None, view: None, command }
+    }
+}
+
+// Extends the released arguments of `join`.
+#[derive(Debug, Args)]
+pub(crate) struct JoinArguments {
+    /// Let mcdns write Warning Events on the member's Services, Ingresses and routes [default: as before, else false]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
+    pub(crate) events: Option<bool>,
+    #[command(flatten)]
+    pub(crate) command: Join,
+}
+
+impl From<Join> for JoinArguments {
+    fn from(command: Join) -> Self {
+        Self { events: None, command }
     }
 }
 

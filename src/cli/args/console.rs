@@ -6,14 +6,19 @@ use clap::Args;
 
 use super::{Host, Output, socket_address};
 
-/// Show what needs attention, and each cluster's state and share of the answers.
+/// Check the installation, and show each cluster's state and share of the answers.
 ///
-/// Asks a replica in the host cluster, through its API server. With --admin, or without Kubernetes, it asks the running
-/// server directly. Exit code 1 means that something needs attention as an error.
+/// Asks the current context, or else the local server. The verdict is ok, warning or error; an error has exit code 1.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = STATUS_EXAMPLES)]
 #[non_exhaustive]
 pub struct Status {
+    /// Wait until no error remains
+    #[arg(long)]
+    pub wait: bool,
+    /// With --wait: give up after this time [default: no limit]
+    #[arg(long, value_name = "TIME", value_parser = super::members::time, requires = "wait")]
+    pub timeout: Option<std::time::Duration>,
     /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
     pub output: Output,

@@ -87,6 +87,8 @@ pub(super) const EXPLAIN_EXAMPLES: &str = "\
 Examples:
   mcdns explain web.shop.galactic.svc.example.com deploy/demo/two-regions
       Compute the answer from a directory
+  mcdns explain service/web -n shop
+      Show where a Service exists, whether it is selected, and its names
   mcdns explain web.shop.galactic.svc.example.com
       Query the running server at 127.0.0.1:8080
   mcdns explain web.shop.galactic.svc.example.com --client 198.51.100.7

@@ -12,15 +12,15 @@ use super::{
     owner_name, record_type,
 };
 
-/// Explain the answer for a name: record, clusters, targets, and what was excluded and why.
+/// Explain the answer for a name, or the names of a Service, an Ingress or a route.
 ///
 /// For a record with a TrafficPolicy or a drain, it shows each step and the share of each pool.
 /// With DIR, it computes from that directory. With --kubeconfig or --context (and as `kubectl mcdns`), it asks a replica
-/// in that cluster, or else computes from its objects. Otherwise it queries the running server at its admin address.
+/// in that cluster, or else computes from its objects. Otherwise it asks the local server, or else the current context.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXPLAIN_EXAMPLES)]
 pub struct Explain {
-    /// Name to explain
+    /// DNS name, or an object as KIND/NAME
     #[arg(value_name = "NAME", value_parser = owner_name)]
     pub name: OwnerName,
     /// Federation directory [default: query the running server]

@@ -28,8 +28,11 @@ pub(crate) struct SiteHosts {
 #[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(crate) struct Link {
     /// Contexts of all server sites
-    #[arg(value_name = "CONTEXT", required = true)]
+    #[arg(value_name = "CONTEXT", required_unless_present = "context")]
     pub(crate) servers: Vec<String>,
+    /// The same as CONTEXT; repeatable
+    #[arg(long, value_name = "CONTEXT")]
+    pub(crate) context: Vec<String>,
     /// Context of an agent; repeatable
     #[arg(long, value_name = "CONTEXT")]
     pub(crate) agent: Vec<String>,

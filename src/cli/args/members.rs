@@ -35,7 +35,7 @@ pub struct TwoClusters {
     #[arg(long, value_name = "CONTEXT")]
     pub cluster_context: Option<String>,
     /// Context of the host cluster [default: the current one]
-    #[arg(long, value_name = "CONTEXT")]
+    #[arg(long, visible_alias = "context", value_name = "CONTEXT")]
     pub host_cluster_context: Option<String>,
     /// Name of the host cluster, used in the name of the service account [default: its context]
     #[arg(long, value_name = "NAME")]

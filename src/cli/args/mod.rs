@@ -343,6 +343,15 @@ mod tests {
     }
 
     #[test]
+    fn the_help_begins_like_the_readme_and_lists_every_command() {
+        let help = CommandLine::command().render_long_help().to_string();
+        assert!(include_str!("../../../README.md").contains(&format!("\n\n{}", help.lines().next().expect("a line"))));
+        for command in CommandLine::command().get_subcommands() {
+            assert!(help.contains(&format!("\n  {} ", command.get_name())), "{help}");
+        }
+    }
+
+    #[test]
     fn the_clap_definition_is_valid() {
         CommandLine::command().debug_assert();
     }

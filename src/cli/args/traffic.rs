@@ -27,7 +27,7 @@ pub struct Drain {
     /// Show progress until the cluster can be stopped
     #[arg(long)]
     pub wait: bool,
-    /// With --wait: give up waiting after this time; the drain continues [default: no limit]
+    /// With --wait: give up waiting after this time; the drain continues [default: once it is blocked for 15s]
     #[arg(long, value_name = "TIME", value_parser = duration, requires = "wait")]
     pub timeout: Option<Duration>,
     /// List the names that would move and those that would keep the cluster, and change nothing

@@ -102,7 +102,7 @@ impl AdminPort {
                 result => return result.map(Some),
             },
             // The command itself reports a kubeconfig that cannot be used.
-            Err(error) if !error.is::<replicas::ReplicaError>() && !error.is::<ApiUnavailable>() => return Ok(None),
+            Err(error) if !is_unavailable(&error) => return Ok(None),
             Err(error) => error,
         };
         let why = why.to_string();
@@ -124,9 +124,19 @@ impl AdminPort {
         self.route.to_string()
     }
 
+    pub(super) fn is_in_cluster(&self) -> bool {
+        matches!(self.route, Route::Forwarded(_))
+    }
+
     /// Fails unless the server answers.
     pub(super) fn check(&self) -> Result<()> {
-        self.runtime.block_on(self.route.exchange(Request::get("/healthz"), SHORT_TIMEOUT)).map(drop)
+        let (status, _) = self.runtime.block_on(self.route.exchange(Request::get("/healthz"), SHORT_TIMEOUT))?;
+        ensure!(
+            status.is_success(),
+            "unexpected response ({status}) from {}\n  help: check that it is the admin port of mcdns",
+            self.route
+        );
+        Ok(())
     }
 
     /// Sends a request to a route below `/api/v1/`.
@@ -167,6 +177,11 @@ impl AdminPort {
     }
 }
 
+/// Whether an error means that no server can be asked, rather than that the request is wrong.
+pub(super) fn is_unavailable(error: &anyhow::Error) -> bool {
+    error.is::<replicas::ReplicaError>() || error.is::<ApiUnavailable>()
+}
+
 /// The admin API cannot be used at all: it is unreachable, incompatible, or rejects the token.
 #[derive(Debug)]
 struct ApiUnavailable(String);
@@ -182,7 +197,7 @@ impl std::error::Error for ApiUnavailable {}
 impl Route {
     async fn connect(&self) -> Result<Pin<Box<dyn Stream>>> {
         let (url, tls) = match self {
-            Self::Forwarded(replica) => return Ok(Box::pin(replica.connect().await?)),
+            Self::Forwarded(replica) => return Ok(Box::pin(super::pod_proxy::connect(replica).await?)),
             Self::Direct { url, tls } => (url, tls),
         };
         let host = url.host().unwrap_or_default().trim_matches(['[', ']']);

@@ -75,7 +75,7 @@ pub(super) fn clusters(arguments: &Clusters, settings: &Settings, output: Output
     };
     output.print(&text)?;
     if rows.is_empty() {
-        output.say("there is no KubeFedCluster; add a cluster with `mcdns join`");
+        output.say("there is no KubeFedCluster; add a cluster with `mcdns join NAME`");
     }
     Ok(Outcome::Fine)
 }

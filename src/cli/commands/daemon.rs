@@ -54,6 +54,7 @@ impl Builder {
         let components = Components { setup, ..Components::default() };
         let mut admin = Admin::new(runtime.clone())?;
         admin.access = access;
+        admin.selection = mcdns_admin::objects::Selection::new(settings);
         admin.until_unready = settings.kubernetes.until_unready();
         admin.metrics.add(|families| {
             let labels = [("version", env!("CARGO_PKG_VERSION")), ("commit", env!("SOURCE_COMMIT"))];

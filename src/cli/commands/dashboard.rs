@@ -17,11 +17,7 @@ use tokio::{
     sync::Mutex,
 };
 
-use super::{
-    Outcome,
-    admin_port::{AdminPort, reachable_replica},
-    kube_clients, single_thread_runtime,
-};
+use super::{Outcome, admin_port::reachable_replica, kube_clients, server_choice::ServerChoice, single_thread_runtime};
 use crate::{args::Dashboard, output::Output, settings::Settings};
 
 /// A fixed port, so that users can share links.
@@ -39,11 +35,13 @@ struct Forwarder {
 
 /// Opens the console. For a cluster, this forwards connections until a signal arrives.
 pub(super) fn dashboard(arguments: &Dashboard, settings: &Settings, output: Output) -> Result<Outcome> {
-    if arguments.admin.is_some() || arguments.listen.is_none() && !AdminPort::prefers_cluster(&arguments.host, settings)
-    {
-        let port = AdminPort::at(arguments.admin.as_deref(), settings)?;
-        port.check()?;
-        return open_console(&port.describe(), arguments, output).map(|()| Outcome::Fine);
+    if arguments.listen.is_none() {
+        let port = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output }
+            .cluster_first()?;
+        if !port.is_in_cluster() {
+            port.check()?;
+            return open_console(&port.describe(), arguments, output).map(|()| Outcome::Fine);
+        }
     }
     ensure!(
         arguments.listen.is_none_or(|address| address.ip().is_loopback()),
@@ -104,7 +102,7 @@ impl Forwarder {
 
     /// Forwards one connection. After a failure the console reconnects, and a replica is chosen again.
     async fn forward(self: Arc<Self>, mut browser: TcpStream) {
-        match async { anyhow::Ok(self.replica().await?.connect().await?) }.await {
+        match async { anyhow::Ok(super::pod_proxy::connect(&self.replica().await?).await?) }.await {
             Ok(mut pod) => drop(copy_bidirectional(&mut browser, &mut pod).await),
             Err(error) => {
                 if self.replica.lock().await.take().is_some() {

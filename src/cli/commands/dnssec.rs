@@ -9,6 +9,7 @@ use mcdns_model::check::OneLine;
 use super::{
     Outcome,
     admin_port::{AdminPort, LONG_TIMEOUT, SHORT_TIMEOUT, escape},
+    server_choice::ServerChoice,
 };
 use crate::{
     args::{self, DnssecAction},
@@ -19,7 +20,7 @@ use crate::{
 pub(super) fn dnssec(arguments: &args::Dnssec, settings: &Settings, output: Output) -> Result<Outcome> {
     let parse = |zone: &String| OwnerName::parse(zone).with_context(|| format!("`{}` is not a zone", OneLine(zone)));
     let apex = arguments.zone.as_ref().map(parse).transpose()?.map(|apex| apex.to_string());
-    let port = AdminPort::preferred(arguments.admin.as_deref(), &arguments.host, settings)?;
+    let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
     let change = match arguments.action {
         DnssecAction::Status | DnssecAction::Ds => None,
         DnssecAction::Rollover => Some("rollover"),
@@ -28,8 +29,14 @@ pub(super) fn dnssec(arguments: &args::Dnssec, settings: &Settings, output: Outp
     };
     let zones = if let Some(change) = change {
         let route = format!("dnssec/{}/{change}", escape(&apex.context("name the zone whose key is to be replaced")?));
-        vec![port.request(Method::POST, &route, &[], LONG_TIMEOUT)?]
+        vec![AdminPort::preferred(choice.admin, choice.host, settings)?.request(
+            Method::POST,
+            &route,
+            &[],
+            LONG_TIMEOUT,
+        )?]
     } else {
+        let port = choice.cluster_first()?;
         let mut zones: Vec<DnssecStatus> = port.request(Method::GET, "dnssec", &[], SHORT_TIMEOUT)?;
         zones.retain(|status| apex.as_ref().is_none_or(|apex| *apex == status.zone));
         ensure!(

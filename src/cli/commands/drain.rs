@@ -36,6 +36,8 @@ use crate::{
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long `--wait` without `--timeout` waits for a blocked drain.
+const BLOCKED_LIMIT: Duration = Duration::from_secs(15);
 const USE_SERVER: &str = "name a server site with --context";
 
 /// Where drains are kept.
@@ -164,6 +166,7 @@ fn preview(simulation: &Simulation, target: &DrainTarget, output: Output) -> Res
 fn wait(store: &Store, drain: &mut DrainSummary, timeout: Option<Duration>, output: Output) -> Outcome {
     let (bar, started) = (output.progress_bar(), Instant::now());
     let (mut line, mut shown) = (progress(drain), String::new());
+    let mut last_progress = started;
     let failure = loop {
         if line != shown {
             bar.set_position(drain.percent.into());
@@ -176,9 +179,17 @@ fn wait(store: &Store, drain: &mut DrainSummary, timeout: Option<Duration>, outp
         if drain.is_drained() {
             break None;
         }
+        if drain.phase != mcdns_model::traffic::DrainPhase::Blocked.as_str() {
+            last_progress = Instant::now();
+        } else if timeout.is_none() && last_progress.elapsed() > BLOCKED_LIMIT {
+            break Some(format!(
+                "{drain} is blocked, and continues\n  help: run the listed services elsewhere; with --timeout, the command waits for that"
+            ));
+        }
         if timeout.is_some_and(|timeout| started.elapsed() >= timeout) {
             break Some(format!(
-                "timed out waiting for {drain}, which continues\n  help: repeat the command to wait again, or end it with `mcdns undrain`"
+                "timed out waiting for {drain}, which continues\n  help: repeat the command to wait again, or end it with `mcdns undrain {}`",
+                drain.cluster
             ));
         }
         thread::sleep(POLL_INTERVAL);

@@ -5,6 +5,7 @@ use std::{net::IpAddr, sync::Arc};
 use anyhow::Result;
 use http::Method;
 use mcdns_admin::explain::{Changed, ExplainedName, Question, RrsetText, in_views, with_answers};
+use mcdns_admin::objects::{Selection, suggested_service};
 use mcdns_answer::clients::ClientMap;
 use mcdns_engine::{
     AddressExplanation, ClusterExplanation, Engine, Explanation, PoolExplanation, RecordExplanation, ServedView,
@@ -17,8 +18,9 @@ use mcdns_sources::internal::read_geoip;
 use super::{
     Outcome,
     admin_port::{AdminPort, SHORT_TIMEOUT},
-    live, load,
+    explain_object, live, load,
     publishers::publisher_views,
+    server_choice::ServerChoice,
 };
 use crate::{
     args,
@@ -28,17 +30,22 @@ use crate::{
 
 /// Prints the explanation of a name, or its history.
 pub(super) fn explain(
-    arguments: &args::Explain,
-    view: Option<&str>,
+    all: &args::command_line::ExplainArguments,
     settings: &Settings,
     output: Output,
 ) -> Result<Outcome> {
+    let (arguments, view) = (&all.command, all.view.as_deref());
+    let admin = arguments.admin_url.server(arguments.admin);
+    let choice = ServerChoice { admin: admin.as_deref(), host: &arguments.host, settings, output };
+    if let Some(workload) = explain_object::workload(all, settings)? {
+        return explain_object::explain(arguments, &workload, choice);
+    }
     if arguments.history {
         anyhow::ensure!(
             view.is_none(),
             "--history shows all views\n  help: leave out --view; each change names its view"
         );
-        return history(arguments, settings, output);
+        return history(arguments, &choice.local_first()?, output);
     }
     let question = Question { name: &arguments.name, record_type: arguments.record_type, client: arguments.client };
     let computed = |loaded: &load::Federation, knows_zones, explain: &dyn Fn(&ServedView<'_>) -> Explanation| {
@@ -64,9 +71,14 @@ pub(super) fn explain(
     let explained = match &arguments.directory {
         Some(path) => {
             let loaded = load::load(path, settings, output)?;
-            computed(&loaded, false, &|engine| engine.explain(&arguments.name))?
+            let mut explained = computed(&loaded, false, &|engine| engine.explain(&arguments.name))?;
+            if let Some(service) = suggested_service(&arguments.name) {
+                explain_object::compute(&loaded, &service, &Selection::new(settings))?
+                    .add_hints(&mut explained.explanation);
+            }
+            explained
         }
-        None if arguments.admin_url.server(arguments.admin).is_none() && live::is_requested(&arguments.host) => {
+        None if admin.is_none() && live::is_requested(&arguments.host) => {
             if let Some(explained) = AdminPort::query_replica(&arguments.host, settings, output, ask)? {
                 explained
             } else {
@@ -76,7 +88,7 @@ pub(super) fn explain(
                 })?
             }
         }
-        None => ask(&AdminPort::at(arguments.admin_url.server(arguments.admin).as_deref(), settings)?)?,
+        None => ask(&choice.local_first()?)?,
     };
     match arguments.output {
         args::Output::Json => output.print(&(serde_json::to_string_pretty(&explained)? + "\n"))?,
@@ -198,8 +210,7 @@ fn health(address: &AddressExplanation, output: Output) -> Option<String> {
     Some(output.paint(paint, &format!("{verdict}{reason}{votes}")))
 }
 
-fn history(arguments: &args::Explain, settings: &Settings, output: Output) -> Result<Outcome> {
-    let port = AdminPort::open(arguments.admin_url.server(arguments.admin).as_deref(), &arguments.host, settings)?;
+fn history(arguments: &args::Explain, port: &AdminPort, output: Output) -> Result<Outcome> {
     let mut changes: Vec<Changed> =
         port.request(Method::GET, "history", &[("name", Some(arguments.name.to_string()))], SHORT_TIMEOUT)?;
     if let Some(wanted) = arguments.record_type {

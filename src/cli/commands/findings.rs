@@ -5,10 +5,7 @@ use http::Method;
 use mcdns_admin::{Page, internal::ReportedFinding};
 use mcdns_model::check::{Diagnostic, Finding};
 
-use super::{
-    Outcome,
-    admin_port::{AdminPort, SHORT_TIMEOUT},
-};
+use super::{Outcome, admin_port::SHORT_TIMEOUT, server_choice::ServerChoice};
 use crate::{args, output::Output, settings::Settings};
 
 /// The largest page that the API allows.
@@ -16,7 +13,8 @@ const PAGE_SIZE: usize = 1000;
 
 /// Prints the findings of one replica, in the formats of `mcdns check`.
 pub(super) fn findings(arguments: &args::Findings, settings: &Settings, output: Output) -> Result<Outcome> {
-    let port = AdminPort::preferred(arguments.admin.as_deref(), &arguments.host, settings)?;
+    let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
+    let port = choice.cluster_first()?;
     let (mut reported, mut next) = (Vec::new(), Some(0_usize));
     while let Some(offset) = next {
         let query = [
@@ -36,7 +34,10 @@ pub(super) fn findings(arguments: &args::Findings, settings: &Settings, output: 
             output.say(&format!("no findings{} at {}", filter.unwrap_or_default(), port.describe()));
         }
         args::Output::Text => {
-            output.print(&findings.iter().map(|one| output.finding(one) + "\n").collect::<String>())?;
+            let flags = choice.flags(Some(&port));
+            let complete =
+                |one: &Finding| Finding { help: one.help.as_ref().map(|help| flags.complete(help)), ..one.clone() };
+            output.print(&findings.iter().map(|one| output.finding(&complete(one)) + "\n").collect::<String>())?;
         }
     }
     Ok(Outcome::of(&findings))

@@ -8,6 +8,7 @@ use mcdns_admin::host_metrics::{collect_sources, collect_tokens, collect_writer}
 use mcdns_control::{
     controller::{Controller, HostEvent, Progress},
     delegate::Delegate,
+    member_events::MemberEvents,
     orders::{Executor, OrderStore},
     report::{ReportChanges, ReportWriter},
     sites::{Server, SiteObjects, keep_linked},
@@ -60,9 +61,20 @@ pub(super) async fn add(
     if !kubernetes.host_only.value {
         let handle = source.handle().clone();
         controller.renew_health_with(move || Box::pin(handle.renew_health()));
-        let members = Members { handle: source.handle().clone(), namespace };
+        let members = Arc::new(Members { handle: source.handle().clone(), namespace: namespace.clone() });
+        builder.admin.selection.members.kubernetes = Some(source.handle().clone());
         let (reports, endpoints) =
-            controller.start_writing(client.clone(), settings, KubernetesSource::ID, Arc::new(members));
+            controller.start_writing(client.clone(), settings, KubernetesSource::ID, members.clone());
+        let events = MemberEvents {
+            runtime: builder.runtime.clone(),
+            leadership: controller.leadership(),
+            host: client.clone(),
+            namespace,
+            members,
+            get_object: |client, workload| Box::pin(mcdns_sources::internal::get_object(client, workload)),
+            is_agent: settings.is_agent(),
+        };
+        tokio::spawn(events.run());
         let handle = source.handle().clone();
         builder.admin.metrics.add(move |families| collect_tokens(&handle.member_tokens(), families));
         builder.admin.metrics.add(move |families| collect_writer(&reports.borrow(), families));

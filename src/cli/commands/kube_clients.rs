@@ -76,6 +76,21 @@ pub(super) async fn host(host: &Host, settings: &Settings, extra_help: &str) -> 
     }
 }
 
+/// The context that [`host`] uses, if there is a kubeconfig.
+fn host_context(host: &Host, settings: &Settings) -> Option<kube::config::NamedContext> {
+    let found = read(host.kubeconfig.as_deref().or(settings.kubernetes.kubeconfig.value.as_deref())).ok()?;
+    let name = host.context.clone().or(settings.kubernetes.context.value.clone()).or(found.current_context)?;
+    found.contexts.into_iter().find(|one| one.name == name)
+}
+
+pub(super) fn context_name(host: &Host, settings: &Settings) -> Option<String> {
+    Some(host_context(host, settings)?.name)
+}
+
+pub(super) fn context_namespace(host: &Host, settings: &Settings) -> Option<String> {
+    host_context(host, settings)?.context?.namespace
+}
+
 /// The client of the Karmada API server, if the settings name one apart from the host.
 pub(super) async fn karmada(settings: &Settings) -> Result<Option<Client>> {
     let file = settings.discovery.karmada.as_ref().and_then(|karmada| karmada.kubeconfig.as_deref());

@@ -57,7 +57,9 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
     let warn = |text: &str| output.say(&format!("{}: {text}", output.paint(Paint::Odd, "warning")));
     single_thread_runtime()?.block_on(async {
         let (mut hosts, mut endpoints) = (Vec::new(), Vec::new());
-        for context in &arguments.servers {
+        for context in
+            arguments.servers.iter().chain(arguments.context.iter().filter(|one| !arguments.servers.contains(one)))
+        {
             let (endpoint, warnings) = MemberEndpoint::for_kind(&contexts.kubeconfig, context, "Site")?;
             for warning in &warnings {
                 warn(warning);

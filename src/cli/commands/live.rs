@@ -91,11 +91,14 @@ struct HostObjects {
     report: Option<Arc<SiteReport>>,
     /// The links, and the reports of the other sites.
     site_events: Vec<SiteEvent>,
+    /// The settings with those of the installation, if the command has no file of its own and could read them.
+    installed: Option<Box<Settings>>,
 }
 
 impl HostObjects {
     /// Returns an engine with the objects and the report, and the findings about its options.
     fn engine(&self, host: &Host, settings: &Settings) -> (Engine, Sites, Vec<Diagnostic>) {
+        let settings = self.installed.as_deref().unwrap_or(settings);
         let (options, findings) = options(host, settings);
         let (engine, sites) = self.engine_with(options, settings);
         (engine, sites, findings)
@@ -276,28 +279,29 @@ pub(super) fn clusters(
     Ok((engine, clusters))
 }
 
-/// Resolves the name server of the Domain that contains `name`. The result is empty if the Domain has none.
+/// Resolves the name server of the Domain that contains `name`, if it has one. Also returns the Domain's zone.
 pub(super) fn name_servers(
     host: &Host,
     name: &OwnerName,
     settings: &Settings,
     output: Output,
-) -> Result<Vec<SocketAddr>> {
+) -> Result<(Vec<SocketAddr>, Option<OwnerName>)> {
     let observations = read(host, settings, Some(ResourceKind::Domain), output)?.observations;
-    let Some(server) = name_server(&observations, name) else { return Ok(Vec::new()) };
+    let (apex, server) = name_server(&observations, name).unzip();
+    let Some(server) = server.flatten() else { return Ok((Vec::new(), apex)) };
     let found = (server.trim_end_matches('.'), 53).to_socket_addrs();
-    Ok(found.with_context(|| format!("the name server {server} of the Domain has no address"))?.collect())
+    Ok((found.with_context(|| format!("the name server {server} of the Domain has no address"))?.collect(), apex))
 }
 
-/// The `nameServer` of the closest Domain that `name` is in.
-fn name_server<'o>(observations: &'o [Observation], name: &OwnerName) -> Option<&'o str> {
+/// The zone and the `nameServer` of the closest Domain that `name` is in.
+fn name_server<'o>(observations: &'o [Observation], name: &OwnerName) -> Option<(OwnerName, Option<&'o str>)> {
     let domains = observations.iter().filter_map(|one| match one.object.as_deref().map(|object| &object.resource) {
         Some(Resource::Domain(domain)) => Some(domain),
         _ => None,
     });
     let above = domains.filter_map(|domain| Some((domain.domain.parse::<OwnerName>().ok()?, domain)));
     let closest = above.filter(|(apex, _)| name.is_at_or_below(apex)).max_by_key(|(apex, _)| apex.label_count());
-    closest.and_then(|(_, domain)| domain.name_server.as_deref())
+    closest.map(|(apex, domain)| (apex, domain.name_server.as_deref()))
 }
 
 /// The engine options from the settings, with the namespace of `--kubefed-namespace` if it is given.
@@ -313,6 +317,13 @@ fn read(host: &Host, settings: &Settings, only: Option<ResourceKind>, output: Ou
     progress.finish_and_clear();
     if only.is_none() {
         load::report_unread_updates(settings, output);
+        if let Some(read) = read.as_ref().ok().filter(|_| !settings.has_file()) {
+            output.say(if read.installed.is_some() {
+                "note: using the installed settings, without master files and dynamic records"
+            } else {
+                "note: using default settings, because the installed ones were not found; name them with --settings"
+            });
+        }
     }
     read
 }
@@ -321,7 +332,13 @@ fn read(host: &Host, settings: &Settings, only: Option<ResourceKind>, output: Ou
 async fn read_host(host: &Host, settings: &Settings, only: Option<ResourceKind>) -> Result<HostObjects> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     let client = kube_clients::host(host, settings, "; or name a federation directory (DIR), which needs none").await?;
-    read_with(client, namespace, settings, only).await
+    let mut read = read_with(client.clone(), namespace.clone(), settings, only).await?;
+    if only.is_none() && !settings.has_file() {
+        let maps = mcdns_control::join::settings_maps(&client, &namespace).await.unwrap_or_default();
+        let mut texts = maps.iter().filter_map(|map| map.data["data"]["settings.yaml"].as_str());
+        read.installed = texts.find_map(|text| settings.with_installed(text)).map(Box::new);
+    }
+    Ok(read)
 }
 
 async fn read_with(
@@ -441,6 +458,7 @@ fn read_objects(objects: &[Value]) -> Result<HostObjects> {
         holds: SharedHolds::default(),
         report: None,
         site_events: Vec::new(),
+        installed: None,
     })
 }
 
@@ -578,7 +596,7 @@ mod tests {
         let objects =
             [domain("near", "eu.example.com", "ns.eu.example.net"), domain("far", "example.com", "192.0.2.1")];
         let read = read_objects(&objects).expect("objects");
-        let server = |name: &str| name_server(&read.observations, &OwnerName::parse(name).expect("a name"));
+        let server = |name: &str| name_server(&read.observations, &OwnerName::parse(name).expect("a name"))?.1;
         assert_eq!(server("web.eu.example.com"), Some("ns.eu.example.net"));
         assert_eq!(server("web.us.example.com"), Some("192.0.2.1"));
         assert_eq!(server("web.example.org"), None);

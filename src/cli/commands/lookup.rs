@@ -39,6 +39,8 @@ struct Lookup {
     short: bool,
     /// Whether REFUSED counts as success.
     allow_refused: bool,
+    /// The zone of the Domain that has the name, if a host cluster was read.
+    zone: Option<OwnerName>,
 }
 
 /// Queries the servers, compares their responses and prints them.
@@ -48,14 +50,14 @@ pub(super) fn lookup(
     settings: &Settings,
     output: Output,
 ) -> Result<Outcome> {
-    let mut servers = wanted.server.clone();
+    let (mut servers, mut zone) = (wanted.server.clone(), None);
     if servers.is_empty() && arguments.settings_file().is_some() {
         let plain = settings.listen.value.iter().filter(|listener| listener.service == Service::Plain);
         servers.extend(plain.map(|listener| listener.address));
     }
     if servers.is_empty() && live::is_requested(&wanted.host) {
         match live::name_servers(&wanted.host, &wanted.name, settings, output) {
-            Ok(found) => servers = found,
+            Ok(found) => (servers, zone) = found,
             // As a kubectl plugin without flags, fall back to finding the name servers through DNS.
             Err(_) if wanted.host.kubeconfig.is_none() && wanted.host.context.is_none() => {}
             Err(error) => return Err(error),
@@ -67,7 +69,7 @@ pub(super) fn lookup(
     };
     let name = Name::from_labels(wanted.name.labels()).context("the name cannot be queried")?;
     let short = wanted.short || !output.is_terminal() && !wanted.table;
-    let lookup = Lookup { name, types, servers, short, allow_refused: *allow_refused };
+    let lookup = Lookup { name, types, servers, short, allow_refused: *allow_refused, zone };
     single_thread_runtime()?.block_on(lookup.run(output))
 }
 
@@ -141,6 +143,13 @@ impl Lookup {
                 || !answers.iter().any(|(_, response, _)| self.is_success(&response.status))
             {
                 outcome = Outcome::Findings;
+            }
+            if let Some(zone) = self.zone.as_ref().filter(|_| self.servers.is_empty() && outcome == Outcome::Fine)
+                && answers.iter().all(|(_, response, _)| response.status == "NXDOMAIN")
+            {
+                outcome = Outcome::Findings;
+                output.say(&format!("the Domain of {zone} has no nameServer, so the public servers were asked, which may not have its \
+                     names\n  help: for a private zone, name its server with --server; `mcdns explain {name}` asks mcdns"));
             }
             lines.extend(short_lines(&answers));
             rows.extend(answers.iter().flat_map(|(server, response, elapsed)| {

@@ -10,6 +10,7 @@ use mcdns_control::{
         self, Access, Clients, Credential, Existing, IAM_GROUP, JoinOptions, JoinRequest, MemberEndpoint, MemberName,
         Planned, Token,
     },
+    member_events::allows_events,
     unjoin::{self, UnjoinRequest},
 };
 use mcdns_sources::objects::{Rights, enabled_sources};
@@ -22,7 +23,7 @@ use crate::{
 };
 
 /// Joins a cluster, or prints what would be created.
-pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Result<Outcome> {
+pub(super) fn join(arguments: &Join, events: Option<bool>, settings: &Settings, output: Output) -> Result<Outcome> {
     let member: MemberName = arguments.name.parse()?;
     let kubeconfig = kube_clients::kubeconfig(arguments.clusters.kubeconfig.as_deref(), "")?;
     let (member_context, host_context) = contexts(&kubeconfig, &arguments.name, &arguments.clusters)?;
@@ -40,7 +41,11 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
     let local: Vec<String> = enabled_sources(&settings.discovery_options()).map(str::to_owned).collect();
     let named = arguments.sources.clone().or((!local.is_empty()).then_some(local));
     if arguments.dry_run {
-        output.print(&render_dry_run(&request, &access(arguments, named.unwrap_or_default()), arguments)?)?;
+        output.print(&render_dry_run(
+            &request,
+            &access(arguments, named.unwrap_or_default(), events == Some(true)),
+            arguments,
+        )?)?;
         return Ok(Outcome::Fine);
     }
     let existing = match arguments.error_on_existing {
@@ -53,11 +58,16 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
     let joined = single_thread_runtime()?.block_on(async {
         let host = kube_clients::client(&kubeconfig, host_context)?;
         let member = kube_clients::client(&kubeconfig, member_context)?;
+        join::require_crd(&host).await?;
+        let events = match events {
+            Some(events) => events,
+            None => allows_events(&host, &request.namespace, &arguments.name).await.map_err(anyhow::Error::msg)?,
+        };
         let sources = match named {
             Some(sources) => sources,
             None => sources_in_host(&host, &request).await?,
         };
-        let (access, mut say) = (access(arguments, sources), step_reporter(&progress, output));
+        let (access, mut say) = (access(arguments, sources, events), step_reporter(&progress, output));
         let joined = join::join_with_access(&Clients { host, member }, &request, options, &access, &mut say).await?;
         anyhow::Ok((joined, access.sources))
     });
@@ -117,10 +127,11 @@ async fn sources_in_host(host: &kube::Client, request: &JoinRequest) -> Result<V
 }
 
 /// Returns the rights of the sources, and the credential that the flags ask for.
-fn access(arguments: &Join, sources: Vec<String>) -> Access {
+fn access(arguments: &Join, sources: Vec<String>, events: bool) -> Access {
     let sources: BTreeSet<String> = sources.into_iter().filter(|source| source != "none").collect();
     let mut access = Access::default();
     access.sources = sources.into_iter().collect();
+    access.events = events;
     let rights = Rights::of(&access.sources);
     // The host may be linked later, and linked sites recognise a cluster by its identity.
     (access.resources, access.identity, access.revoke) = (rights.member, true, arguments.revoke_tokens);

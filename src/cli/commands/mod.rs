@@ -16,6 +16,7 @@ mod dns_client;
 mod dnssec;
 mod drain;
 mod explain;
+mod explain_object;
 mod findings;
 mod host;
 mod kube_clients;
@@ -26,6 +27,7 @@ mod lookup;
 mod members;
 mod pinned_settings;
 mod plan;
+mod pod_proxy;
 mod preflight;
 mod publisher_keys;
 mod publishers;
@@ -33,6 +35,7 @@ mod records;
 mod release;
 mod run;
 mod serve;
+mod server_choice;
 mod simulate;
 mod sites;
 mod status;
@@ -171,7 +174,7 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
         Command::Records(records) => records::print(&records.command, records.view.as_deref(), settings, output),
         Command::Check(check) => check::check(&check.command, check.view.as_deref(), settings, output),
         Command::Lookup(lookup) => lookup::lookup(lookup, arguments, settings, output),
-        Command::Explain(explain) => explain::explain(&explain.command, explain.view.as_deref(), settings, output),
+        Command::Explain(explain) => explain::explain(explain, settings, output),
         Command::Simulate(simulate) => simulate::simulate(simulate, settings, output),
         Command::Plan(plan) => plan::plan(plan, settings, output),
         Command::Status(status) => status::status(&status.command, status.view.as_deref(), settings, output),
@@ -179,7 +182,7 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
         Command::Findings(findings) => findings::findings(findings, settings, output),
         Command::Dashboard(dashboard) => dashboard::dashboard(dashboard, settings, output),
         Command::Clusters(clusters) => clusters::clusters(clusters, settings, output),
-        Command::Join(join) => members::join(join, settings, output),
+        Command::Join(join) => members::join(&join.command, join.events, settings, output),
         Command::Unjoin(unjoin) => members::unjoin(unjoin, settings, output),
         Command::Link(link) => link::link(link, settings, output),
         Command::Unlink(unlink) => unlink::unlink(unlink, settings, output),

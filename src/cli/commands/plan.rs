@@ -15,6 +15,7 @@ use super::{
     admin_port::{AdminPort, LONG_TIMEOUT},
     load,
     publishers::{destinations, publisher_views},
+    server_choice::ServerChoice,
     single_thread_runtime,
 };
 use crate::{
@@ -27,7 +28,7 @@ use crate::{
 pub(super) fn plan(arguments: &args::Plan, settings: &Settings, output: Output) -> Result<Outcome> {
     let answer = match &arguments.directory {
         Some(path) => from_directory(load::load(path, settings, output)?, arguments, settings)?,
-        None => from_server(arguments, settings)?,
+        None => from_server(arguments, settings, output)?,
     };
     output.print(&answer.text)?;
     if arguments.directory.is_none() && !arguments.apply && !settings.publish.value.to.is_empty() {
@@ -86,19 +87,22 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
     Ok(render(&plans, &publishers, &views, failed, &findings, format))
 }
 
-fn from_server(arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {
-    let (port, to) = (
-        AdminPort::open(arguments.admin_url.server(arguments.admin).as_deref(), &arguments.host, settings)?,
-        ("to", arguments.to.clone()),
-    );
+fn from_server(arguments: &args::Plan, settings: &Settings, output: Output) -> Result<PlanAnswer> {
+    let (admin, to) = (arguments.admin_url.server(arguments.admin), ("to", arguments.to.clone()));
+    let choice = ServerChoice { admin: admin.as_deref(), host: &arguments.host, settings, output };
     if arguments.apply {
         let query = [to, ("checksum", arguments.checksum.clone()), ("force", Some(arguments.force.to_string()))];
-        return port.request(Method::POST, "plan", &query, LONG_TIMEOUT);
+        return AdminPort::open(choice.admin, choice.host, settings)?.request(
+            Method::POST,
+            "plan",
+            &query,
+            LONG_TIMEOUT,
+        );
     }
     let form = match arguments.output {
         PlanOutput::Text => "text",
         PlanOutput::Json => "json",
         PlanOutput::Markdown => "markdown",
     };
-    port.request(Method::GET, "plan", &[to, ("output", Some(form.to_owned()))], LONG_TIMEOUT)
+    choice.local_first()?.request(Method::GET, "plan", &[to, ("output", Some(form.to_owned()))], LONG_TIMEOUT)
 }

@@ -8,6 +8,7 @@ use mcdns_model::check::OneLine;
 use super::{
     Outcome,
     admin_port::{AdminPort, LONG_TIMEOUT, SHORT_TIMEOUT, escape},
+    server_choice::ServerChoice,
 };
 use crate::{args::Release, output::Output, settings::Settings};
 
@@ -16,12 +17,15 @@ const MAX_LISTED_OBJECTS: usize = 20;
 
 /// Lists the holds of a replica, or releases one.
 pub(super) fn release(arguments: &Release, settings: &Settings, output: Output) -> Result<Outcome> {
-    let port = AdminPort::open(arguments.admin.as_deref(), &arguments.host, settings)?;
+    let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
     if arguments.word.is_empty() {
+        let port = choice.local_first()?;
+        let help = choice.flags(Some(&port)).complete("to release one: `mcdns release CHECKSUM`").replace('`', "");
         let holds: Vec<Hold> = port.request(Method::GET, "holds", &[], SHORT_TIMEOUT)?;
         output.print(&render(&holds))?;
-        output.say(if holds.is_empty() { "nothing is held" } else { "to release one: mcdns release CHECKSUM" });
+        output.say(if holds.is_empty() { "nothing is held" } else { &help });
     } else {
+        let port = AdminPort::open(choice.admin, choice.host, settings)?;
         let route = format!("holds/{}/release", escape(&arguments.word));
         output.say(&port.request::<ReleaseResponse>(Method::POST, &route, &[], LONG_TIMEOUT)?.message);
     }

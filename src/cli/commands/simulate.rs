@@ -14,6 +14,7 @@ use super::{
     admin_port::{AdminPort, LONG_TIMEOUT},
     live, load,
     publishers::{destinations, publisher_views},
+    server_choice::ServerChoice,
 };
 use crate::{
     args::{self, Simulate},
@@ -36,9 +37,16 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
         offline(&loaded.engine, &loaded.sites, &scenario, settings)
     };
     let directory = live::directory_to_read(arguments.directory.as_deref(), &arguments.host, settings);
+    let choice = ServerChoice { admin: None, host: &arguments.host, settings, output };
     let simulation = match (directory, &arguments.admin) {
         (Some(path), None) => compute(load::load(path, settings, output)?)?,
         (_, Some(admin)) => ask(&AdminPort::at(Some(admin), settings)?)?,
+        (None, None)
+            if !choice.has_flags()
+                && let Ok(port) = choice.cluster_first() =>
+        {
+            ask(&port)?
+        }
         (None, None) => match AdminPort::query_replica(&arguments.host, settings, output, ask)? {
             Some(simulation) => simulation,
             None => compute(live::load(&arguments.host, settings, output)?)?,

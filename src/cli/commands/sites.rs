@@ -3,7 +3,7 @@
 use anyhow::{Result, bail};
 use http::Method;
 use kube::Client;
-use mcdns_admin::internal::SiteSummary;
+use mcdns_admin::internal::{SiteContact, SiteSummary};
 use mcdns_control::orders::{Linkage, OrderStore};
 use mcdns_model::check::OneLine;
 use mcdns_runtime::now;
@@ -12,10 +12,13 @@ use mcdns_sources::internal::read_report;
 use super::{
     Outcome,
     admin_port::{AdminPort, SHORT_TIMEOUT},
-    kube_clients, live, single_thread_runtime,
+    kube_clients, live,
+    server_choice::ServerChoice,
+    single_thread_runtime,
 };
 use crate::{args, output::Output, settings::Settings};
 
+pub(super) const ONE_WAY_HELP: &str = "run `mcdns status --context CONTEXT` with the context of that site";
 const GRANT_HELP: &str = "grant list on sites.mcdns.io in the system namespace";
 
 /// Finds out whether a host is linked, for a command that changes it. Roles that predate Sites lack the right to list
@@ -38,12 +41,7 @@ pub(super) async fn linkage(client: &Client, namespace: &str, settings: &Setting
 
 /// Lists the linked sites, from the objects of the host or as one server sees them.
 pub(super) fn sites(arguments: &args::Sites, settings: &Settings, output: Output) -> Result<Outcome> {
-    let has_host = live::is_preferred(&arguments.host, settings) || live::is_configured(settings);
-    let sites: Vec<SiteSummary> = if has_host && arguments.admin.is_none() {
-        single_thread_runtime()?.block_on(at_host(&arguments.host, settings))?
-    } else {
-        AdminPort::at(arguments.admin.as_deref(), settings)?.request(Method::GET, "sites", &[], SHORT_TIMEOUT)?
-    };
+    let sites = read(ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output })?;
     if sites.iter().any(|site| site.local && site.role == "agent") {
         bail!("this site is an agent, which receives no reports\n  help: name a server site with --context");
     }
@@ -62,7 +60,54 @@ pub(super) fn sites(arguments: &args::Sites, settings: &Settings, output: Output
     Ok(Outcome::Fine)
 }
 
-async fn at_host(host: &args::Host, settings: &Settings) -> Result<Vec<SiteSummary>> {
+fn read(choice: ServerChoice<'_>) -> Result<Vec<SiteSummary>> {
+    let ServerChoice { admin, host, settings, output } = choice;
+    let ask = |port: AdminPort| port.request::<Vec<SiteSummary>>(Method::GET, "sites", &[], SHORT_TIMEOUT);
+    if admin.is_some() || !(live::is_preferred(host, settings) || live::is_configured(settings)) {
+        return ask(choice.local_first()?);
+    }
+    let stored = match at_host(host, settings) {
+        Ok(stored) => stored,
+        Err(error) => {
+            return ask(choice
+                .local()
+                .inspect(|_| choice.note_skipped(&error))
+                .inspect(|port| choice.announce(port))
+                .ok_or(error)?);
+        }
+    };
+    if let Some(context) = kube_clients::context_name(host, settings).filter(|_| !choice.has_flags()) {
+        output.say(&format!("asking context {context}"));
+    }
+    // A replica also reads the hosts of the other servers, so it may hear a site that is silent in this host.
+    if stored.iter().any(|site| site.contact == SiteContact::Silent)
+        && let Ok(heard) = AdminPort::in_cluster(host, settings).and_then(ask)
+    {
+        for message in one_way_links(&stored, &heard) {
+            output.say(&format!("warning: {message}\n  help: {ONE_WAY_HELP}"));
+        }
+        return Ok(heard);
+    }
+    Ok(stored)
+}
+
+/// Describes the sites that a server hears, although they no longer write to its host.
+pub(super) fn one_way_links(stored: &[SiteSummary], heard: &[SiteSummary]) -> Vec<String> {
+    let is_heard = |name: &str| heard.iter().any(|site| site.name == name && site.contact != SiteContact::Silent);
+    let silent = stored.iter().filter(|site| site.contact == SiteContact::Silent && is_heard(&site.name));
+    silent
+        .map(|site| {
+            format!("site {} cannot write to this host, so the link works in one direction only", OneLine(&site.name))
+        })
+        .collect()
+}
+
+/// The sites as the objects in the host show them.
+pub(super) fn at_host(host: &args::Host, settings: &Settings) -> Result<Vec<SiteSummary>> {
+    single_thread_runtime()?.block_on(read_host(host, settings))
+}
+
+async fn read_host(host: &args::Host, settings: &Settings) -> Result<Vec<SiteSummary>> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     let client = kube_clients::host(host, settings, "; or name a server with --admin ADDR:PORT").await?;
     if OrderStore::new(&client, &namespace).linkage().await? == Linkage::Unknown {

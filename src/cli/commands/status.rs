@@ -1,14 +1,19 @@
-//! `mcdns status`: the overview of the console, in a terminal.
+//! `mcdns status`: the checklist and the overview of the console, in a terminal.
+
+mod gather;
+
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use http::Method;
 use mcdns_admin::overview::{ClusterStatus, ClusterSummary, Overview};
-use mcdns_model::check::{OneLine, Severity};
-
-use super::{
-    Outcome,
-    admin_port::{AdminPort, SHORT_TIMEOUT},
+use mcdns_model::check::{
+    OneLine, Severity,
+    checklist::{Check, Verdict},
 };
+use serde_json::json;
+
+use self::gather::{Report, gather};
+use super::{Outcome, admin_port::is_unavailable, server_choice::ServerChoice};
 use crate::{
     args,
     output::{Output, Paint, plural},
@@ -18,38 +23,108 @@ use crate::{
 /// The width of a full bar, in characters.
 const BAR_WIDTH: u8 = 20;
 
-/// Prints the overview of one replica.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Prints the checklist, and the overview of one replica.
 pub(super) fn status(
     arguments: &args::Status,
     view: Option<&str>,
     settings: &Settings,
     output: Output,
 ) -> Result<Outcome> {
-    let port = AdminPort::preferred(arguments.admin.as_deref(), &arguments.host, settings)?;
-    let overview: Overview =
-        port.request(Method::GET, "overview", &[("view", view.map(str::to_owned))], SHORT_TIMEOUT)?;
-    output.print(&match arguments.output {
-        args::Output::Json => serde_json::to_string_pretty(&overview)? + "\n",
-        args::Output::Text => render(&overview, &port.describe(), output),
-    })?;
-    if arguments.output == args::Output::Text
-        && overview.attention.iter().any(|item| item.link.starts_with("/ui/findings?"))
-    {
-        output.say("`mcdns findings` lists the findings");
+    let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
+    let Report { checks, server, skipped, .. } =
+        if arguments.wait { wait(choice, view, arguments.timeout)? } else { gather(choice, view)? };
+    let verdict = Verdict::of(&checks);
+    if let Some(error) = &skipped {
+        choice.note_skipped(error);
     }
-    if arguments.output == args::Output::Text && overview.views.len() > 1 {
-        let views: Vec<_> = overview.views.iter().map(|view| view.name.as_str()).collect();
-        output.say(&format!("records and shares differ by view; --view selects one of {}", OneLine(&views.join(", "))));
+    if let Ok((port, _)) = &server {
+        choice.announce(port);
     }
-    let has_errors = overview.attention.iter().any(|item| item.severity == Severity::Error);
-    Ok(if has_errors { Outcome::Findings } else { Outcome::Fine })
+    if arguments.output == args::Output::Json {
+        let mut json = server.as_ref().map_or(Ok(json!({})), |(_, overview)| serde_json::to_value(overview))?;
+        (json["verdict"], json["checks"]) = (json!(verdict), json!(checks));
+        output.print(&format!("{json:#}\n"))?;
+    } else {
+        output.print(&render_checklist(&checks, output))?;
+    }
+    match server {
+        // If the Pods are fine, the fault may be the caller's, so this is no verdict.
+        Err(error) if checks.iter().any(|check| check.name == "server") => return Err(error),
+        Ok((port, overview)) if arguments.output == args::Output::Text => {
+            output.print(&render(&overview, &port.describe(), output))?;
+            if checks.iter().any(|check| check.more > 0) {
+                output.say(&choice.flags(Some(&port)).complete("`mcdns findings` lists the findings"));
+            }
+            if overview.views.len() > 1 {
+                let views: Vec<_> = overview.views.iter().map(|view| view.name.as_str()).collect();
+                output.say(&format!(
+                    "records and shares differ by view; --view selects one of {}",
+                    OneLine(&views.join(", "))
+                ));
+            }
+        }
+        _ => {}
+    }
+    Ok(if verdict == Verdict::Error { Outcome::Findings } else { Outcome::Fine })
+}
+
+/// Repeats the checks until none has an error, or the time is up. A server that does not answer yet is waited for.
+fn wait(choice: ServerChoice<'_>, view: Option<&str>, timeout: Option<Duration>) -> Result<Report> {
+    let (started, mut shown) = (Instant::now(), String::new());
+    loop {
+        let report = gather(choice, view);
+        let cause = match &report {
+            Ok(Report { checks, .. }) => checks
+                .iter()
+                .filter(|check| check.verdict == Verdict::Error)
+                .find_map(|check| Some(format!("{}: {}", check.name, check.problems.first()?.message))),
+            Err(error) if is_unavailable(error) => error.to_string().lines().next().map(str::to_owned),
+            Err(_) => None,
+        };
+        let Some(cause) = cause.filter(|_| timeout.is_none_or(|limit| started.elapsed() < limit)) else {
+            return report;
+        };
+        if cause != shown {
+            choice.output.say(&format!("waiting: {}", OneLine(&cause)));
+            shown = cause;
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+fn render_checklist(checks: &[Check], output: Output) -> String {
+    let paint = |verdict: Verdict, width: usize| {
+        let paint = match verdict {
+            Verdict::Ok => Paint::Good,
+            Verdict::Warning => Paint::Odd,
+            Verdict::Error => Paint::Bad,
+        };
+        output.paint(paint, &format!("{:width$}", verdict.as_str()))
+    };
+    let mut lines = Vec::new();
+    for check in checks {
+        let separator = if check.summary.is_empty() { "" } else { ": " };
+        lines.push(format!(
+            "{} {}{separator}{}",
+            paint(check.verdict, 7),
+            OneLine(&check.name),
+            OneLine(&check.summary)
+        ));
+        for problem in &check.problems {
+            lines.push(format!("{:10}{}\n{:12}help: {}", "", OneLine(&problem.message), "", OneLine(&problem.help)));
+        }
+        lines.extend((check.more > 0).then(|| format!("{:10}and {} more", "", check.more)));
+    }
+    format!("{}\n\nVerdict: {}\n", lines.join("\n"), paint(Verdict::of(checks), 0))
 }
 
 fn render(overview: &Overview, server: &str, output: Output) -> String {
     let Overview { ready, leader, zones, names, healthy_names, clusters, .. } = overview;
     let view = overview.view.as_ref().map(|view| format!(" in view {}", OneLine(view))).unwrap_or_default();
     let mut lines = vec![format!(
-        "{server} is {}{}: {}, {} of {} ready, {healthy_names} of {} healthy{view}\n",
+        "\n{server} is {}{}: {}, {} of {} ready, {healthy_names} of {} healthy{view}",
         if *ready { "ready" } else { "not ready" },
         if *leader { " and the leader" } else { "" },
         plural(*zones, "zone"),
@@ -57,18 +132,8 @@ fn render(overview: &Overview, server: &str, output: Output) -> String {
         plural(clusters.len(), "cluster"),
         plural(*names, "name"),
     )];
-    lines.push(output.paint(
-        Paint::Strong,
-        if overview.attention.is_empty() { "Nothing needs attention" } else { "Needs attention" },
-    ));
-    lines.extend(overview.attention.iter().map(|item| {
-        let paint = match item.severity {
-            Severity::Error => Paint::Bad,
-            Severity::Warning => Paint::Odd,
-            Severity::Info => Paint::Faint,
-        };
-        format!("  {} {}", output.paint(paint, &format!("{:8}", format!("{}:", item.severity))), OneLine(&item.message))
-    }));
+    let notes = overview.attention.iter().filter(|item| item.severity == Severity::Info);
+    lines.extend(notes.map(|item| format!("  {}", OneLine(&item.message))));
     let share = |percent: f64| {
         let filled = (0..BAR_WIDTH)
             .filter(|step| output.is_terminal() && (f64::from(*step) + 0.5) * 100.0 <= percent * f64::from(BAR_WIDTH));

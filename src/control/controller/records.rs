@@ -9,7 +9,10 @@ use mcdns_api::{Condition, DnsEndpoint, EndpointItem};
 use mcdns_engine::ServedView;
 use mcdns_model::{
     NamespacedName, RecordId, ResourceKind, Scope,
-    check::Diagnostic,
+    check::{
+        Diagnostic,
+        checklist::{HEALTHY_CONDITION, Verdict},
+    },
     report::{DISCOVERY_CONDITION, TRAFFIC_CONDITION},
 };
 use mcdns_publish::PublishedCondition;
@@ -55,8 +58,10 @@ impl DesiredRecords {
             )),
             state.engine().facts().host_manages_traffic().then_some((TRAFFIC_CONDITION, "InUse", traffic)),
         ];
+        let healthy = healthy_condition(&self.runtime.verdicts());
         for (name, conditions) in &mut domains {
             let generation = conditions.first().and_then(|one| one.observed_generation);
+            conditions.extend(healthy.clone().map(|one| Condition { observed_generation: generation, ..one }));
             conditions.extend(markers.into_iter().flatten().map(|(kind, reason, message)| Condition {
                 kind: kind.to_owned(),
                 status: "True".to_owned(),
@@ -198,6 +203,20 @@ impl DesiredState for DesiredRecords {
         });
         objects.unwrap_or_default()
     }
+}
+
+/// The verdict as a condition. It names only the checks, so that changing counts cause no writes.
+fn healthy_condition(checks: &[(String, Verdict)]) -> Option<Condition> {
+    let verdict = checks.iter().map(|(_, verdict)| *verdict).max()?;
+    let failing: Vec<_> = checks.iter().filter(|(_, one)| *one != Verdict::Ok).map(|(name, _)| name.as_str()).collect();
+    let (status, message) = match verdict {
+        Verdict::Ok => ("True", "all checks pass".to_owned()),
+        _ => ("False", format!("these checks of `mcdns status` fail: {}", failing.join(", "))),
+    };
+    Some(published_condition((
+        HEALTHY_CONDITION.to_owned(),
+        PublishedCondition { status, reason: verdict.reason(), message },
+    )))
 }
 
 /// Whether a DNSEndpoint in the system namespace is that of a record object that the host now has.

@@ -45,7 +45,7 @@ const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration:
 /// Longest wait: an Event is dropped after waits of 1, 2, 4, 8 and 16 s.
 const LAST_WAIT: Duration = Duration::from_secs(16);
 /// Longest `note` that Kubernetes accepts, in bytes.
-const NOTE_LIMIT: usize = 1024;
+pub(crate) const NOTE_LIMIT: usize = 1024;
 /// Longest part of the object's name in the Event's; 253 are allowed for the whole.
 const NAME_LIMIT: usize = 200;
 /// Longest `reportingInstance` that Kubernetes accepts.
@@ -283,7 +283,7 @@ impl EventWriter {
 }
 
 /// The longest prefix that fits, cut between characters.
-fn cut(text: &str, limit: usize) -> &str {
+pub(crate) fn cut(text: &str, limit: usize) -> &str {
     let mut end = limit.min(text.len());
     while !text.is_char_boundary(end) {
         end -= 1;

@@ -32,6 +32,8 @@ pub struct Access {
     pub credential: Option<Credential>,
     /// Invalidate every earlier token of the `ServiceAccount`.
     pub revoke: bool,
+    /// Whether Events may be created.
+    pub events: bool,
 }
 
 /// How mcdns authenticates to a member.
@@ -102,6 +104,9 @@ impl Access {
             if object["kind"] == "KubeFedCluster" && !self.sources.is_empty() {
                 object["metadata"]["annotations"][SOURCES_ANNOTATION] = self.sources.join(",").into();
             }
+            if object["kind"] == "KubeFedCluster" && self.events {
+                object["metadata"]["annotations"][crate::member_events::EVENTS_ANNOTATION] = "true".into();
+            }
             if let Some(Credential::Iam { cluster, region, role }) = &self.credential
                 && let Some(data) = object.get_mut("stringData").and_then(Value::as_object_mut)
             {
@@ -121,7 +126,9 @@ impl Access {
             let resources: Vec<&str> = resources.iter().copied().filter(|resource| !is_covered(resource)).collect();
             (!resources.is_empty()).then(|| json!({"apiGroups": [group], "resources": resources, "verbs": READ_VERBS}))
         });
-        rules.chain(self.identity.then(|| {
+        let events =
+            self.events.then(|| json!({"apiGroups": ["events.k8s.io"], "resources": ["events"], "verbs": ["create"]}));
+        rules.chain(events).chain(self.identity.then(|| {
             json!({"apiGroups": [""], "resources": ["namespaces"], "resourceNames": ["kube-system"], "verbs": ["get"]})
         }))
     }

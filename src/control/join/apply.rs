@@ -245,7 +245,7 @@ fn is_same_cluster(found: &DynamicObject, request: &JoinRequest) -> bool {
 }
 
 /// Fails unless the host has the kind KubeFedCluster.
-pub(crate) async fn require_crd(host: &kube::Client) -> Result<(), ControlError> {
+pub async fn require_crd(host: &kube::Client) -> Result<(), ControlError> {
     match host.list_api_group_resources("core.kubefed.io/v1beta1").await {
         Ok(list) if list.resources.iter().any(|resource| resource.kind == "KubeFedCluster") => Ok(()),
         Ok(_) => Err(ControlError::NoCrd),

@@ -36,7 +36,7 @@ pub async fn installed_options(host: &Client, system_namespace: &str) -> Result<
 }
 
 /// Returns each `ConfigMap` of the installations that use this system namespace.
-pub(crate) async fn settings_maps(host: &Client, system_namespace: &str) -> Result<Vec<DynamicObject>, ControlError> {
+pub async fn settings_maps(host: &Client, system_namespace: &str) -> Result<Vec<DynamicObject>, ControlError> {
     let bindings = namespaced(host, "rbac.authorization.k8s.io/v1", "RoleBinding", system_namespace);
     let bindings = list(&bindings, "RoleBindings").await?;
     let subjects = bindings.iter().filter_map(|binding| binding.data["subjects"].as_array()).flatten();

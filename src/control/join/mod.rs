@@ -37,11 +37,14 @@ use std::time::Duration;
 use thiserror::Error;
 
 pub use access::{Access, Credential, IAM_GROUP};
-pub(crate) use apply::{api, require_crd};
+pub(crate) use apply::api;
+#[doc(hidden)]
+pub use apply::require_crd;
 pub use apply::{join, join_with_access};
 pub use endpoint::{EndpointError, MemberEndpoint};
 pub use failure::Failure;
-pub(crate) use installed::settings_maps;
+#[doc(hidden)]
+pub use installed::settings_maps;
 pub use installed::{granted_sources, installed_options};
 use names::token_secret_name;
 pub use names::{MemberName, NameError, object_name, service_account_name};
@@ -132,7 +135,7 @@ pub enum ControlError {
     /// The host does not have the kind KubeFedCluster.
     #[error(
         "the host cluster has no KubeFedCluster (core.kubefed.io/v1beta1)\n  \
-         help: install the CRDs first: kubectl apply -f deploy/crds, or the Helm chart deploy/chart"
+         help: choose the host with --context, or install the CRDs first: kubectl apply -f deploy/crds, or the Helm chart deploy/chart"
     )]
     NoCrd,
     /// The host has no such namespace.

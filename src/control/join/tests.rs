@@ -379,7 +379,7 @@ async fn what_kubefedctl_grants_to_the_same_account_is_told() {
 async fn a_host_without_crds_or_namespace_is_told_what_to_install() {
     let member = Server::member();
     let error = join_with(&Server::default(), &member, Existing::Repeat).await.expect_err("no CRDs").to_string();
-    assert!(error.contains("help: install the CRDs first: kubectl apply -f deploy/crds"), "{error}");
+    assert!(error.contains("or install the CRDs first: kubectl apply -f deploy/crds"), "{error}");
     let host = Server::host();
     host.0.lock().expect("no panic").objects.remove(&format!("/api/v1/namespaces/{NS}"));
     let error = join_with(&host, &member, Existing::Repeat).await.expect_err("no namespace").to_string();

@@ -254,10 +254,10 @@ fn announce(publish: &watch::Sender<Leadership>, next: &Leadership) {
             tracing::info!(transitions, "leader lease acquired; writes enabled");
         }
         (Leadership::Holder { .. }, _) => {
-            tracing::warn!(now = ?next, "leader lease lost; writes stopped");
+            tracing::warn!("leader lease lost; writes stopped");
         }
         (Leadership::Follower { holder: before }, Leadership::Follower { holder }) if before != holder => {
-            tracing::info!(?holder, "another replica is the leader");
+            tracing::info!(holder = holder.as_deref(), "another replica is the leader");
         }
         (Leadership::Unknown(before), Leadership::Unknown(reason)) if before != reason => {
             tracing::warn!(reason, "the current leader is unknown");

@@ -78,7 +78,8 @@ pub async fn keep_linked(
         if problems != reported {
             let findings = problems.iter().map(|problem| {
                 let finding = Diagnostic::new(Reason::SiteUnreachable, problem).with_severity(Severity::Warning);
-                finding.help("check the site's API server; `mcdns link` restores the token and the permissions")
+                finding
+                    .help("check the site's API server; `mcdns link CONTEXT...` restores the token and the permissions")
             });
             context.runtime.report_status(SourceId("site-writer"), SourceStatus::with_findings(findings));
             reported = problems;

@@ -31,6 +31,8 @@ impl Facts {
     }
 
     pub(crate) fn cleared_findings(&self) -> impl Iterator<Item = Diagnostic> {
-        self.cleared.keys().map(|key| status_cleared("status.loadBalancer").with_subject(key))
+        let has_record =
+            |key: &&ObjectKey| self.model.ingresses.get(&key.namespaced_name()).is_some_and(|one| one.record.is_some());
+        self.cleared.keys().filter(has_record).map(|key| status_cleared("status.loadBalancer").with_subject(key))
     }
 }

@@ -132,7 +132,8 @@ impl Facts {
         let entries = keys.filter_map(|key| Some((key.clone(), self.discovery.entry(key, &self.model)?)));
         let finding = |(key, entry): (ObjectKey, Arc<Entry>)| {
             let message = format!("is not reported, because its entry {}", self.violation(&key, &entry)?);
-            let help = "to publish it, run `mcdns link --agent` again with its cluster and namespace";
+            let help =
+                "to publish it, run `mcdns link CONTEXT... --agent CONTEXT` again with its cluster and namespace";
             let finding = Diagnostic::new(Reason::OutsideSite, message).with_severity(Severity::Warning);
             Some(finding.help(help).with_subject(key))
         };

@@ -105,6 +105,11 @@ impl Inspector<'_> {
         self.explain_with(name, Some(conditions))
     }
 
+    /// Like [`Inspector::explain`], without the hints whose search visits all objects.
+    pub fn explain_brief(&self, name: &OwnerName) -> Explanation {
+        self.explain_name(name, None)
+    }
+
     fn explain_with(&self, name: &OwnerName, written: Option<&WrittenConditions>) -> Explanation {
         let mut explanation = self.explain_name(name, written);
         explanation.hints.extend(self.layer.endpoint_hints(name));
@@ -380,6 +385,12 @@ impl Inspector<'_> {
             if role == NameRole::Prefix { self.layer.records().get(&key)?.global_of(&name)?.clone() } else { name };
         let coverage = role.coverage(&name);
         Some((key, name, coverage))
+    }
+
+    /// Returns the global name that a `dnsPrefix` name leads to.
+    pub fn prefix_target(&self, name: &OwnerName) -> Option<OwnerName> {
+        let key = self.owner_of(name).filter(|key| self.role(name, key) == NameRole::Prefix)?;
+        self.layer.records().get(&key)?.global_of(name).cloned()
     }
 
     /// Returns the template of a record whose names have levels.

@@ -63,6 +63,12 @@ impl Inspector<'_> {
     /// Returns the findings about a record by itself, optionally with the wildcards that answer in its place.
     pub(super) fn findings_of(&self, state: &RecordState, with_wildcards: bool) -> Vec<Diagnostic> {
         let mut findings = state.findings.to_vec();
+        if let [only] = &mut findings[..]
+            && only.reason == Reason::HostOutsideDomains
+            && self.is_labelled_in_vain(&state.claimant.key())
+        {
+            only.finding.severity = mcdns_model::check::Severity::Warning;
+        }
         let Some(why) = &state.no_targets else { return findings };
         let key = state.claimant.key();
         let covered = state
@@ -80,7 +86,8 @@ impl Inspector<'_> {
                     is_idle.then(|| format!("; if requests start its Pods, annotate {UNREADY_ANNOTATION}: \"true\""));
                 format!("`mcdns explain {}` shows the reason for each cluster{}", first.name, idle.unwrap_or_default())
             }
-            _ => format!("`mcdns explain` shows the reason for each cluster of {}", key.name),
+            (_, Some(first)) => format!("`mcdns explain {}` shows the reason for each cluster", first.name),
+            (_, None) => format!("`mcdns explain {}` shows why it has no name", key.name),
         };
         let finding =
             Diagnostic::new(Reason::NoUsableTarget, format!("{why}{}", covered.collect::<String>())).help(help);

@@ -21,6 +21,7 @@ mod shares;
 mod status;
 mod views;
 mod wildcards;
+mod workloads;
 mod zones;
 
 use std::sync::Arc;

@@ -10,7 +10,7 @@ use mcdns_model::{NamespacedName, RecordId, traffic::ReportedPool};
 
 use super::Inspector;
 use crate::{
-    layer::{Presence, RecordState, RecordUsage},
+    layer::{NameState, Presence, RecordState, RecordUsage},
     store::Lookup,
 };
 
@@ -68,16 +68,33 @@ impl<'a> Inspector<'a> {
     /// Describes a record without computing it; `None` if it holds no name.
     pub fn summary_of(&self, key: &RecordId) -> Option<RecordSummary> {
         let (state, layer) = (self.layer.records().get(key)?, self.layer);
-        let is_own = |name: &&OwnerName| {
-            let is_level = !state.globals.contains(name)
-                && state.globals.iter().any(|global| layer.context().globals_above(name).contains(global));
-            !is_level
-                && layer.winner(name).is_some_and(|winner| *winner.claimant() == state.claimant)
-                && !layer.is_reserved(name)
+        let is_own = |name: &OwnerName| {
+            layer.winner(name).is_some_and(|winner| *winner.claimant() == state.claimant) && !layer.is_reserved(name)
         };
-        let names: Vec<OwnerName> = state.claims.iter().map(|claim| &claim.name).filter(is_own).cloned().collect();
+        let names: Vec<OwnerName> = self.claimed_names(key).into_iter().filter(is_own).collect();
         let policy = self.traffic.governing_policy(key).cloned();
         (!names.is_empty()).then(|| RecordSummary { names, policy, usage: state.usage.clone() })
+    }
+
+    /// Counts the names of a view in each state other than healthy, and returns the first of each.
+    pub fn unhealthy_names(&self, view: &Inspector<'_>) -> BTreeMap<NameState, (usize, OwnerName)> {
+        let mut states = BTreeMap::new();
+        let records =
+            view.layer.records().iter().filter(|(key, state)| {
+                state.usage.state != NameState::Healthy && !self.is_only_in_other_views(key, view)
+            });
+        for RecordSummary { names, usage, .. } in records.filter_map(|(key, _)| view.summary_of(key)) {
+            states.entry(usage.state).or_insert_with(|| (0, names[0].clone())).0 += names.len();
+        }
+        states
+    }
+
+    /// Whether there is a Domain, but neither a cluster nor any other source of its names.
+    pub fn lacks_members(&self) -> bool {
+        !self.facts.model().domains.is_empty()
+            && self.facts.clusters().states.is_empty()
+            && !self.layer.records().values().any(RecordState::has_address)
+            && self.layer.foreign().names().next().is_none()
     }
 
     /// Whether a record has no address in `view`, but has one in another view. That is not an error.

@@ -105,7 +105,7 @@ impl Inspector<'_> {
         let repeat = |other: &RecordCondition, is_bad: bool| {
             (other.reason, Vec::from_iter(is_bad.then(|| other.message.clone())))
         };
-        let causes: [DegradedCause; 14] = [
+        let causes: [DegradedCause; 15] = [
             // Problems of the record itself come first, because the statuses of its clusters show the others.
             repeat(accepted, !accepted.status),
             ("HostNameUnresolved", target_problems(computed, true)),
@@ -118,6 +118,7 @@ impl Inspector<'_> {
             ("TargetLeftOut", target_problems(computed, false)),
             ("UnknownCluster", self.unknown(workload)),
             ("HealthCheckFailing", removed_pools(computed, |removal| *removal == Removal::Failing)),
+            ("HealthCheckFailing", all_checks_failing(computed)),
             ("ClusterDrained", removed_pools(computed, |removal| matches!(removal, Removal::Drained(_)))),
             ("ClusterUnready", self.unready(computed)),
             ("ClusterCordoned", self.cordoned(computed)),
@@ -271,6 +272,11 @@ fn removed_pools(computed: &ComputedRecord, matches: impl Fn(&Removal) -> bool) 
     removed
         .map(|(pool, removal)| format!("{} is not in the answers: {}", pool.name, removal.describe(computed.terms)))
         .collect()
+}
+
+fn all_checks_failing(computed: &ComputedRecord) -> Vec<String> {
+    let failed = computed.traffic.iter().filter(|traffic| traffic.published.failed_open());
+    failed.map(|_| "no IPv4 or no IPv6 address passes its health check, so all are in the answers".to_owned()).collect()
 }
 
 fn left_out(computed: &ComputedRecord) -> Vec<String> {

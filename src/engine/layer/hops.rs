@@ -120,8 +120,10 @@ impl Context<'_> {
             findings.extend(self.down_hops(workload, &one.cluster).map(|why| {
                 let message =
                     format!("{} stays in the answer because no other cluster can serve, but {why}", one.cluster);
-                Diagnostic::new(Reason::HopDown, message)
-                    .help("`mcdns explain` of the host shows the hops in each cluster")
+                Diagnostic::new(Reason::HopDown, message).help(format!(
+                    "`mcdns explain {}` shows the hops in each cluster",
+                    computed.claims.first().map_or_else(|| "NAME".to_owned(), |claim| claim.name.to_string())
+                ))
             }));
         }
         let targets = contributions.iter().flat_map(|one| &one.targets);

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use mcdns_model::{
     ClusterName,
-    steering::Contribution,
+    steering::{Choice, Contribution},
     traffic::{AddressVerdict, Pool},
 };
 use serde::{Deserialize, Serialize};
@@ -58,6 +58,7 @@ impl RecordUsage {
     pub const WHOLE: u32 = 1_000_000;
 
     pub(super) fn of(computed: &ComputedRecord) -> Self {
+        let is_down = |choice| is_down(choice) || choice == Choice::NoLoadBalancer;
         let contributions = &computed.chosen.contributions;
         let traffic = computed.traffic.as_deref();
         let pools: Box<[PoolUsage]> = if let Some(traffic) = traffic {

@@ -192,14 +192,15 @@ impl Simulator {
         self.0.apply_probes(results, &BTreeSet::new(), None);
     }
 
-    /// Returns the pools of a record, each with whether it is up. An unready cluster is up only if it passes a check.
+    /// Returns the pools of a record, each with whether it is up. The verdicts of checks override readiness.
     fn with_health(&self, evaluation: Evaluation) -> impl Iterator<Item = (Pool, bool)> {
         let Evaluation { pools, health, .. } = evaluation;
         pools.into_iter().map(move |pool| {
             let is_ready =
                 self.0.facts().clusters().states.get(&pool.name).is_none_or(|state| state.health == Health::Ready);
             let passes = pool.addresses().into_iter().any(|address| health.verdict(address) == AddressVerdict::Passing);
-            (pool, is_ready || passes)
+            let fails = pool.addresses().into_iter().any(|address| health.verdict(address) == AddressVerdict::Failing);
+            (pool, passes || is_ready && !fails)
         })
     }
 

@@ -218,7 +218,11 @@ fn results(engine: &Engine) -> (Vec<String>, Vec<String>, Vec<String>) {
     let records = engine.inspect().record_ids().map(|key| {
         format!("{key} {:?} {:?}", engine.inspect().status_of(key), engine.default_view().endpoints_of(key))
     });
-    let findings = engine.inspect().diagnose().iter().map(ToString::to_string).collect();
+    // A postponed observation is not among those that the full computation gets.
+    let is_postponed =
+        |one: &mcdns_model::check::Diagnostic| one.key().is_some_and(|key| key.kind == ResourceKind::Ingress);
+    let findings =
+        engine.inspect().diagnose().iter().filter(|one| !is_postponed(one)).map(ToString::to_string).collect();
     (zone_contents(engine.default_view().snapshot()), records.collect(), findings)
 }
 

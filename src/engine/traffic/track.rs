@@ -268,6 +268,11 @@ impl Evaluator<'_> {
                 let result = self.traffic.probes.result(&probe).filter(|one| one.verdict != AddressVerdict::Passing);
                 let reason = result.map(|result| format!(": {}", result.reason));
                 let (cause, what, help) = match (evaluation.health.verdict(probe.key.address), &reason) {
+                    (AddressVerdict::Failing, _) if self.traffic.probes.is_held_down(&probe) => (
+                        Reason::CheckFailing,
+                        "fails its health check",
+                        "it passes now, but has flapped, so it returns when its hold-down ends",
+                    ),
                     (AddressVerdict::Failing, _) => {
                         (Reason::CheckFailing, "fails its health check", "it returns once it passes again")
                     }

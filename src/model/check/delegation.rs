@@ -119,7 +119,8 @@ fn of_parent(apex: &OwnerName, says: &ParentSays, zone: &ZoneSays) -> Vec<Findin
         ParentSays::Nothing(status) => {
             let message = format!("there is no delegation of {apex}: {status}");
             let names: Vec<String> = zone.name_servers.keys().map(OwnerName::fqdn).collect();
-            let help = format!("put NS of {apex} into the parent zone: {}", names.join(", "));
+            let separator = if names.is_empty() { "" } else { ": " };
+            let help = format!("put NS of {apex} into the parent zone{separator}{}", names.join(", "));
             return vec![Finding::new(FindingCode::DelegationMissing, message).help(help)];
         }
         ParentSays::Itself => {

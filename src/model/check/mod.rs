@@ -6,6 +6,7 @@ mod limit;
 mod reason;
 mod words;
 
+pub mod checklist;
 pub mod delegation;
 pub mod mistakes;
 

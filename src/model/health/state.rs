@@ -162,7 +162,7 @@ fn ready(outcome: &ProbeOutcome) -> (ConditionStatus, &'static str, String) {
             Unknown,
             "Unauthorized",
             format!(
-                "the API server rejected the token: {said}; run `mcdns join` again to renew it, or check RBAC \
+                "the API server rejected the token: {said}; run `mcdns join NAME` again to renew it, or check RBAC \
                  in the member"
             ),
         ),

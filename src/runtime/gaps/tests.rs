@@ -72,7 +72,7 @@ fn every_set_of_gaps_allows_what_the_manual_says() {
 fn readiness_reports_the_first_reason_that_remains() {
     let mut gaps = all();
     for (closed, expected) in [
-        ("Link", "this site has site.join and is not linked; run `mcdns link`"),
+        ("Link", "this site has site.join and is not linked; run `mcdns link CONTEXT...`"),
         ("ServerReport", "the report of another server site is missing"),
         ("Sites", "the Sites or the latest report of this linked site have never been read"),
         ("File", "a file of the federation directory has never been read"),

@@ -55,8 +55,10 @@ pub(super) fn take_findings(reports: &mut [ZoneReport], publishing: &Publishing,
                 SkipReason::NotOurs(_) => {
                     "to hand them over, stop the other writer and list its owner ID in ownership.formerOwners"
                 }
-                SkipReason::Unsettled(_) => "mcdns continues by itself; if a site is gone for good, run `mcdns unlink`",
-                _ => "compare the parent and the zone with `mcdns check --delegation`",
+                SkipReason::Unsettled(_) => {
+                    "mcdns continues by itself; if a site is gone for good, run `mcdns unlink SITE`"
+                }
+                _ => "compare the parent and the zone with `mcdns check --delegation ZONE`",
             };
             let message = format!("the delegation of {zone} at {publisher}: {why}");
             findings.push(about_domain(engine, zone, Diagnostic::new(Reason::DelegationBlocked, message).help(help)));

@@ -94,13 +94,13 @@ pub(super) fn finding(
     }
     if lease.gap == Some(Gap::Link) {
         let message = format!("{zone} at {publisher}: the lease names a newer link than any Site in this host");
-        let help =
-            "run `mcdns link` for all sites; if the Site was deleted on purpose, run `mcdns unlink SITE --force`";
+        let help = "run `mcdns link CONTEXT...` for all sites; if the Site was deleted on purpose, run `mcdns unlink SITE --force`";
         return Some(Diagnostic::new(Reason::LeaseLinkMissing, message).help(help));
     }
     if lease.gap.is_some() || !lease.behind.is_empty() {
         let sites = shorten(&lease.behind.iter().map(|site| &**site).collect::<Vec<_>>().join(", "));
-        let mut help = "this ends with the next report; if the site is gone for good, run `mcdns unlink`".to_owned();
+        let mut help =
+            "this ends with the next report; if the site is gone for good, run `mcdns unlink SITE`".to_owned();
         let problem = match lease.gap {
             Some(Gap::Report | Gap::Link) => "names only lose addresses; the report of a server is missing".to_owned(),
             Some(Gap::Configuration(_)) => {

@@ -69,7 +69,7 @@ async fn until_absent(runtime: &RuntimeHandle, destination: &Destination, manage
         destination.publisher.name()
     );
     let help = format!(
-        "run `mcdns link` for all sites, with --replace if this cluster was rebuilt; if no other site is left, delete \
+        "run `mcdns link CONTEXT...` for all sites, with --replace if this cluster was rebuilt; if no other site is left, delete \
          the record {record} there"
     );
     let status = SourceStatus::with_findings([Diagnostic::new(Reason::LeaseExcluded, message).help(help)]);

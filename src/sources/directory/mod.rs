@@ -30,7 +30,7 @@ mod follow;
 mod pending;
 pub(crate) mod strays;
 mod table;
-mod walk;
+pub(crate) mod walk;
 mod watches;
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ const MAX_LINKS: usize = 40;
 
 /// Identifies the state of a file: as long as the stamp is equal, the file was not written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Stamp {
+pub(crate) struct Stamp {
     device: u64,
     inode: u64,
     pub(super) size: u64,
@@ -63,15 +63,15 @@ pub(super) struct Folder {
 
 /// What a walk found at and below one path.
 #[derive(Debug, Default)]
-pub(super) struct Found {
+pub(crate) struct Found {
     /// Files with a known ending.
-    pub(super) files: BTreeMap<String, Stamp>,
+    pub(crate) files: BTreeMap<String, Stamp>,
     /// Folders, including the starting one.
     pub(super) folders: BTreeMap<String, Folder>,
     /// Links by path, with the steps that they lead over.
     pub(super) links: BTreeMap<String, Vec<Step>>,
     /// Paths that could not be accessed, with the reason.
-    pub(super) opaque: BTreeMap<String, String>,
+    pub(crate) opaque: BTreeMap<String, String>,
     /// Paths that are left out permanently, with the reason.
     pub(super) left_out: BTreeMap<String, String>,
     /// Files with other endings, and everything beside `host` and `members`.
@@ -88,7 +88,7 @@ pub(super) fn format_of(path: &str) -> Option<Format> {
 }
 
 /// Lists `path` (empty: the directory itself) and everything below.
-pub(super) fn walk(root: &Path, path: &str) -> Found {
+pub(crate) fn walk(root: &Path, path: &str) -> Found {
     let mut walk =
         Walk { root, found: Found::default(), above: Vec::new(), entries: 0, visits: HashMap::new(), excess: None };
     // Folders above the path are included even if the walk starts further down.

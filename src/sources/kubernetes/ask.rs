@@ -17,7 +17,7 @@ const METADATA_OF_EVENT: &str = "application/json;as=PartialObjectMetadata;g=met
 
 /// The form of the answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Form {
+pub(crate) enum Form {
     /// Objects, in a list or in events.
     Objects,
     /// Only the metadata of a list.
@@ -54,7 +54,7 @@ async fn send(
 
 /// Sends a request, and returns the complete answer, which may have at most `limit` octets and must end `within` this
 /// time.
-pub(super) async fn whole(
+pub(crate) async fn whole(
     client: &Client,
     path_and_query: &str,
     form: Form,

@@ -24,7 +24,7 @@ pub(super) enum Server {
 
 /// Why something could not be read from an API server. All of them are worth retrying.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Fault {
+pub(crate) enum Fault {
     /// 401: the credentials are not accepted.
     Unauthorized(String),
     /// 403: the credentials are accepted, but lack permissions.
@@ -74,7 +74,7 @@ impl Fault {
     }
 
     /// Like [`Fault::message_for`], for the host.
-    pub(super) fn message(&self) -> String {
+    pub(crate) fn message(&self) -> String {
         self.message_for(Server::Host)
     }
 
@@ -87,13 +87,13 @@ impl Fault {
                     Server::Karmada => "renew the credentials in sources.karmada.kubeconfig",
                     Server::Member(Some(Inventory::ArgoCd)) => "check the cluster's Secret in Argo CD",
                     Server::Member(Some(Inventory::Karmada)) => "check the Cluster and its Secret in Karmada",
-                    Server::Member(_) => "join the cluster again with `mcdns join` to renew it",
-                    Server::Site => "run `mcdns link` again to renew it",
+                    Server::Member(_) => "join the cluster again with `mcdns join NAME` to renew it",
+                    Server::Site => "run `mcdns link CONTEXT...` again to renew it",
                 };
                 format!("the token is not accepted ({said}); {advice}")
             }
             Self::Forbidden(said) if server == Server::Member(None) => format!(
-                "not allowed ({said}); run `mcdns join` again to grant get, list and watch on it, or upgrade the \
+                "not allowed ({said}); run `mcdns join NAME` again to grant get, list and watch on it, or upgrade the \
                  chart if this is its hostMember"
             ),
             Self::Forbidden(said) if server == Server::Member(Some(Inventory::Karmada)) && is_proxy_refusal(said) => {
@@ -101,7 +101,9 @@ impl Fault {
                     "not allowed ({said}); grant the rights for the cluster proxy in docs/reference/sources/karmada.md"
                 )
             }
-            Self::Forbidden(said) if server == Server::Site => format!("not allowed ({said}); run `mcdns link` again"),
+            Self::Forbidden(said) if server == Server::Site => {
+                format!("not allowed ({said}); run `mcdns link CONTEXT...` again")
+            }
             Self::Forbidden(said) => {
                 let user = match server {
                     Server::Karmada => "the user of sources.karmada.kubeconfig",
@@ -220,7 +222,7 @@ mod tests {
         for code in [401, 403] {
             let fault = Fault::of_status(code, r#"cannot list resource "services" in API group """#, 0);
             let joined = fault.message_for(Server::Member(None));
-            assert!(joined.contains("`mcdns join`") && !joined.contains("apiGroups"), "{joined}");
+            assert!(joined.contains("`mcdns join NAME`") && !joined.contains("apiGroups"), "{joined}");
             for server in [Server::Host, Server::Karmada, Server::Member(Some(Inventory::ArgoCd))] {
                 assert!(!fault.message_for(server).contains("join"), "{code} {server:?}");
             }

@@ -174,7 +174,7 @@ impl Keeper {
         }
         if reach.secret_ref.name.is_empty() {
             let is_joined = reach.inventory.is_none() && !reach.is_site;
-            let advice = if is_joined { "join it again with `mcdns join`" } else { reach.advice() };
+            let advice = if is_joined { "join it again with `mcdns join NAME`" } else { reach.advice() };
             return Err(Trouble::Wrong(format!("spec.secretRef.name is missing; {advice}")));
         }
         let name = &format!("{}/{}", self.namespace(reach), reach.secret_ref.name);

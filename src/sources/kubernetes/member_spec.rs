@@ -96,8 +96,8 @@ impl Reach {
     /// Says how to replace missing or refused credentials.
     pub(super) fn advice(&self) -> &'static str {
         match self.inventory {
-            None if self.is_site => "run `mcdns link` again",
-            None => "join the cluster again with `mcdns join`",
+            None if self.is_site => "run `mcdns link CONTEXT...` again",
+            None => "join the cluster again with `mcdns join NAME`",
             Some(Inventory::ArgoCd) => "check the cluster's Secret in Argo CD, and the rights of its credentials",
             Some(_) if self.route == Route::KarmadaProxy => {
                 "check Karmada's aggregated API server and the rights for its cluster proxy \

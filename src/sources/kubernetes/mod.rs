@@ -19,12 +19,12 @@
 
 mod aggregator;
 mod argocd;
-mod ask;
+pub(crate) mod ask;
 pub(crate) mod batch;
 mod cache;
 mod client;
 mod eks;
-mod fault;
+pub(crate) mod fault;
 mod health;
 pub(crate) mod host_status;
 mod keeper;
@@ -36,7 +36,7 @@ mod member_spec;
 mod proxy;
 mod reloading;
 mod report;
-mod resource;
+pub(crate) mod resource;
 mod sightings;
 pub(crate) mod site_report;
 pub(crate) mod sites;

@@ -145,7 +145,7 @@ fn label_query(selector: &LabelSelector) -> String {
 }
 
 /// Percent-encodes all but the unreserved characters (RFC 3986 section 2.3), for a path segment or a query value.
-pub(super) fn escape(text: &str) -> String {
+pub(crate) fn escape(text: &str) -> String {
     const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
     utf8_percent_encode(text, ESCAPED).to_string()
 }

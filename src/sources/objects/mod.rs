@@ -197,6 +197,33 @@ pub(crate) fn read_file(
     ))
 }
 
+/// Returns the unparsed objects of a file that contains `word`; `None` if its syntax is wrong.
+pub(crate) fn raw_objects(octets: &[u8], word: &str) -> Option<Vec<serde_json::Value>> {
+    let text = String::from_utf8_lossy(&transcode(octets).ok()?).into_owned();
+    if !text.contains(word) {
+        return Some(Vec::new());
+    }
+    let text = if json::documents(&text).is_ok() { text } else { yaml::convert(&text).ok()?.json };
+    let documents = serde_json::Deserializer::from_str(&text).into_iter();
+    let (mut pending, mut objects): (Vec<serde_json::Value>, _) =
+        (documents.collect::<Result<_, _>>().ok()?, Vec::new());
+    while let Some(object) = pending.pop() {
+        let Some(items) = object.as_array().or(object["items"].as_array()) else {
+            objects.push(object);
+            continue;
+        };
+        for mut item in items.iter().filter(|item| item.is_object()).cloned() {
+            // The items of a typed list have no kind of their own.
+            if item["kind"].is_null() {
+                item["kind"] = object["kind"].as_str().and_then(|kind| kind.strip_suffix("List")).into();
+                item["apiVersion"] = object["apiVersion"].clone();
+            }
+            pending.push(item);
+        }
+    }
+    Some(objects)
+}
+
 /// True if an object with these labels is selected.
 fn selects<'a>(selector: &LabelSelector, label: impl Fn(&str) -> Option<&'a str>) -> bool {
     selector.requirements.iter().all(|requirement| {

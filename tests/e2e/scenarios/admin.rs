@@ -252,7 +252,12 @@ fn without_a_reachable_replica_commands_compute_from_the_host_or_fail_with_help(
             assert!(stdout.contains(GLOBAL) && !stdout.contains(REPLICA_REASON), "{arguments}: {stdout}");
             assert_contains(&stderr, &["replica", cause]);
         }
-        for arguments in ["status", "release", "plan", &format!("explain {GLOBAL} --history")] {
+        if cause == "Pod" {
+            assert_contains(&run(1, &kubeconfig, "status").0, &["ok      CRDs", "has no Pod"]);
+        } else {
+            assert_contains(&run(2, &kubeconfig, "status").1, &["help:", cause]);
+        }
+        for arguments in ["release", "plan", &format!("explain {GLOBAL} --history")] {
             assert_contains(&run(2, &kubeconfig, arguments).1, &["help:", cause]);
         }
     };
@@ -342,7 +347,7 @@ pub(crate) fn expect(status: u16, mcdns: &Mcdns, method: &str, path: &str, token
 
 /// Runs a command against the host and checks its exit code. Returns standard output and standard error.
 #[track_caller]
-fn run(code: i32, kubeconfig: &Path, arguments: &str) -> (String, String) {
+pub(crate) fn run(code: i32, kubeconfig: &Path, arguments: &str) -> (String, String) {
     let kubeconfig = kubeconfig.to_string_lossy();
     let words: Vec<&str> = arguments.split(' ').chain(["--kubeconfig", &kubeconfig]).collect();
     let (actual, stdout, stderr) = command_with_code(&words);

@@ -42,6 +42,7 @@ mod site_proofs;
 mod site_repairs;
 mod site_transport;
 mod sources;
+mod teams;
 mod tokens;
 mod traces;
 mod traffic;

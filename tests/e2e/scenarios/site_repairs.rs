@@ -93,7 +93,7 @@ fn invalidate_tokens(sites: &mut Sites) {
     for (name, _) in PAIRS {
         let mcdns = &mut sites[name].mcdns;
         let findings = mcdns.until_page("/api/v1/findings", |_, body| body.contains("rejects the token"));
-        assert!(findings.contains("run `mcdns link`") && !findings.contains("mcdns unlink"), "{findings}");
+        assert!(findings.contains("run `mcdns link CONTEXT...`") && !findings.contains("mcdns unlink"), "{findings}");
         mcdns.until_ready();
         mcdns.until_code(MISSING, "SERVFAIL");
     }

@@ -203,12 +203,13 @@ data:
         {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":214},"id":88,"targets":[{"expr":"max by (cluster, kind) (mcdns_source_objects{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"Known objects","type":"timeseries"},
         {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":222},"id":89,"targets":[{"expr":"sum by (cluster, kind) (rate(mcdns_source_resumes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"Watches resumed without a new list","type":"timeseries"},
         {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":222},"id":90,"targets":[{"expr":"max by (cluster, kind) (mcdns_source_synced{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"1 once all objects of a kind have been listed","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":222},"id":91,"targets":[{"expr":"sum by (path, outcome) (rate(mcdns_webhook_calls_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{path}} {{outcome}}","refId":"A"}],"title":"Calls from external-dns, by outcome","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":230},"id":92,"targets":[{"expr":"max by (pod) (mcdns_webhook_refused_endpoints{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Endpoints refused in the last request from external-dns","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":230},"id":93,"targets":[{"expr":"histogram_quantile(0.99, sum by (le) (rate(mcdns_write_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","legendFormat":"99 %","refId":"A"}],"title":"histogram: Time to compare and write an object","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":230},"id":94,"targets":[{"expr":"max by (pod) (mcdns_writer_in_flight{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Objects that are being written","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":238},"id":95,"targets":[{"expr":"max by (pod) (mcdns_writer_oldest_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Age of the oldest waiting object","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":238},"id":96,"targets":[{"expr":"max by (pod) (mcdns_writer_stopped{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Objects left alone because another client keeps changing them","type":"timeseries"}
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":222},"id":91,"targets":[{"expr":"max by (check) (mcdns_verdict{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{check}}","refId":"A"}],"title":"The verdict of each check: 0 ok, 1 warning, 2 error","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":230},"id":92,"targets":[{"expr":"sum by (path, outcome) (rate(mcdns_webhook_calls_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{path}} {{outcome}}","refId":"A"}],"title":"Calls from external-dns, by outcome","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":230},"id":93,"targets":[{"expr":"max by (pod) (mcdns_webhook_refused_endpoints{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Endpoints refused in the last request from external-dns","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":230},"id":94,"targets":[{"expr":"histogram_quantile(0.99, sum by (le) (rate(mcdns_write_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","legendFormat":"99 %","refId":"A"}],"title":"histogram: Time to compare and write an object","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":238},"id":95,"targets":[{"expr":"max by (pod) (mcdns_writer_in_flight{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Objects that are being written","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":238},"id":96,"targets":[{"expr":"max by (pod) (mcdns_writer_oldest_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Age of the oldest waiting object","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":238},"id":97,"targets":[{"expr":"max by (pod) (mcdns_writer_stopped{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Objects left alone because another client keeps changing them","type":"timeseries"}
       ]
     }
 kind: ConfigMap
@@ -726,6 +727,22 @@ spec:
       for: 5m
       labels:
         severity: critical
+    - alert: McdnsVerdictError
+      annotations:
+        description: "`mcdns status` names the cause and the next command."
+        summary: A check of the installation has an error
+      expr: max by (job, check) (mcdns_verdict) > 1
+      for: 10m
+      labels:
+        severity: critical
+    - alert: McdnsLinkImpaired
+      annotations:
+        description: Run `mcdns status` at this site.
+        summary: A link works in one direction or not at all, or the sites differ
+      expr: max by (job) (mcdns_verdict{check="links"}) == 1
+      for: 15m
+      labels:
+        severity: warning
     - alert: McdnsNoZones
       annotations:
         description: >-
@@ -878,7 +895,8 @@ spec:
       annotations:
         description: >-
           Restore access to the member; see the Events of its KubeFedCluster. Once the
-          token has expired, run `mcdns join` again; `--non-expiring-token` prevents this.
+          token has expired, run `mcdns join NAME` again; `--non-expiring-token` prevents
+          this.
         summary: The token for a member was not renewed and will expire
       expr: >-
         max by (job, cluster) (mcdns_member_token_expiry_timestamp_seconds) - time() <
@@ -977,7 +995,7 @@ spec:
         severity: warning
     - alert: McdnsSiteDown
       annotations:
-        description: "`mcdns sites` says which. Its last report stays in force. If it runs, its tokens may have expired: run `mcdns link`. Otherwise restore it, or unlink it if it is gone for good."
+        description: "`mcdns sites` says which. Its last report stays in force. If it runs, its tokens may have expired: run `mcdns link CONTEXT...`. Otherwise restore it, or unlink it if it is gone for good."
         summary: A linked site is silent, has no leader or has never reported
       expr: max by (job, site, role) (mcdns_site_up) == 0
       for: 2m

@@ -142,6 +142,10 @@ impl Federation {
                 ),
                 slice(words[0], 1),
             ]);
+            // An Ingress would keep its addresses for the grace period.
+            if kind == Kind::Ingress && words.len() == 2 {
+                observations.push(Observation { key: ObjectKey::member(&name, kind, "shop", "web"), object: None });
+            }
         }
         self.observe(&observations);
     }

@@ -187,7 +187,8 @@ impl<S: Storage> Keeper<S> {
             Err(StoreError::Awaited(why)) => return Err(ActionError::Refused(why)),
             Err(error) => return Err(failed(error)),
             Ok(_) => {
-                let text = "the keys are not lost\n  help: `mcdns dnssec rollover` replaces a key without an outage";
+                let text =
+                    "the keys are not lost\n  help: `mcdns dnssec rollover ZONE` replaces a key without an outage";
                 return Err(ActionError::Refused(text.to_owned()));
             }
         }

@@ -39,8 +39,12 @@ const FILES: &[(&str, &str)] = embed![
 /// The name of the service with backends.
 const HELLO: &str = "hello.example.com";
 /// Probes stay on loopback, even if the user gives a record with documentation addresses a health check.
-const VARIABLES: [(&str, &str); 2] =
-    [("MCDNS_ALLOW_LOOPBACK_TARGETS", "true"), ("MCDNS_PROBES_ALLOWED_NETWORKS", "127.0.0.0/8,::1/128")];
+const VARIABLES: [(&str, &str); 4] = [
+    ("MCDNS_SOURCES_DISCOVERY_FROM", "labels"),
+    ("MCDNS_SOURCES_DISCOVERY_DOMAIN", "galactic"),
+    ("MCDNS_ALLOW_LOOPBACK_TARGETS", "true"),
+    ("MCDNS_PROBES_ALLOWED_NETWORKS", "127.0.0.0/8,::1/128"),
+];
 
 /// Serves the demo until a signal arrives, then removes its directory.
 pub(super) fn run(flags: Flags, output: Output) -> Result<Outcome> {
@@ -49,6 +53,10 @@ pub(super) fn run(flags: Flags, output: Output) -> Result<Outcome> {
     write_files(directory.path()).context(help)?;
     let backends = backends::start(&directory.path().join("backends")).context("cannot start the demo's backends")?;
     write_hello(directory.path(), &backends).context(help)?;
+    for (cluster, address) in backends::CLUSTERS.iter().zip(["192.0.2.80", "198.51.100.80"]) {
+        let text = include_str!("labelled.yaml").replace("$ADDRESS", address);
+        fs::write(directory.path().join(format!("members/{cluster}/api.yaml")), text).context(help)?;
+    }
     let flags = Flags { directory: Some(directory.path().to_owned()), ..flags };
     let settings = Settings::resolve(None, VARIABLES.map(|(name, value)| (name.into(), value.into())), &flags)?;
     super::run::run(&settings, output, |dns, admin| next_steps(directory.path(), &backends, dns, admin))
@@ -99,6 +107,8 @@ fn next_steps(
         format!("  perl -pi -e 's/ready: true/ready: false/' {endpoints}"),
         "see why an answer changed:".to_owned(),
         format!("  {program} explain web.shop.galactic.svc.ap-northeast-1.example.com {source}"),
+        "see the names that the label mcdns.io/publish gives to a Service:".to_owned(),
+        format!("  {program} explain service/api -n shop {source}"),
     ];
     if let Some(admin) = admin {
         lines.push(format!("watch it in the console at http://{admin}/, or in a terminal:"));

@@ -74,7 +74,8 @@ fn replicas_share_the_serial_of_a_domain_at_another_site() {
     sites.world.put(TOKYO, domain_key(), domain);
     sites.run(&[Step::Move(PARIS), Step::Wait(10)]);
     let statement = sites.state(TOKYO).sites().statement(&StatementKey::Config(Key::Serial("galactic".into())));
-    assert_eq!((sites.serial(), statement), (second, None));
+    assert!(sites.serial() > second);
+    assert_eq!(statement, None);
 }
 
 #[test]

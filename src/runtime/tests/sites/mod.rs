@@ -6,6 +6,8 @@
 //! 3. Some site publishes whenever one can.
 //! 4. Once the faults stop, all servers and the provider are right, one policy is in force, and no report is written.
 //! 5. With views, no answer, transfer or publisher has an address of another view.
+//! 6. A server whose answers or provider stay wrong does not have the verdict ok. Every server has it once the faults
+//!    stop, if all sites are linked and their copies agree.
 
 mod configuration;
 mod operator;
@@ -23,6 +25,7 @@ use std::{
 use mcdns_dns::RecordType;
 use mcdns_memory::Store;
 use mcdns_model::Resource;
+use mcdns_model::check::checklist::{Check, Verdict};
 use mcdns_plan::Content;
 use mcdns_serve::Responder;
 use process::{Process, manager};
@@ -303,8 +306,33 @@ impl Federation {
         }
     }
 
+    fn failing_checks(&self, site: usize) -> Vec<Check> {
+        let checks = self.processes[site].as_ref().unwrap().state.checklist(self.world.now(site));
+        checks.into_iter().filter(|check| check.verdict != Verdict::Ok).collect()
+    }
+
+    fn check_verdicts(&mut self) {
+        for (server, name) in SITES.into_iter().enumerate().take(AGENT) {
+            if !self.runs(server)
+                || !self.established.contains(&server)
+                || !self.can_know_links(server)
+                || !self.failing_checks(server).is_empty()
+            {
+                continue;
+            }
+            for site in self.established.clone() {
+                let right = BTreeSet::from([self.world.address(site)]);
+                assert_eq!(self.query(server, SITES[site]).as_ref(), Some(&right), "{name} is ok");
+                if self.holder() == Some(server) && !self.blocked.contains(&server) {
+                    assert_eq!(self.published(SITES[site]), right, "{name} is ok and publishes");
+                }
+            }
+        }
+    }
+
     fn check_progress(&mut self) {
         self.wait(SETTLE);
+        self.check_verdicts();
         let runs = |site: &usize| !self.blocked.contains(site) && self.runs(*site);
         let is_able =
             |site: &usize| runs(site) && self.established.contains(site) && self.world.has_current_links(*site);
@@ -357,6 +385,14 @@ impl Federation {
         let before = self.world.hosts.clone().map(|host| host.reports);
         self.wait(2 * ROUND);
         assert!(self.world.hosts.iter().map(|host| &host.reports).eq(&before), "idle sites write reports");
+        for server in servers {
+            // Only an operator repairs superseded copies, and a policy that names the Service of an unlinked site.
+            let is_misconfigured =
+                !self.state(server).sites().config.findings().is_empty() || self.established.len() < SITES.len();
+            if !is_misconfigured {
+                assert_eq!(self.failing_checks(server), [], "{} is healthy", SITES[server]);
+            }
+        }
     }
 }
 

@@ -153,7 +153,7 @@ impl Process {
         let commit = self.state.process(input, now);
         assert!(!commit.failed);
         assert!(self.state.next_deadline(now).is_none_or(|at| at > now), "the loop would spin");
-        if let Some(input) = views::written_serials(&self.state, &commit) {
+        if let Some(input) = views::serials_input(&commit) {
             self.process(input, world);
         }
         let Some(planner) = &mut self.planner else { return };

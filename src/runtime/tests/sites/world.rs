@@ -152,11 +152,12 @@ pub(super) fn policy(version: u64) -> Resource {
 pub(super) fn policy_for(records: Vec<RecordId>, version: u64) -> Resource {
     let spec = TrafficPolicy {
         health_check: Some(Arc::new(HealthCheck::new(Protocol::Tcp, 80))),
+
         max_stale: Some(Duration::from_secs(86_400 + version)),
         ..TrafficPolicy::default()
     };
     let retry_interval = Some(Duration::from_millis(300));
-    Resource::TrafficPolicy(Policy { retry_interval, ..Policy::new(records, spec) }.into())
+    Resource::TrafficPolicy(Policy { retry_interval, ttl: Some(30), ..Policy::new(records, spec) }.into())
 }
 
 impl World {
@@ -167,7 +168,14 @@ impl World {
             this.values[site] = Values { join: site != 0, domain: Some("galactic"), ..Values::default() };
         }
         for site in 0..AGENT {
-            let domain = Resource::Domain(DomainFact { domain: apex().to_string(), ..DomainFact::default() }.into());
+            let domain = Resource::Domain(
+                DomainFact {
+                    domain: apex().to_string(),
+                    name_server: Some("ns.example.net".into()),
+                    ..DomainFact::default()
+                }
+                .into(),
+            );
             this.put(site, domain_key(), domain);
             this.put(site, policy_key(), policy(0));
         }
@@ -176,7 +184,13 @@ impl World {
 
     pub(super) fn add_cluster(&mut self, site: usize) {
         let ready = Some(Condition { status: ConditionStatus::True, since: Some(Timestamp(0)), reason: None });
-        let fact = ClusterFact { ready, identity: Some(SITES[site].into()), ..ClusterFact::default() };
+        let fact = ClusterFact {
+            ready,
+            region: Some("earth".into()),
+            availability_zones: vec!["earth-a".into()],
+            identity: Some(SITES[site].into()),
+            ..ClusterFact::default()
+        };
         self.put(site, cluster_key(site), Resource::Cluster(fact.into()));
     }
 

@@ -55,9 +55,14 @@ pub(crate) fn publisher_engine<'a>(state: &'a State, view: &str) -> ServedView<'
 
 /// With views, the event by which a leader reads back the serials of its commit. It refuses transfers until then.
 pub(crate) fn written_serials(state: &State, commit: &Commit) -> Option<Input> {
+    serials_input(commit).filter(|_| !state.engine().views().is_empty())
+}
+
+/// Like [`written_serials`], also without views.
+pub(crate) fn serials_input(commit: &Commit) -> Option<Input> {
     let serials = commit.serials.iter().map(|(domain, published)| (domain.clone(), Some(*published)));
     let event = SourceEvent::new(SourceId("serials"), vec![Change::Serials(serials.collect())], None);
-    (!commit.serials.is_empty() && !state.engine().views().is_empty()).then_some(Input::Source(event))
+    (!commit.serials.is_empty()).then_some(Input::Source(event))
 }
 
 /// Asserts that the answers, the transfer and the publisher of each view have only addresses of that view.

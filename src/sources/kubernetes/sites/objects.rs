@@ -117,7 +117,7 @@ impl Directory {
             next.findings.extend(problem.map(|why| {
                 let finding =
                     Diagnostic::new(Reason::SiteInvalid, why).about(format!("Site {}/{name}", self.namespace));
-                finding.help("correct the Site, or run `mcdns link` again")
+                finding.help("correct the Site, or run `mcdns link CONTEXT...` again")
             }));
         }
         next.own = next.own_name(memory);

@@ -54,7 +54,15 @@ fn rules_key() -> ObjectKey {
 
 fn domain(zone: &str, namespaces: &[&str]) -> Resource {
     let allowed_namespaces = Some(namespaces.iter().map(|name| (*name).into()).collect());
-    Resource::Domain(DomainFact { domain: zone.into(), allowed_namespaces, ..DomainFact::default() }.into())
+    Resource::Domain(
+        DomainFact {
+            domain: zone.into(),
+            name_server: Some("ns.example.net".into()),
+            allowed_namespaces,
+            ..DomainFact::default()
+        }
+        .into(),
+    )
 }
 
 fn record(domain: &str) -> Resource {

@@ -251,6 +251,9 @@ impl Run {
         if self.is_held() || self.copies_differ() || self.case.mistake.affects_links() {
             let (object, findings) = (self.case.mistake.object(self.case.site), self.findings());
             assert!(findings.iter().any(|text| text.contains(&object)), "findings: no {object} in {findings:?}");
+            // The failing backends alone keep the check of names from passing.
+            let mut failing = (0..AGENT).flat_map(|server| self.sites.failing_checks(server));
+            assert!(failing.any(|check| check.name != "names"), "findings: the verdict hides the mistake");
         }
     }
 

@@ -205,7 +205,7 @@ fn a_missing_name_has_a_reason() {
     let mut files = federation();
     put_ingress(&mut files, "ohio", "other", &["example.org"], "");
     let findings = files.findings();
-    assert_has(&findings, &["info[outside-zones]: Ingress shop/other (example.org)"]);
+    assert_has(&findings, &["warning[outside-zones]: Ingress shop/other (example.org)"]);
     assert_eq!(findings.lines().count(), 2, "{findings}");
     assert_has(&explain(&files, "example.org"), &["not in the zone of a Domain"]);
     assert_has(&explain(&files, "b.example.com"), &["an Ingress with the label mcdns.io/publish=true"]);

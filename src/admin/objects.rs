@@ -1,0 +1,246 @@
+//! Explains a Service, an Ingress or a route: where it exists, whether it is selected, and what its names are.
+
+mod selection;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use axum::http::StatusCode;
+use futures::{StreamExt as _, stream};
+use mcdns_dns::OwnerName;
+use mcdns_engine::{Engine, Explanation};
+use mcdns_model::{
+    NamespacedName, WorkloadKind, WorkloadRef,
+    check::{Diagnostic, shorten},
+    health::Health,
+};
+use mcdns_runtime::SourceId;
+use serde::{Deserialize, Serialize};
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, timeout_at},
+};
+use utoipa::ToSchema;
+
+pub use self::selection::Selection;
+use crate::{
+    Admin, ApiError,
+    error::Result,
+    publishers::{self, Publication},
+    views,
+};
+
+/// The most names in each view, and the most findings.
+const MAX_LISTED: usize = 100;
+/// Limits the concurrent reads in members, because anyone who reaches the admin port can cause them.
+static READS: Semaphore = Semaphore::const_new(16);
+/// The time for reading an object in all members.
+const READ_TIME: Duration = Duration::from_secs(5);
+
+/// What mcdns makes of one Service, Ingress or route.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ExplainedObject {
+    /// `Kind namespace/name`.
+    pub object: String,
+    /// Every cluster, by name.
+    pub clusters: Vec<ObjectInCluster>,
+    /// Up to 100 names in each view, without levels.
+    pub names: Vec<ObjectName>,
+    /// Up to 100 findings about it.
+    pub findings: Vec<String>,
+    #[serde(skip)]
+    has_record_object: bool,
+}
+
+/// The object in one cluster.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ObjectInCluster {
+    /// The cluster.
+    pub cluster: String,
+    /// Whether it exists there; null if that is unknown.
+    pub exists: Option<bool>,
+    /// Whether a source has selected it.
+    pub selected: bool,
+    /// Why it is not selected, or else why its addresses are used or not.
+    pub reason: String,
+}
+
+/// One name of the object.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ObjectName {
+    /// The name.
+    #[schema(value_type = String)]
+    pub name: OwnerName,
+    /// Its zone; null if it is not served.
+    #[schema(value_type = Option<String>)]
+    pub zone: Option<OwnerName>,
+    /// Null without views.
+    pub view: Option<String>,
+    /// What the name has.
+    pub answer: String,
+    /// Its state at each publisher. Only a running server knows that.
+    pub publishers: Vec<Publication>,
+}
+
+/// Parses a kind as `kubectl` accepts it.
+pub fn parse_kind(text: &str) -> Option<WorkloadKind> {
+    let text = text.to_ascii_lowercase();
+    let text = match text.as_str() {
+        "svc" => "service",
+        "ing" | "ingresses" => "ingress",
+        "vs" => "virtualservice",
+        other => other,
+    };
+    let is_named =
+        |kind: &WorkloadKind| matches!(text.strip_prefix(&kind.as_str().to_ascii_lowercase()), Some("" | "s"));
+    WorkloadKind::KNOWN.iter().copied().find(is_named)
+}
+
+/// Validates the kind, namespace and name of an object.
+pub fn parse_workload(kind: &str, namespace: &str, name: &str) -> Result<WorkloadRef> {
+    let invalid = |text: &str, what| {
+        ApiError::new(StatusCode::BAD_REQUEST, format!("`{}` is not a valid {what}", shorten(text))).about(what)
+    };
+    let kinds = || WorkloadKind::KNOWN.iter().map(|kind| kind.as_str()).collect::<Vec<_>>().join(", ");
+    let kind = parse_kind(kind).ok_or_else(|| invalid(kind, "kind").help(&format!("write one of {}", kinds())))?;
+    for (text, what) in [(namespace, "namespace"), (name, "name")] {
+        let is_plain = |one: char| one.is_ascii_lowercase() || one.is_ascii_digit();
+        if text.len() > 253
+            || !text.starts_with(is_plain)
+            || !text.chars().all(|one| is_plain(one) || "-.".contains(one))
+        {
+            return Err(invalid(text, what).help("write KIND/NAME and the namespace as for kubectl"));
+        }
+    }
+    Ok(WorkloadRef { kind, name: NamespacedName::new(namespace, name) })
+}
+
+/// The Service that a name of the form `SERVICE.NAMESPACE.DOMAIN.svc.…` refers to.
+pub fn suggested_service(name: &OwnerName) -> Option<WorkloadRef> {
+    let label = |index| std::str::from_utf8(name.labels().nth(index)?).ok();
+    parse_workload("service", label(1)?, label(0)?).ok().filter(|_| label(3) == Some("svc"))
+}
+
+impl ExplainedObject {
+    /// Collects what the engine knows. [`ExplainedObject::look_up`] must follow.
+    pub fn new<'d>(engine: &Engine, workload: &WorkloadRef, findings: impl Iterator<Item = &'d Diagnostic>) -> Self {
+        let inspector = engine.inspect();
+        let records = inspector.records_of_workload(workload);
+        let selected: BTreeSet<_> = records.iter().flat_map(|key| inspector.selected_clusters(key)).collect();
+        let mut reasons = BTreeMap::new();
+        for key in records.iter().take(MAX_LISTED) {
+            let record = inspector.claimed_names(key).first().and_then(|name| inspector.explain_brief(name).record);
+            let clusters = inspector.selected_clusters(key);
+            for one in record
+                .into_iter()
+                .flat_map(|record| record.clusters)
+                .filter(|one| clusters.iter().any(|name| **name == one.cluster))
+            {
+                reasons.entry(one.cluster).or_insert(one.reason);
+            }
+        }
+        let clusters = engine.facts().cluster_states().map(|(name, state)| {
+            let selected = selected.contains(name);
+            let reason = match &state.site {
+                _ if selected => reasons.get(&**name).map_or("see its names and findings", String::as_str).to_owned(),
+                Some(site) => format!("site {site} reads this cluster; repeat the command there"),
+                None if state.health != Health::Ready => "the cluster is not ready".to_owned(),
+                None => String::new(),
+            };
+            ObjectInCluster { cluster: name.to_string(), exists: selected.then_some(true), selected, reason }
+        });
+        let mut names = Vec::new();
+        for view in engine.served() {
+            let claimed: BTreeSet<_> = records
+                .iter()
+                .filter(|key| !inspector.is_only_in_other_views(key, &view))
+                .flat_map(|key| view.claimed_names(key))
+                .collect();
+            names.extend(claimed.into_iter().take(MAX_LISTED).map(|name| {
+                let Explanation { zone, verdict, record, .. } = view.explain_brief(&name);
+                let is_own = zone.is_some() && view.owner_of(&name).is_some_and(|owner| records.contains(&owner));
+                let answer = record.filter(|_| is_own).map_or(verdict, |record| record.holds);
+                ObjectName { name, zone, view: views::name_of(&view), answer, publishers: Vec::new() }
+            }));
+        }
+        let findings = findings.filter(|finding| {
+            finding
+                .subject
+                .as_ref()
+                .and_then(|one| inspector.workload_of(one))
+                .is_some_and(|(other, _)| other == *workload)
+        });
+        let show = |one: &Diagnostic| format!("{}: {}", one.object.as_deref().unwrap_or_default(), one.summary());
+        Self {
+            object: workload.to_string(),
+            clusters: clusters.collect(),
+            names,
+            findings: findings.take(MAX_LISTED).map(show).collect(),
+            has_record_object: records.iter().any(|key| key.object_key().is_some()),
+        }
+    }
+
+    /// Reads the object in the clusters where it is not selected, and says why.
+    pub async fn look_up(mut self, workload: &WorkloadRef, selection: &Selection) -> Self {
+        let (deadline, has_record) = (Instant::now() + READ_TIME, self.has_record_object);
+        let open: Vec<_> = self.clusters.iter_mut().filter(|one| one.reason.is_empty()).collect();
+        stream::iter(open)
+            .for_each_concurrent(None, |one| async move {
+                let read = async {
+                    let _permit = READS.acquire().await;
+                    selection.members.get(&one.cluster.as_str().into(), workload).await
+                };
+                let found = timeout_at(deadline, read).await;
+                let found = found.unwrap_or_else(|_| Err("the cluster did not answer in time".to_owned()));
+                one.exists = found.as_ref().ok().map(Option::is_some);
+                one.reason = match found {
+                    Ok(Some(object)) => selection.why_not(workload, &object["metadata"], has_record),
+                    Ok(None) => "there is no such object".to_owned(),
+                    Err(why) => selection.disabled_route_source(workload.kind).unwrap_or(why),
+                };
+            })
+            .await;
+        self
+    }
+
+    /// Adds a hint for each cluster where the object exists but is not selected. If that is all there is to say, these
+    /// replace the guesses about other Services.
+    pub fn add_hints(&self, explanation: &mut Explanation) {
+        let ignored = self.clusters.iter().filter(|one| one.exists == Some(true) && !one.selected);
+        let hints: Vec<_> =
+            ignored.map(|one| format!("{} in {} is not selected: {}", self.object, one.cluster, one.reason)).collect();
+        let is_conclusive =
+            !self.has_record_object && self.clusters.iter().all(|one| one.exists.is_some() && !one.selected);
+        if is_conclusive && !hints.is_empty() && explanation.record.is_none() && explanation.zone.is_some() {
+            explanation.hints.clear();
+        }
+        explanation.hints.splice(0..0, hints);
+    }
+}
+
+pub(crate) async fn explain(admin: &Admin, workload: WorkloadRef) -> Result<ExplainedObject> {
+    admin.require_federation("federation to explain")?;
+
+    let wanted = workload.clone();
+    let known = admin.view(move |state| {
+        ExplainedObject::new(
+            state.engine(),
+            &wanted,
+            state.source_diagnostics().chain(state.diagnostics_of(SourceId::ENGINE)),
+        )
+    });
+    let mut explained = known.await?.look_up(&workload, &admin.selection).await;
+    let snapshot = admin.runtime.store().load();
+    for ObjectName { name, zone, view, publishers, .. } in &mut explained.names {
+        let served = views::served(&snapshot, view.as_deref());
+        let zone = zone.iter().filter(|apex| served.zone(apex).and_then(|zone| zone.entry(name)).is_some());
+        publishers.extend(zone.flat_map(|apex| publishers::of_name(admin, apex, name)));
+        publishers.retain(|one| admin.publisher_views.of(&one.publisher) == view.as_deref());
+    }
+    Ok(explained)
+}

@@ -1,0 +1,111 @@
+//! Says why no source selects an object.
+
+use std::collections::BTreeMap;
+
+use mcdns_config::Settings;
+use mcdns_model::{
+    LabelSelector, WorkloadKind, WorkloadRef,
+    check::{nearest, shorten},
+    discovery::{DiscoveryOptions, PUBLISH_LABEL, SourceKind},
+};
+use mcdns_sources::internal::MemberObjects;
+use serde_json::Value;
+
+const NO_NAME: &str = "it gives no name; see its findings and its annotations";
+
+/// The settings that select objects, and where those can be read.
+#[derive(Clone, Default)]
+pub struct Selection {
+    /// Reads the objects.
+    pub members: MemberObjects,
+    discovery: DiscoveryOptions,
+    member_selector: LabelSelector,
+}
+
+impl Selection {
+    /// Reads objects only in the federation directory, if there is one.
+    pub fn new(settings: &Settings) -> Self {
+        Self {
+            members: MemberObjects { directory: settings.directory.value.clone(), kubernetes: None },
+            discovery: settings.discovery_options(),
+            member_selector: settings.member_selector.value.clone(),
+        }
+    }
+
+    pub(super) fn disabled_route_source(&self, kind: WorkloadKind) -> Option<String> {
+        // Settings without any source are not those of the installation if no member can be read either.
+        let is_known = self.members.directory.is_some() || self.members.kubernetes.is_some();
+        self.disabled(route_source(kind).filter(|_| is_known)?)
+    }
+
+    /// Explains an object that exists. `has_record` is true if a record object has its name.
+    pub(super) fn why_not(&self, workload: &WorkloadRef, metadata: &Value, has_record: bool) -> String {
+        let (labels, annotations) = (texts(&metadata["labels"]), texts(&metadata["annotations"]));
+        let by_selector = |source| {
+            let is_selected = self.discovery.selector.matches(&labels);
+            self.disabled(source).unwrap_or_else(|| {
+                if is_selected { NO_NAME } else { "its labels do not match sources.discovery.selector" }.to_owned()
+            })
+        };
+        if let Some(key) = labels.keys().find(|key| !metadata["labels"][key].is_string()) {
+            return format!("the value of the label `{}` needs quotes", shorten(key));
+        }
+        if !metadata["deletionTimestamp"].is_null() {
+            return "it is being deleted".to_owned();
+        }
+        if let Some(source) = route_source(workload.kind) {
+            return by_selector(source);
+        }
+        let is_similar = |key: &&String| {
+            let key = key.to_ascii_lowercase();
+            nearest(&key, [PUBLISH_LABEL]).is_some()
+                || key == "publish"
+                || key.contains("mcdns") && key.contains("publish")
+        };
+        let cause = match labels.get(PUBLISH_LABEL) {
+            Some(value) if value == "true" => {
+                return self.disabled(SourceKind::Labels).unwrap_or_else(|| NO_NAME.to_owned());
+            }
+            Some(value) => format!("the label {PUBLISH_LABEL} is `{}`, not `true`", shorten(value)),
+            None if let Some(key) = labels.keys().find(is_similar) => {
+                format!("the label `{}` is misspelt", shorten(key))
+            }
+            None if let Some(key) = annotations.keys().find(is_similar) => {
+                format!("`{}` is an annotation, but must be a label", shorten(key))
+            }
+            None if has_record && !self.member_selector.matches(&labels) => {
+                return "its labels do not match memberSelector (by default kubefed.io/managed=true)".to_owned();
+            }
+            None if has_record => return NO_NAME.to_owned(),
+            None if annotations.keys().any(|key| key.contains("dns") && key.ends_with("hostname")) => {
+                return by_selector(SourceKind::Annotations);
+            }
+            None => format!("it has no label {PUBLISH_LABEL}"),
+        };
+        let (kind, name) = (workload.kind.as_str().to_ascii_lowercase(), &workload.name);
+        let command =
+            format!("kubectl -n {} label --overwrite {kind} {} {PUBLISH_LABEL}=true", name.namespace, name.name);
+        let source = self.disabled(SourceKind::Labels).map(|why| format!("; also, {why}")).unwrap_or_default();
+        format!("{cause}; run `{command}` in that cluster{source}")
+    }
+
+    fn disabled(&self, source: SourceKind) -> Option<String> {
+        (!self.discovery.has(source)).then(|| format!("sources.discovery.from does not list {}", source.as_str()))
+    }
+}
+
+fn route_source(kind: WorkloadKind) -> Option<SourceKind> {
+    match kind {
+        WorkloadKind::Service | WorkloadKind::Ingress => None,
+        WorkloadKind::VirtualService => Some(SourceKind::Istio),
+        WorkloadKind::OpenShiftRoute => Some(SourceKind::OpenShiftRoutes),
+        WorkloadKind::IngressRoute => Some(SourceKind::Traefik),
+        _ => Some(SourceKind::GatewayRoutes),
+    }
+}
+
+/// A file may have values that are not strings.
+fn texts(map: &Value) -> BTreeMap<String, String> {
+    let entries = map.as_object().into_iter().flatten();
+    entries.map(|(key, value)| (key.clone(), value.as_str().map_or_else(|| value.to_string(), str::to_owned))).collect()
+}

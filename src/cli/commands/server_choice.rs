@@ -1,0 +1,134 @@
+//! Finds the server for a command that changes nothing.
+//!
+//! Flags decide. Without them, the command tries its default, and then the other of local server and current context.
+
+use anyhow::Result;
+use clap::Parser as _;
+use mcdns_config::Settings;
+
+use super::{admin_port::AdminPort, kube_clients, live};
+use crate::{
+    args::{Host, command_line::CommandLine},
+    output::Output,
+};
+
+/// What a command line says about the server.
+#[derive(Clone, Copy)]
+pub(super) struct ServerChoice<'a> {
+    pub(super) admin: Option<&'a str>,
+    pub(super) host: &'a Host,
+    pub(super) settings: &'a Settings,
+    pub(super) output: Output,
+}
+
+impl ServerChoice<'_> {
+    pub(super) fn has_flags(self) -> bool {
+        self.admin.is_some() || live::is_requested(self.host)
+    }
+
+    /// Whether a host cluster may be asked.
+    pub(super) fn has_cluster(self) -> bool {
+        self.admin.is_none()
+            && (live::is_preferred(self.host, self.settings)
+                || live::is_configured(self.settings)
+                || kube_clients::has_default_host())
+    }
+
+    /// Prefers the local server.
+    pub(super) fn local_first(self) -> Result<AdminPort> {
+        self.find(false).inspect(|port| self.announce(port))
+    }
+
+    /// Prefers a replica, if the environment points to a cluster.
+    pub(super) fn cluster_first(self) -> Result<AdminPort> {
+        self.find(self.prefers_cluster()).inspect(|port| self.announce(port))
+    }
+
+    pub(super) fn prefers_cluster(self) -> bool {
+        self.admin.is_none() && AdminPort::prefers_cluster(self.host, self.settings)
+    }
+
+    /// Returns the local server if it answers, and no flag names another.
+    pub(super) fn local(self) -> Option<AdminPort> {
+        (!self.has_flags()).then(|| self.checked_local().ok())?
+    }
+
+    /// Says which server was found, unless a flag named it.
+    pub(super) fn announce(self, port: &AdminPort) {
+        if !self.has_flags() {
+            let context = port.is_in_cluster().then(|| kube_clients::context_name(self.host, self.settings)).flatten();
+            let context = context.map(|name| format!(" in context {name}")).unwrap_or_default();
+            self.output.say(&format!("asking {}{context}", port.describe()));
+        }
+    }
+
+    /// Says why the local server takes the place of the current context.
+    pub(super) fn note_skipped(self, error: &anyhow::Error) {
+        self.output.say(&format!(
+            "note: the current context cannot be asked: {}",
+            error.to_string().lines().next().unwrap_or_default()
+        ));
+    }
+
+    fn checked_local(self) -> Result<AdminPort> {
+        let port = AdminPort::at(None, self.settings)?;
+        port.check().map(|()| port)
+    }
+
+    /// If neither server answers, the error is that of the preferred one.
+    fn find(self, prefers_cluster: bool) -> Result<AdminPort> {
+        let in_cluster = || AdminPort::in_cluster(self.host, self.settings);
+        if self.has_flags() {
+            AdminPort::open(self.admin, self.host, self.settings)
+        } else if prefers_cluster {
+            in_cluster().or_else(|error| self.local().inspect(|_| self.note_skipped(&error)).ok_or(error))
+        } else {
+            self.checked_local().or_else(|error| self.has_cluster().then(in_cluster).and_then(Result::ok).ok_or(error))
+        }
+    }
+
+    /// The flags that lead any command to this server, or without one to the host cluster.
+    pub(super) fn flags(self, port: Option<&AdminPort>) -> Flags {
+        if let Some(port) = port.filter(|port| !port.is_in_cluster()) {
+            return Flags(vec![(
+                "--admin",
+                port.describe().trim_start_matches("http://").trim_end_matches('/').to_owned(),
+            )]);
+        }
+        let flags = [
+            ("--kubeconfig", self.host.kubeconfig.as_ref().map(|path| path.display().to_string())),
+            ("--context", kube_clients::context_name(self.host, self.settings)),
+            ("--kubefed-namespace", self.host.kubefed_namespace.clone()),
+        ];
+        Flags(flags.into_iter().filter_map(|(flag, value)| Some((flag, value?))).collect())
+    }
+}
+
+/// Flags with their values.
+pub(super) struct Flags(Vec<(&'static str, String)>);
+
+impl Flags {
+    /// Adds the flags to each command in backticks that accepts them, so that it reaches the same server as printed.
+    pub(super) fn complete(&self, help: &str) -> String {
+        let complete = |text: &str| {
+            let accepts = |flag: &str, value: &str| {
+                let is_own = text.starts_with("mcdns ") && !text.contains("CONTEXT");
+                is_own && CommandLine::try_parse_from(text.split(' ').chain([flag, value])).is_ok()
+            };
+            self.0.iter().filter(|(flag, value)| accepts(flag, value)).fold(text.to_owned(), append)
+        };
+        help.split('`').map(complete).collect::<Vec<_>>().join("`")
+    }
+
+    /// Like [`Flags::complete`], for a text that ends with a `kubectl` command for the host.
+    pub(super) fn complete_kubectl(&self, help: &str) -> String {
+        let flags = self.0.iter().filter(|(flag, _)| ["--kubeconfig", "--context"].contains(flag));
+        help.replace("`kubectl", &flags.fold("`kubectl".to_owned(), append))
+    }
+}
+
+fn append(command: String, (flag, value): &(&str, String)) -> String {
+    let is_plain = value.chars().all(|one| one.is_ascii_alphanumeric() || "-_./:@".contains(one));
+    let value = if is_plain { value.clone() } else { format!("'{}'", value.replace('\'', r"'\''")) };
+    command + " " + flag + " " + &value
+}

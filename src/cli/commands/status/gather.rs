@@ -1,0 +1,128 @@
+//! Combines the checks of the host cluster with those of a server.
+
+use anyhow::Result;
+use http::Method;
+use mcdns_admin::overview::Overview;
+use mcdns_control::{installation, replicas::ReplicaError};
+use mcdns_model::check::checklist::{Check, Verdict};
+
+use crate::commands::{
+    admin_port::{AdminPort, SHORT_TIMEOUT, is_unavailable},
+    kube_clients,
+    server_choice::ServerChoice,
+    single_thread_runtime, sites,
+};
+
+/// The checklist, and the server that contributed to it.
+pub(super) struct Report {
+    pub(super) checks: Vec<Check>,
+    /// An error if no server could be asked.
+    pub(super) server: Result<(AdminPort, Overview)>,
+    /// Whether the host cluster has a workload of mcdns. A local server then never takes its place.
+    is_installed: bool,
+    /// Why the current context was passed over.
+    pub(super) skipped: Option<anyhow::Error>,
+}
+
+pub(super) fn gather(choice: ServerChoice<'_>, view: Option<&str>) -> Result<Report> {
+    let local = |port| {
+        let (port, mut overview) = ask(port, choice, view)?;
+        let mut checks = std::mem::take(&mut overview.checks);
+        // Inside a Pod, the local server may be a follower, which knows nothing about the publishers.
+        if !overview.leader && choice.admin.is_none() && std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
+            checks.extend(leader(choice));
+        }
+        Ok(Report { checks, server: Ok((port, overview)), is_installed: false, skipped: None })
+    };
+    if choice.prefers_cluster() {
+        return match in_cluster(choice, view) {
+            Ok(report) if report.is_installed => Ok(report),
+            other => match choice.local() {
+                Some(port) => Ok(Report { skipped: other.and_then(|report| report.server).err(), ..local(port)? }),
+                None => other,
+            },
+        };
+    }
+    match AdminPort::at(choice.admin, choice.settings).and_then(local) {
+        Err(error) if choice.has_cluster() && is_unavailable(&error) => {
+            in_cluster(choice, view).ok().filter(|report| report.is_installed).ok_or(error)
+        }
+        other => other,
+    }
+}
+
+fn in_cluster(choice: ServerChoice<'_>, view: Option<&str>) -> Result<Report> {
+    let ServerChoice { host, settings, .. } = choice;
+    let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
+    let (pods, crds) = single_thread_runtime()?.block_on(async {
+        let client = kube_clients::host(host, settings, "; or name a server with --admin ADDR:PORT").await?;
+        anyhow::Ok((installation::check_pods(&client, &namespace).await?, installation::check_crds(&client).await))
+    })?;
+    let is_installed = pods.is_some();
+    let pods = pods.unwrap_or_else(|| {
+        let (mut check, help) =
+            (Check::new("Pods", ""), "install the chart, or choose the host cluster with --context");
+        check.add(Verdict::Error, "mcdns has no Pod or workload in the namespaces that you can list", help);
+        check
+    });
+    let has_pods = pods.verdict != Verdict::Error;
+    let mut checks = vec![crds, pods];
+    let mut server = match AdminPort::in_cluster(host, settings).and_then(|port| ask(port, choice, view)) {
+        Err(error) if !is_unavailable(&error) => return Err(error),
+        server => server,
+    };
+    if server.as_ref().map_or(has_pods, |(_, overview)| !overview.leader) {
+        checks.extend(leader(choice));
+    }
+    let flags = choice.flags(None);
+    for problem in checks.iter_mut().flat_map(|check| &mut check.problems) {
+        problem.help = flags.complete_kubectl(&problem.help);
+    }
+    if let Ok((_, overview)) = &mut server {
+        if let Some(links) =
+            overview.checks.iter_mut().find(|check| check.name == "links" && !overview.sites.is_empty())
+        {
+            for message in sites::one_way_links(&sites::at_host(host, settings).unwrap_or_default(), &overview.sites) {
+                links.add(Verdict::Warning, message, sites::ONE_WAY_HELP);
+            }
+        }
+        checks.append(&mut overview.checks);
+    } else if has_pods
+        && server.as_ref().is_err_and(|error| matches!(error.downcast_ref(), Some(ReplicaError::NotFound)))
+    {
+        checks.push(Check::new("agent", "the Pods have no admin port; a server site checks their reports"));
+    } else if has_pods {
+        let mut check = Check::new("server", "");
+        check.add(
+            Verdict::Error,
+            "no replica can be asked, so the other checks are missing",
+            "see the error on standard error",
+        );
+        checks.push(check);
+    }
+    Ok(Report { checks, server, is_installed, skipped: None })
+}
+
+fn leader(ServerChoice { host, settings, .. }: ServerChoice<'_>) -> Option<Check> {
+    let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
+    single_thread_runtime().ok()?.block_on(async {
+        installation::check_leader(&kube_clients::host(host, settings, "").await.ok()?, &namespace).await
+    })
+}
+
+fn ask(port: AdminPort, choice: ServerChoice<'_>, view: Option<&str>) -> Result<(AdminPort, Overview)> {
+    let mut overview: Overview =
+        port.request(Method::GET, "overview", &[("view", view.map(str::to_owned))], SHORT_TIMEOUT)?;
+    if overview.checks.is_empty() {
+        let mut check = Check::new("server", "an older release, which has no checklist");
+        for item in &overview.attention {
+            check.add(item.severity.into(), &item.message, "run `mcdns findings`");
+        }
+        overview.checks.push(check);
+    }
+    let flags = choice.flags(Some(&port));
+    for problem in overview.checks.iter_mut().flat_map(|check| &mut check.problems) {
+        problem.help = flags.complete(&problem.help);
+    }
+    Ok((port, overview))
+}

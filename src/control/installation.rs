@@ -1,0 +1,159 @@
+//! The checks that need the API server of the host, but no running replica.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kube::Client;
+use mcdns_api::crd;
+use mcdns_model::check::checklist::{Check, HEALTHY_CONDITION, Verdict};
+use serde_json::Value;
+
+use crate::replicas::{ReplicaError, get, is_ready, items, list_own};
+
+const START_TIME: jiff::SignedDuration = jiff::SignedDuration::from_mins(5);
+
+/// Checks that the CRDs are installed, and not older than this program.
+pub async fn check_crds(client: &Client) -> Check {
+    let (mut check, mut missing, mut versions) = (Check::new("CRDs", ""), Vec::new(), BTreeSet::new());
+    let all = crd::crds();
+    for name in all.iter().map(|crd| text(&crd["metadata"]["name"])) {
+        let path = format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}");
+        match get(client, "read the CRDs", &path).await {
+            Ok(Value::Null) => missing.push(name),
+            // KubeFed's own CRDs have no version.
+            Ok(found) => {
+                versions.extend(text(&found["metadata"]["annotations"][crd::VERSION_ANNOTATION]).parse::<u32>());
+            }
+            Err(_) => return Check::new("CRDs", "not checked, because they cannot be read"),
+        }
+    }
+    let help =
+        "run `kubectl apply --server-side --force-conflicts --field-manager=mcdns-install --filename deploy/crds`";
+    if missing.len() == all.len() {
+        check.add(Verdict::Error, "none is installed", format!("choose the host cluster with --context, or {help}"));
+    } else if !missing.is_empty() {
+        check.add(Verdict::Warning, format!("not installed: {}", missing.join(", ")), help);
+    }
+    if let Some(oldest) = versions.first() {
+        check.summary = format!("version {oldest}");
+        if *oldest < crd::VERSION {
+            check.add(Verdict::Warning, format!("this release has version {}", crd::VERSION), help);
+        }
+    }
+    check
+}
+
+/// Compares the ready Pods with the desired ones. Returns `None` if the cluster has no workload of mcdns.
+pub async fn check_pods(client: &Client, namespace: &str) -> Result<Option<Check>, ReplicaError> {
+    let mut pods = list_own(client, namespace, "api/v1", "pods", is_server_or_agent).await?;
+    pods.retain(|pod| pod["metadata"]["deletionTimestamp"].is_null());
+    let namespace = pods.first().map_or(namespace, |pod| text(&pod["metadata"]["namespace"]));
+    let mut workloads = Vec::new();
+    for plural in ["deployments", "statefulsets"] {
+        workloads.extend(list_own(client, namespace, "apis/apps/v1", plural, |_| true).await.unwrap_or_default());
+    }
+    workloads.retain(|one| {
+        pods.is_empty() || pods.iter().any(|pod| pod["metadata"]["namespace"] == one["metadata"]["namespace"])
+    });
+    Ok((!pods.is_empty() || !workloads.is_empty()).then(|| compare(&pods, &workloads)))
+}
+
+/// Leaves out the Pod of `helm test`, and evicted Pods.
+fn is_server_or_agent(pod: &Value) -> bool {
+    pod["spec"]["restartPolicy"] != "Never" && !["Succeeded", "Failed"].contains(&text(&pod["status"]["phase"]))
+}
+
+fn compare(pods: &[Value], workloads: &[Value]) -> Check {
+    let desired = workloads.iter().filter_map(|one| one["spec"]["replicas"].as_u64()).reduce(u64::saturating_add);
+    let (desired, ready) =
+        (desired.unwrap_or(pods.len() as u64), pods.iter().filter(|pod| is_ready(pod)).count() as u64);
+    let mut images = BTreeMap::<_, usize>::new();
+    for pod in pods {
+        *images
+            .entry(text(&pod["spec"]["containers"][0]["image"]).rsplit('/').next().unwrap_or_default())
+            .or_default() += 1;
+    }
+    let versions: Vec<_> = images.iter().map(|(image, count)| format!(", {count} with {image}")).collect();
+    let mut check = Check::new("Pods", format!("{ready} of {desired} ready{}", versions.concat()));
+    let describe = |object: &Value| {
+        let [namespace, name] = ["namespace", "name"].map(|field| text(&object["metadata"][field]));
+        let kind = text(&object["resource"]);
+        format!("run `kubectl -n {namespace} describe {kind} {name}`")
+    };
+    for pod in pods.iter().filter(|pod| !is_ready(pod)) {
+        let (verdict, why) = why_unready(pod);
+        check.add(verdict, format!("Pod {} {why}", text(&pod["metadata"]["name"])), describe(pod));
+    }
+    let help = workloads.iter().chain(pods).next().map(describe).unwrap_or_default();
+    if ready == 0 {
+        check.add(Verdict::Error, "no Pod is ready", help);
+    } else if (pods.len() as u64) < desired {
+        check.add(Verdict::Warning, "some Pods have not been created", help);
+    } else if images.len() > 1 {
+        check.add(Verdict::Warning, "the Pods run different versions", help);
+    }
+    check
+}
+
+/// A Pod that is only starting is no error, until [`START_TIME`] has passed.
+fn why_unready(pod: &Value) -> (Verdict, String) {
+    let containers =
+        ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|key| items(&pod["status"][key]));
+    for container in containers.filter(|one| one["ready"] != true) {
+        let mut ends = ["state", "lastState"].into_iter().map(|key| &container[key]["terminated"]);
+        if let Some(end) = ends.find(|end| end["exitCode"].as_i64().is_some_and(|code| code != 0)) {
+            let cause = text(&end["message"]).lines().last().unwrap_or_else(|| text(&end["reason"]));
+            return (Verdict::Error, format!("has crashed: {cause}"));
+        }
+        let reason = text(&container["state"]["waiting"]["reason"]);
+        if !["", "ContainerCreating", "PodInitializing"].contains(&reason) {
+            return (Verdict::Error, format!("cannot start: {reason}"));
+        }
+    }
+    let unscheduled = items(&pod["status"]["conditions"]).find(|one| one["reason"] == "Unschedulable");
+    let created = text(&pod["metadata"]["creationTimestamp"]).parse();
+    let is_overdue = created.is_ok_and(|time| jiff::Timestamp::now().duration_since(time) > START_TIME);
+    (
+        if is_overdue { Verdict::Error } else { Verdict::Warning },
+        unscheduled
+            .map_or_else(|| "is not ready".to_owned(), |one| format!("is not scheduled: {}", text(&one["message"]))),
+    )
+}
+
+/// Returns the verdict that the leader has last written to a Domain, for a caller who cannot ask the leader.
+pub async fn check_leader(client: &Client, namespace: &str) -> Option<Check> {
+    let path = format!("/apis/{}/namespaces/{namespace}/domains", mcdns_api::dns::API_VERSION);
+    let domains = get(client, "list the Domains", &path).await.ok()?;
+    let mut conditions = items(&domains["items"]).flat_map(|domain| items(&domain["status"]["conditions"]));
+    let condition = conditions.find(|one| one["type"] == HEALTHY_CONDITION)?;
+    let verdict = [Verdict::Ok, Verdict::Warning].into_iter().find(|one| condition["reason"] == one.reason());
+    let mut check = Check::new("leader", "as last written to the Domain");
+    let help = format!("run `kubectl -n {namespace} describe domains.multiclusterdns.kubefed.io`");
+    check.add(verdict.unwrap_or(Verdict::Error), text(&condition["message"]), help);
+    Some(check)
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_failing_rollout_is_an_error_although_the_old_pods_are_ready() {
+        let ready = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
+        let workloads = [json!({"spec": {"replicas": 1}})];
+        for (container, expected) in [
+            (json!({"state": {"waiting": {"reason": "ContainerCreating"}}}), Verdict::Warning),
+            (json!({"state": {"waiting": {"reason": "ImagePullBackOff"}}}), Verdict::Error),
+            (json!({"state": {"running": {}}, "lastState": {"terminated": {"exitCode": 2}}}), Verdict::Error),
+        ] {
+            let new = json!({"status": {"containerStatuses": [container]}});
+            assert_eq!(compare(&[ready.clone(), new], &workloads).verdict, expected);
+        }
+        assert_eq!([&[ready][..], &[]].map(|pods| compare(pods, &workloads).verdict), [Verdict::Ok, Verdict::Error]);
+    }
+}

@@ -1,0 +1,190 @@
+//! Writes a Warning Event on each Service, Ingress or route that has a finding, in the members that allow it.
+//!
+//! Nothing is stored, so a new leader repeats the Events once. A member's errors delay only its own Events.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures::future::{BoxFuture, join_all};
+use kube::Client;
+use mcdns_model::{
+    ClusterName, Scope, WorkloadRef,
+    check::{Severity, causes},
+};
+use mcdns_publish::Leadership;
+use mcdns_runtime::{RuntimeHandle, SourceId, State};
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use crate::{
+    events::{NOTE_LIMIT, cut},
+    host::{CLUSTERS, EVENTS, Host, Place},
+    time::precisely_now,
+    tokens::Members,
+};
+
+/// The annotation of a KubeFedCluster that allows Events. The right alone does not, because many tokens have all rights.
+pub const EVENTS_ANNOTATION: &str = "mcdns.io/events";
+
+const PERIOD: Duration = Duration::from_secs(5);
+/// The most Events for one member in one period.
+const BATCH: usize = 25;
+const REPEAT_AFTER: Duration = Duration::from_mins(30);
+/// The pause for a member that does not allow Events, or has refused one.
+const PAUSE: Duration = Duration::from_mins(1);
+const TIME_LIMIT: Duration = Duration::from_secs(5);
+
+/// An object, and the reason of its Event.
+type Subject = (WorkloadRef, String);
+/// Reads an object in a member.
+pub type GetObject = fn(Client, WorkloadRef) -> BoxFuture<'static, Result<Option<Value>, String>>;
+
+/// The task that writes the Events.
+pub struct MemberEvents {
+    /// Has the findings.
+    pub runtime: RuntimeHandle,
+    /// Only the leader writes.
+    pub leadership: Arc<dyn Leadership>,
+    /// The host cluster.
+    pub host: Client,
+    /// Its system namespace.
+    pub namespace: String,
+    /// The clients of the members.
+    pub members: Arc<dyn Members>,
+    /// `kubectl describe` shows only the Events that have the UID of the object.
+    pub get_object: GetObject,
+    /// An agent lacks the Domains and the other clusters, so only its findings about single objects are valid.
+    pub is_agent: bool,
+}
+
+/// What was written to one member.
+#[derive(Default)]
+struct History {
+    written: HashMap<Subject, Instant>,
+    paused_until: Option<Instant>,
+}
+
+impl History {
+    /// Returns the Events to write now.
+    fn due(&mut self, wanted: BTreeMap<Subject, String>, now: Instant) -> Vec<(Subject, String)> {
+        self.written.retain(|_, at| now < *at + REPEAT_AFTER);
+        let limit = if self.paused_until.is_some_and(|end| now < end) { 0 } else { BATCH };
+        wanted.into_iter().filter(|(subject, _)| !self.written.contains_key(subject)).take(limit).collect()
+    }
+}
+
+impl MemberEvents {
+    /// Runs until the runtime stops.
+    pub async fn run(self) {
+        let (mut histories, is_agent) = (BTreeMap::<ClusterName, History>::new(), self.is_agent);
+        loop {
+            self.leadership.until(true).await;
+            sleep(PERIOD).await;
+            let Some(mut wanted) = self.runtime.view(move |state| wanted(state, is_agent)).await else { return };
+            histories.retain(|cluster, history| wanted.contains_key(cluster) || !history.written.is_empty());
+            for cluster in wanted.keys() {
+                histories.entry(cluster.clone()).or_default();
+            }
+            let mut writes = Vec::new();
+            for (cluster, history) in &mut histories {
+                let due = history.due(wanted.remove(cluster).unwrap_or_default(), Instant::now());
+                writes.push(self.write_all(cluster, due, history));
+            }
+            join_all(writes).await;
+        }
+    }
+
+    async fn write_all(&self, cluster: &ClusterName, due: Vec<(Subject, String)>, history: &mut History) {
+        let Some(client) = self.members.client(cluster).filter(|_| !due.is_empty()) else { return };
+        history.paused_until = Some(Instant::now() + PAUSE);
+        if allows_events(&self.host, &self.namespace, cluster).await != Ok(true) {
+            return;
+        }
+        for (subject, note) in due {
+            if !self.leadership.holds() {
+                return;
+            }
+            let result = self.write(&client, &subject, &note).await;
+            // A failure counts too, so that one namespace that refuses Events cannot block the others.
+            history.written.insert(subject, Instant::now());
+            if let Err(error) = result {
+                return tracing::info!(%cluster, error, "an Event was not written to a member");
+            }
+        }
+        history.paused_until = None;
+    }
+
+    async fn write(&self, client: &Client, (workload, reason): &Subject, note: &str) -> Result<(), String> {
+        let Some(object) = (self.get_object)(client.clone(), workload.clone()).await? else { return Ok(()) };
+        let (namespace, name) = (&*workload.name.namespace, &*workload.name.name);
+        let event = json!({
+            "apiVersion": "events.k8s.io/v1",
+            "kind": "Event",
+            "metadata": {"namespace": namespace, "generateName": "mcdns-"},
+            "eventTime": precisely_now(),
+            "reportingController": "mcdns",
+            "reportingInstance": "mcdns",
+            "action": "Publish",
+            "type": "Warning",
+            "reason": reason,
+            "note": cut(note, NOTE_LIMIT),
+            "regarding": {
+                "apiVersion": object["apiVersion"], "kind": workload.kind.as_str(),
+                "namespace": namespace, "name": name, "uid": object["metadata"]["uid"],
+            },
+        });
+        let created = Host::new(client.clone()).create(Place::object(EVENTS, namespace, ""), &event, TIME_LIMIT).await;
+        created.map(drop).map_err(|error| causes(&error))
+    }
+}
+
+/// Whether a member has [`EVENTS_ANNOTATION`].
+pub async fn allows_events(host: &Client, namespace: &str, cluster: &str) -> Result<bool, String> {
+    match Host::new(host.clone()).read(Place::object(CLUSTERS, namespace, cluster), TIME_LIMIT).await {
+        Ok(object) => Ok(object["metadata"]["annotations"][EVENTS_ANNOTATION] == "true"),
+        Err(crate::ApiError::NotFound) => Ok(false),
+        Err(error) => Err(causes(&error)),
+    }
+}
+
+/// The note of each Event, by member.
+fn wanted(state: &State, is_agent: bool) -> BTreeMap<ClusterName, BTreeMap<Subject, String>> {
+    let mut wanted = BTreeMap::<_, BTreeMap<_, _>>::new();
+    let findings = state.source_diagnostics().chain(state.diagnostics_of(SourceId::ENGINE));
+    for finding in findings.filter(|finding| finding.severity != Severity::Info) {
+        let is_valid = !is_agent || finding.key().is_some_and(|key| key.scope != Scope::Host);
+        let subject = finding.subject.as_ref().filter(|_| is_valid);
+        let Some((workload, clusters)) = subject.and_then(|one| state.engine().inspect().workload_of(one)) else {
+            continue;
+        };
+        for cluster in clusters {
+            wanted
+                .entry(cluster)
+                .or_default()
+                .entry((workload.clone(), finding.reason()))
+                .or_insert_with(|| finding.summary());
+        }
+    }
+    wanted
+}
+
+#[cfg(test)]
+mod tests {
+    use mcdns_model::{NamespacedName, WorkloadKind};
+
+    use super::*;
+
+    #[test]
+    fn an_event_is_repeated_after_half_an_hour_even_if_its_finding_flaps() {
+        let subject =
+            (WorkloadRef { kind: WorkloadKind::Service, name: NamespacedName::new("shop", "web") }, String::new());
+        let (start, wanted) = (Instant::now(), BTreeMap::from([(subject.clone(), String::new())]));
+        let mut history = History { written: [(subject, start)].into(), paused_until: None };
+        assert_eq!(history.due(BTreeMap::new(), start).len(), 0);
+        let due = [29, 30].map(|minutes| history.due(wanted.clone(), start + Duration::from_mins(minutes)).len());
+        assert_eq!(due, [0, 1]);
+    }
+}

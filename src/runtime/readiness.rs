@@ -1,0 +1,51 @@
+//! Whether a server is ready, for `/readyz` and the checklist.
+
+use mcdns_answer::Snapshot;
+use mcdns_serve::Condition;
+
+use crate::{Status, faults, plural};
+
+/// The readiness of a server.
+#[derive(Debug)]
+pub struct ServerReadiness {
+    /// Whether it should get queries.
+    pub is_ready: bool,
+    /// The number of zones that it serves.
+    pub zones: usize,
+    /// Their generation.
+    pub generation: u64,
+    /// Why it is ready or not.
+    pub summary: String,
+    /// One line for each problem of the state directory, and each fault.
+    pub problems: Vec<String>,
+}
+
+impl ServerReadiness {
+    /// `starting` is [`State::unready_reason`](crate::State::unready_reason).
+    pub fn of(status: &Status, snapshot: &Snapshot, starting: Option<&str>) -> Self {
+        // The first zones are served before the step that computes them has ended and left its status.
+        let zones = if status.condition == Condition::NotReady { 0 } else { snapshot.zones().count() };
+        let generation = snapshot.generation().0;
+        // Such a replica must not replace one that signs.
+        let keyless =
+            snapshot.signers().iter().find(|(_, signer)| signer.apex_rrsets().is_empty()).map(|(apex, _)| apex);
+        let summary = match (zones, status.knows_zones) {
+            _ if let Some(apex) = keyless => format!("not ready: the DNSSEC keys of {apex} have not been read"),
+            _ if status.waits_for_addresses => {
+                format!("not ready: {}", starting.unwrap_or("no resolver has answered for any load balancer yet"))
+            }
+            (0, false) => "not ready: no zones to serve".to_owned(),
+            _ if let Some(reason) = starting => format!("not ready: {reason}"),
+            (0, true) => "ready: there is no Domain yet, so every query is refused".to_owned(),
+            _ => format!("ready: {} at generation {generation}", plural(zones, "zone")),
+        };
+        let state = status.state.iter().flat_map(|state| state.status().problems);
+        let mut problems: Vec<_> = state.map(|one| format!("state: {}: {}", one.path.display(), one.reason)).collect();
+        problems.extend(faults::all().different.iter().map(|fault| {
+            format!("fault: {fault}; data may be stale until a restart; see the log and please report it")
+        }));
+        let is_ready =
+            (zones > 0 || status.knows_zones) && !status.waits_for_addresses && keyless.is_none() && starting.is_none();
+        Self { is_ready, zones, generation, summary, problems }
+    }
+}

@@ -1,0 +1,185 @@
+//! The checklist, `explain KIND/NAME`, and the commands that messages suggest.
+
+use std::{fs, path::Path};
+
+use rstest::rstest;
+use serde_json::{Value, json};
+
+use crate::program::{Program, Scratch, edit, eventually, repository, run, text};
+
+const DEMO: &str = "deploy/demo/two-regions";
+const LABELS: &str = "deploy/demo/sources/labels";
+
+fn start(scratch: &Scratch, federation: &Path, publishers: &Value) -> Program {
+    let file = scratch.path("settings.json");
+    fs::write(&file, json!({"version": 1, "publish": {"manager": "test", "to": publishers}}).to_string())
+        .expect("a file");
+    Program::run_with(&[text(federation), "--settings", text(&file)])
+}
+
+/// Waits until the text, the exit code, the API, the console and the metric have this verdict. Returns the text.
+#[track_caller]
+fn until_verdict(program: &Program, verdict: &str, cause: &str) -> String {
+    let level = ["ok", "warning", "error"].iter().position(|one| *one == verdict);
+    let status = || run(&["status", "--admin", &program.admin.to_string()]);
+    eventually(verdict, || {
+        let (shown, metrics, line) = (status().stdout, program.page("/metrics").1, format!("Verdict: {verdict}"));
+        let levels =
+            metrics.lines().filter_map(|line| line.strip_prefix("mcdns_verdict{")?.rsplit(' ').next()?.parse().ok());
+        let agrees = levels.max() == level
+            && program.api("GET overview")["verdict"] == verdict
+            && program.page("/").1.contains(&line);
+        (agrees && shown.contains(&line) && shown.contains(cause)).then_some(()).ok_or(shown)
+    });
+    status().expect_code((verdict == "error").into()).stdout
+}
+
+#[rstest]
+#[case(json!({"zones": ["example.com"], "memory": {}}), "ok", "names published")]
+#[case(json!({"zones": ["example.com"], "memory": {}, "policy": "dry-run"}), "ok", "dry run")]
+#[case(json!({"zones": ["exmaple.com"], "memory": {}}), "error", "has the zone exmaple.com, but no Domain does")]
+#[case(json!({"zones": ["example.com"], "webhook": {"url": format!("http://{}", support::free_address())}}), "error", "cannot be updated")]
+fn a_publisher_is_ok_only_if_it_does_what_was_asked(
+    #[case] mut publisher: Value,
+    #[case] verdict: &str,
+    #[case] cause: &str,
+) {
+    let scratch = Scratch::new();
+    publisher["name"] = json!("one");
+    until_verdict(&start(&scratch, Path::new(DEMO), &json!([publisher])), verdict, cause);
+}
+
+#[test]
+fn an_installation_without_members_is_not_ok() {
+    let scratch = Scratch::new();
+    let federation = scratch.path("federation");
+    fs::create_dir_all(federation.join("host")).expect("a folder");
+    fs::copy(repository().join(DEMO).join("host/domain.yaml"), federation.join("host/domain.yaml")).expect("a file");
+    until_verdict(&Program::run(&federation), "warning", "no member is joined");
+}
+
+#[rstest]
+#[case("members/ohio/blog.yaml", "blog.example.com", "blog.exmple.com", "blog.exmple.com")]
+#[case("members/ohio/web.yaml", "ingress:", "pending:", "with a pool or an address down")]
+fn a_labelled_object_without_effect_is_not_ok(
+    #[case] file: &str,
+    #[case] old: &str,
+    #[case] new: &str,
+    #[case] cause: &str,
+) {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(LABELS);
+    let program = Program::run_with(&[text(&federation), "--settings", text(&federation.join("settings.yaml"))]);
+    until_verdict(&program, "ok", "");
+    edit(&federation.join(file), old, new);
+    until_verdict(&program, "warning", cause);
+}
+
+#[test]
+fn only_an_error_blocks_a_wait_and_its_commands_work_as_printed() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    let program = Program::run(&federation);
+    let wait = |time| run(&["status", "--wait", "--timeout", time, "--admin", &program.admin.to_string()]);
+    for file in ["members/tokyo-1/web.yaml", "members/ohio-1/checkout.yaml"] {
+        edit(&federation.join(file), "ready: true", "ready: false");
+    }
+    let shown = until_verdict(&program, "error", "`mcdns explain checkout.shop");
+    for command in shown.split('`').filter_map(|text| text.strip_prefix("mcdns ")) {
+        run(&command.split(' ').collect::<Vec<_>>()).expect_code(0);
+    }
+    assert!(wait("1s").expect_code(1).told().contains("1 name without an address"));
+    edit(&federation.join("members/ohio-1/checkout.yaml"), "ready: false", "ready: true");
+    assert!(wait("2m").expect_code(0).stdout.contains("Verdict: warning"));
+}
+
+#[rstest]
+#[case("labels: {}", "it has no label mcdns.io/publish")]
+#[case("labels: {mcdns.io/publish: 'yes'}", "is `yes`, not `true`")]
+#[case("labels: {mcdns.io/pubish: 'true'}", "`mcdns.io/pubish` is misspelt")]
+#[case("annotations: {mcdns.io/publish: 'true'}", "is an annotation, but must be a label")]
+#[case("annotations: {external-dns.kubernetes.io/hostname: a.example.com}", "does not list annotations")]
+fn a_near_miss_is_named_for_the_object_and_for_its_name(#[case] metadata: &str, #[case] why: &str) {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(LABELS);
+    let service = format!("{{apiVersion: v1, kind: Service, metadata: {{name: api, namespace: shop, {metadata}}}}}");
+    fs::write(federation.join("members/ohio/api.yaml"), service).expect("a file");
+    let explain = |arguments: &[&str]| -> Value {
+        let settings = federation.join("settings.yaml");
+        let all = [&["explain"], arguments, &[text(&federation), "--settings", text(&settings), "-o", "json"]].concat();
+        serde_json::from_str(&run(&all).expect_code(0).stdout).expect("JSON")
+    };
+    let clusters = &explain(&["svc/api", "-n", "shop"])["clusters"];
+    assert_eq!(
+        json!([clusters[0]["exists"], clusters[0]["selected"], clusters[1]["exists"]]),
+        json!([true, false, false])
+    );
+    assert!(clusters[0]["reason"].to_string().contains(why), "{clusters}");
+    let hints = &explain(&["api.shop.galactic.svc.example.com"])["hints"];
+    assert!(hints[0].to_string().contains(why) && hints[1].is_null(), "{hints}");
+}
+
+#[test]
+fn a_server_lists_the_names_of_an_object_with_their_publishers() {
+    let scratch = Scratch::new();
+    let program = start(&scratch, Path::new(DEMO), &json!([{"name": "one", "zones": ["example.com"], "memory": {}}]));
+    let explain = |object, namespace| run(&["explain", object, "-n", namespace, "--admin", &program.admin.to_string()]);
+    eventually("the name is published", || {
+        let shown = explain("service/checkout", "shop").expect_code(0).stdout;
+        let expected = [
+            "is selected in 1 of 3",
+            "tokyo-1\tno\tno",
+            "checkout.shop.galactic.svc.example.com: addresses",
+            "publisher one: Published",
+        ];
+        expected.iter().all(|text| shown.contains(text)).then_some(()).ok_or(shown)
+    });
+    for (object, namespace, error) in
+        [("pod/web", "shop", "valid kind"), ("svc/web", "../x", "valid namespace"), ("web", "shop", "KIND/NAME")]
+    {
+        assert!(explain(object, namespace).expect_code(2).stderr.contains(error), "{error}");
+    }
+}
+
+/// Finds every command in backticks in the program's texts. Capitals and format arguments stand for values.
+#[test]
+fn every_suggested_command_is_a_complete_command_line() {
+    use clap::{Parser as _, error::ErrorKind};
+    let mut pending = ["src", "providers", "deploy/xtask/grafana"].map(|folder| repository().join(folder)).to_vec();
+    let (mut count, mut wrong) = (0, Vec::new());
+    while let Some(path) = pending.pop() {
+        pending.extend(fs::read_dir(&path).into_iter().flatten().map(|entry| entry.expect("an entry").path()));
+        let source = fs::read_to_string(&path)
+            .ok()
+            .filter(|_| path.extension().is_some_and(|one| one == "rs"))
+            .unwrap_or_default();
+        let code = source
+            .lines()
+            .filter(|line| !line.trim().starts_with("//"))
+            .collect::<Vec<_>>()
+            .join(" ")
+            .replace("\\ ", "");
+        for rest in code.split("`mcdns ").skip(1) {
+            let (command, after) = rest.split_once('`').expect("a closing backtick");
+            // These texts describe a command, and do not suggest it.
+            if command.starts_with('{')
+                || [" will ", " answers ", " prints it", " in the system"].iter().any(|text| after.starts_with(text))
+            {
+                continue;
+            }
+            let words = command.split_whitespace().map(|word| match word {
+                "ADDR" | "ADDR:PORT" => "127.0.0.1:53",
+                _ if word != "SOA" && word.contains(|one: char| one == '{' || one.is_uppercase()) => "value",
+                _ => word,
+            });
+            let error = mcdns::internal::CommandLine::try_parse_from(["mcdns"].into_iter().chain(words)).err();
+            wrong.extend(
+                error
+                    .filter(|error| error.kind() != ErrorKind::DisplayHelp)
+                    .map(|_| format!("{}: {command}", path.display())),
+            );
+            count += 1;
+        }
+    }
+    assert!(count > 50 && wrong.is_empty(), "{count} commands, of which these are wrong: {wrong:#?}");
+}
