@@ -51,6 +51,8 @@ domain:
 hostMember:
   # -- Make the host a member under this name. The pods read it with their own ServiceAccount; no token is stored.
   name: ""
+  # -- Write a Warning Event on each of its Services, Ingresses and routes that has a finding.
+  events: false
 
 # This installation among linked sites. See docs/reference/sites/linking.md.
 site:
@@ -243,6 +245,8 @@ serviceAccount:
 rbac:
   # -- Create roles and bindings. If you manage them yourself, `helm template` shows the required rules.
   create: true
+  # -- RBAC subjects that get the viewer role, for `mcdns status`, `explain` and a read-only console.
+  viewers: []
 
 podDisruptionBudget:
   # -- Create a PodDisruptionBudget.

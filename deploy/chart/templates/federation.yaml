@@ -42,6 +42,9 @@ metadata:
   annotations:
     # mcdns reads this member with its client of the host.
     mcdns.io/in-cluster: "true"
+    {{- if $.Values.hostMember.events }}
+    mcdns.io/events: "true"
+    {{- end }}
     # Otherwise the pods would withdraw its addresses while the release is uninstalled.
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false,Delete=false

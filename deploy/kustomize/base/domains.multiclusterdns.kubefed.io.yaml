@@ -5,7 +5,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-    mcdns.io/crd-version: "9"
+    mcdns.io/crd-version: "10"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -43,6 +43,10 @@ spec:
     - description: Whether a mass deletion is held
       jsonPath: .status.conditions[?(@.type=="Held")].status
       name: Held
+      type: string
+    - description: The verdict of `mcdns status`
+      jsonPath: .status.conditions[?(@.type=="Healthy")].reason
+      name: Verdict
       type: string
     - description: Deletions that are held until someone releases them
       jsonPath: .status.conditions[?(@.type=="Held")].message

@@ -5,7 +5,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-    mcdns.io/crd-version: "9"
+    mcdns.io/crd-version: "10"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -35,6 +35,10 @@ spec:
     - description: Why it is ready or not
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
+      type: string
+    - description: Whether it accepts the reports of this site
+      jsonPath: .status.conditions[?(@.type=="Delivered")].status
+      name: Delivered
       type: string
     - description: What is wrong
       jsonPath: .status.conditions[?(@.type=="Ready")].message

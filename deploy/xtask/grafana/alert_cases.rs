@@ -26,6 +26,8 @@ type Case = (&'static str, u32, &'static [Series]);
 /// A rate needs two samples, so an alert on a counter fires one minute after its `for`.
 const CASES: &[Case] = &[
     ("McdnsAbsent", 5, &[("mcdns_zones", "0", "_")]),
+    ("McdnsVerdictError", 10, &[("mcdns_verdict{check='names'}", "1", "2")]),
+    ("McdnsLinkImpaired", 15, &[("mcdns_verdict{check='links'}", "0", "1")]),
     ("McdnsNoZones", 2, &[("mcdns_zones{pod='a'}", "1", "0"), ("mcdns_zones{pod='b'}", "0", "0")]),
     ("McdnsReplicasDisagree", 10, &[("mcdns_zones{pod='a'}", "2", "2"), ("mcdns_zones{pod='b'}", "2", "1")]),
     ("McdnsStaleSource", 5, &[("mcdns_stale_sources", "0", "1")]),

@@ -25,6 +25,22 @@ const ALERTS: &[Alert] = &[
         what_to_do: "Ask the name server with dig. If it answers, look at the ServiceMonitor and the NetworkPolicy; else at the pods.",
     },
     Alert {
+        name: "McdnsVerdictError",
+        expression: "max by (job, check) (mcdns_verdict) > 1",
+        duration: "10m",
+        severity: "critical",
+        summary: "A check of the installation has an error",
+        what_to_do: "`mcdns status` names the cause and the next command.",
+    },
+    Alert {
+        name: "McdnsLinkImpaired",
+        expression: "max by (job) (mcdns_verdict{check=\"links\"}) == 1",
+        duration: "15m",
+        severity: "warning",
+        summary: "A link works in one direction or not at all, or the sites differ",
+        what_to_do: "Run `mcdns status` at this site.",
+    },
+    Alert {
         name: "McdnsNoZones",
         expression: "max by (job) (mcdns_zones) == 0",
         duration: "2m",
@@ -158,7 +174,7 @@ const ALERTS: &[Alert] = &[
         duration: "15m",
         severity: "warning",
         summary: "The token for a member was not renewed and will expire",
-        what_to_do: "Restore access to the member; see the Events of its KubeFedCluster. Once the token has expired, run `mcdns join` again; `--non-expiring-token` prevents this.",
+        what_to_do: "Restore access to the member; see the Events of its KubeFedCluster. Once the token has expired, run `mcdns join NAME` again; `--non-expiring-token` prevents this.",
     },
     Alert {
         name: "McdnsSomebodyElseWrites",
@@ -239,7 +255,7 @@ const ALERTS: &[Alert] = &[
         severity: "critical",
         summary: "A linked site is silent, has no leader or has never reported",
         what_to_do: "`mcdns sites` says which. Its last report stays in force. If it runs, its tokens may have \
-                     expired: run `mcdns link`. Otherwise restore it, or unlink it if it is gone for good.",
+                     expired: run `mcdns link CONTEXT...`. Otherwise restore it, or unlink it if it is gone for good.",
     },
     Alert {
         name: "McdnsSiteReportRefused",

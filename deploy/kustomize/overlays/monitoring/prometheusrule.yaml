@@ -24,6 +24,22 @@ spec:
       for: 5m
       labels:
         severity: critical
+    - alert: McdnsVerdictError
+      annotations:
+        description: "`mcdns status` names the cause and the next command."
+        summary: A check of the installation has an error
+      expr: max by (job, check) (mcdns_verdict) > 1
+      for: 10m
+      labels:
+        severity: critical
+    - alert: McdnsLinkImpaired
+      annotations:
+        description: Run `mcdns status` at this site.
+        summary: A link works in one direction or not at all, or the sites differ
+      expr: max by (job) (mcdns_verdict{check="links"}) == 1
+      for: 15m
+      labels:
+        severity: warning
     - alert: McdnsNoZones
       annotations:
         description: >-
@@ -176,7 +192,8 @@ spec:
       annotations:
         description: >-
           Restore access to the member; see the Events of its KubeFedCluster. Once the
-          token has expired, run `mcdns join` again; `--non-expiring-token` prevents this.
+          token has expired, run `mcdns join NAME` again; `--non-expiring-token` prevents
+          this.
         summary: The token for a member was not renewed and will expire
       expr: >-
         max by (job, cluster) (mcdns_member_token_expiry_timestamp_seconds) - time() <
@@ -275,7 +292,7 @@ spec:
         severity: warning
     - alert: McdnsSiteDown
       annotations:
-        description: "`mcdns sites` says which. Its last report stays in force. If it runs, its tokens may have expired: run `mcdns link`. Otherwise restore it, or unlink it if it is gone for good."
+        description: "`mcdns sites` says which. Its last report stays in force. If it runs, its tokens may have expired: run `mcdns link CONTEXT...`. Otherwise restore it, or unlink it if it is gone for good."
         summary: A linked site is silent, has no leader or has never reported
       expr: max by (job, site, role) (mcdns_site_up) == 0
       for: 2m
