@@ -1,4 +1,7 @@
 //! Releases without linked sites refuse keys with unknown fields, so the fields of linked sites are stored apart.
+//!
+//! After a downgrade, such a release ignores those fields. It signs with the key that `mcdns dnssec ds` prints and with
+//! the other key of a rollover, and its rollovers wait for no other site.
 
 use serde_json::{Map, Value};
 

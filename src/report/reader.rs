@@ -1,4 +1,7 @@
 //! Assembles versions of a report from its objects, and keeps the last valid one.
+//!
+//! A version with a lower sequence number than the last one is ignored, unless a leader has rebuilt the report after
+//! losing its index.
 
 use std::{collections::BTreeSet, sync::Arc};
 

@@ -1,4 +1,10 @@
 //! The wire format (version 1) of the index and the shards. Readers ignore unknown fields.
+//!
+//! `spec.data` is JSON, compressed with gzip and encoded in Base64. `spec.sequence` is the Unix time in milliseconds,
+//! or a higher number if the leader has seen one. The index has the name of the leader lease.
+//!
+//! A report contains the inputs of answers: clusters, and the names, addresses and endpoint counts of workloads. Every
+//! reader computes the answers itself.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

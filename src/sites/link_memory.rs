@@ -2,6 +2,8 @@
 //!
 //! A site repeats its links in the header of its report, so a Pod without state knows them too. `mcdns unlink` records
 //! the end of a link on each host's own Site before it deletes anything.
+//!
+//! The header omits a connection whose proxy URL has a password. A new Pod needs the Site object to reach that server.
 
 use std::collections::BTreeMap;
 

@@ -3,6 +3,9 @@
 //! The Site objects in the host define the links, but a restored host may have missed a link or an unlink. This module
 //! compares them with the reports of the other servers. It decides which sites are peers, which reports are missing,
 //! and which site is the coordinator.
+//!
+//! A report counts only if it has the epoch of the current link, so a site that is linked anew may restart its sequence
+//! numbers.
 
 use std::{collections::BTreeMap, sync::Arc};
 

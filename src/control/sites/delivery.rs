@@ -1,4 +1,8 @@
 //! Keeps the report, the heartbeat and the token current at one server.
+//!
+//! Each site writes to its own namespace at the server, `mcdns-site-NAME`. No other site may write there, so the
+//! namespace identifies the author. Each server has its own delivery, so an unreachable server delays no other. The
+//! leader also checks the delivered report periodically, and repairs it if the server was restored from a backup.
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 

@@ -1,6 +1,11 @@
 //! Decides when a site takes, renews and gives up a lease. There is no I/O here, and no clock is read.
 //!
 //! The times only decide how soon a site tries. That one site writes at a time follows from the conditional writes.
+//!
+//! A new leader of the holder's site takes the lease at once. Another site takes it when it has expired, or when that
+//! site has outranked the holder for some time. A site outranks the holder if it hears more servers, or if only the
+//! holder fails to publish. A site that lacks a report or a link waits longer, so that a site with complete data comes
+//! first. If the record is missing, its last holder creates it at once; the coordinator creates the first one.
 
 use std::{
     cmp::Reverse,

@@ -1,4 +1,8 @@
 //! The name and the content of the lease record.
+//!
+//! The record is `_mcdns-lease-HASH.ZONE`, where the hash depends on the publisher's `manager`. Its value is a
+//! `LeaseRecord` in JSON. Webhook providers differ in how they treat quotes and long strings, so they get the JSON in
+//! Base64, split into numbered TXT values (`00:…`, `01:…`).
 
 use std::collections::{BTreeMap, BTreeSet};
 

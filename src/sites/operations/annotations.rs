@@ -6,6 +6,11 @@
 //!
 //! Instead, each site versions the edits in the header of its report. A restored annotation gets no new version. Every
 //! server repeats the newest edit that it has seen, and that edit overrides a restored annotation.
+//!
+//! A change counts as a restore if the entry has a new value of `velero.io/restore-name`, unless `managedFields` show a
+//! cordon that was added afterwards. Any other change that a watch delivers is an edit. A change that no watch saw is a
+//! restore if the resource version or the host's report has gone back, or if `managedFields` date the cordon before the
+//! last uncordon. These signs miss a snapshot that restores only Karmada's API server and raises its revisions.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

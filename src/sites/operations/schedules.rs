@@ -3,6 +3,10 @@
 //! A drain moves traffic in steps, and some steps must wait until all servers and publishers have applied the previous
 //! one. One site advances the schedule, and every server reports its progress. This module decides which schedule
 //! applies, and when a step is confirmed.
+//!
+//! The coordinator advances the schedule. While it does not report, the first other server by name does. A step does
+//! not wait for silent servers. It does wait for a server without a leader, which still answers queries but cannot
+//! confirm.
 
 use std::{
     cmp::Reverse,

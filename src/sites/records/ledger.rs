@@ -6,6 +6,12 @@
 //! Old deletions are dropped to limit the size. A version vector ([`Progress`]) then distinguishes a deleted record
 //! from one that a site has never seen. Records from before the first link have no version, and are *imported* with
 //! version 0.
+//!
+//! TXT values merge one by one, so that ACME clients at two sites can use one name. For other types, the newer `RRset`
+//! wins. Deleting a name removes only the records that its site knew. If a merge puts a CNAME beside other data, or
+//! exceeds `MAX_RRSET`, the older records are deleted.
+//!
+//! Each process has its own entry in the version vector, so a restored site never claims updates that it has lost.
 
 use std::{
     cmp::Reverse,
