@@ -76,8 +76,8 @@ nacos:
   passwordSecret: ""
 
 report:
-  # -- Let the pods and host-only servers use the site report (docs/reference/site-report.md). If false, a new pod answers
-  # SERVFAIL for the discovered names of a member that is down, and host-only servers have no discovered names.
+  # -- Let the pods and host-only servers use the site report (docs/reference/sites/linking.md). If false, a new pod
+  # answers SERVFAIL for the discovered names of a member that is down, and host-only servers have no discovered names.
   enabled: true
 
 hostOnly:
