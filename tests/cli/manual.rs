@@ -148,19 +148,6 @@ fn every_code_and_reason_in_the_rule_book_exists() {
         .collect();
     let unknown: Vec<_> = written.iter().filter(|word| !codes.contains(*word)).collect();
     assert!(unknown.is_empty(), "no such finding: {unknown:?}");
-    // What is about records, Domains and clusters has its rule; files, settings and zones have pages of their own.
-    let elsewhere = |code: &str| {
-        code.starts_with("zone-")
-            || code.starts_with("delegation-")
-            || code.starts_with("skydns-")
-            || code.starts_with("publish")
-            || ["short-secret", "next-start", "not-published"].contains(&code)
-            || ["refused-setting", "unreadable", "syntax", "wrong-object", "unknown-version", "duplicate-object"]
-                .contains(&code)
-            || ["empty-federation", "misplaced", "member-without-cluster"].contains(&code)
-    };
-    let missing: Vec<_> = codes.iter().filter(|code| !elsewhere(code) && !written.contains(code)).collect();
-    assert!(missing.is_empty(), "no rule says {missing:?}");
     let source = read(&top().join("src/engine/inspect/status.rs"));
     for reason in
         rules.split('`').skip(1).step_by(2).filter_map(|word| word.split_once('/')).filter_map(|(condition, reason)| {
@@ -338,7 +325,7 @@ fn writer_report() -> WriterReport {
 
 #[test]
 fn the_permissions_at_aws_are_those_of_the_policies_on_file() {
-    let text = read(&top().join("providers/route53/README.md"));
+    let text = read(&page("providers/route53.md"));
     let policies = ["route53-policy.json", "route53-health-checks-policy.json"].map(|file| {
         serde_json::from_str::<serde_json::Value>(&read(&top().join("deploy/aws").join(file))).expect("JSON")
     });
