@@ -44,7 +44,7 @@ fn written(apex: &OwnerName, lines: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn keys_and_values_are_as_the_readme_says() {
+fn keys_and_values_have_the_documented_format() {
     let (mine, reverse) = (apex(), name("in-addr.arpa"));
     let ours = r#""group":"www.example.org","owner":"prod""#;
     for (apex, lines, expected) in [

@@ -10,6 +10,8 @@
 //!
 //! Each DELETE and CREATE costs a token. Without a lease, a name's unchanged sets are replaced too: nothing else shows
 //! that a successor has rewritten one of them. A lease excludes late writers, so there a few [`witnesses`] are enough.
+//! Without a lease, unchanged ownership records are not sent, so a takeover that rewrites only those is noticed at the
+//! next comparison.
 
 use std::collections::{BTreeMap, BTreeSet};
 
