@@ -1,12 +1,12 @@
-//! Follows the three paths in `docs/tutorials` against a host and two separate members.
+//! Follows the four tutorials in `docs/tutorials` against a host and two separate members.
 //!
 //! The clusters have no kubelets or controllers, so the test supplies nodes, the mcdns pod, endpoints and load
-//! balancers. Every other object must come from the page. Each page first uses labels, and then record objects.
+//! balancers. Every other object must come from the page.
 
 use std::{
     env, fs,
     os::unix::fs::symlink,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
@@ -33,15 +33,17 @@ const MEMBERS: [(usize, &str, &str); 2] = [(1, "us-east-2", "192.0.2"), (2, "ap-
 
 const DEPLOYMENT: Kind = Kind { group: "apis/apps/v1", plural: "deployments", namespaced: true };
 const IMAGE_WARNING: &str = "is not a published image";
-const RECORD_OBJECTS: &str = "\n## The same with record objects\n";
+const SWITCH: &str = "\n## Switch from labels\n";
+/// The reader's AWS account, which differs from those in the example policies.
+const ACCOUNT: &str = "777788889999";
 
 #[test]
 fn the_federation_zone_is_served_and_delegated() {
-    let (labels, records) = read("federation-zone.md");
+    let page = read("federation-zone.md");
     let mut reader = Reader::new(|network, _, host| format!("{network}.{host}"));
     let parent_zone = reader.world.folder("parent").join("com.zone");
     let head = "$TTL 60\ncom. SOA ns.com. hostmaster.com. 1 60 60 60 60\ncom. NS ns.com.\nns.com. A 127.0.0.1\n";
-    fs::write(&parent_zone, head.to_owned() + blocks(&labels, "text")[0]).expect("a master file");
+    fs::write(&parent_zone, head.to_owned() + blocks(&page, "text")[0]).expect("a master file");
     let mut parent = Wanted::master_file(reader.world.folder("parent"), &parent_zone).start();
     parent.until_ready();
 
@@ -49,7 +51,7 @@ fn the_federation_zone_is_served_and_delegated() {
     let mut traefiks =
         MEMBERS.map(|(number, _, network)| Traefik::start(&reader.world, number, &format!("{network}.12")));
     traefiks.iter_mut().for_each(Traefik::kill);
-    let (deploy, rest) = labels.split_once("\n## 3.").expect("a third step");
+    let (deploy, rest) = page.split_once("\n## 3.").expect("a third step");
     let notes = reader.follow(deploy);
     for (number, _, _) in MEMBERS {
         default_route(reader.world.api(number));
@@ -67,13 +69,15 @@ fn the_federation_zone_is_served_and_delegated() {
         parent.server,
         reader.pod().server
     ));
-    reader.follow(&records);
+
+    reader.switch_to_record_objects("example.com");
+    reader.until_outputs(blocks(&read("records.md"), "console")[0]);
     check_notes(&reader.shell, &notes);
 }
 
 #[test]
 fn route_53_gets_aliases_with_the_documented_permissions() {
-    let (labels, records) = read("route53.md");
+    let page = read("route53.md");
     let balancer = |_: &str, region: &str, host: u8| format!("lb-{host}.{region}.elb.amazonaws.com");
     let mut reader = Reader::new(balancer);
     let route53 = Route53::start();
@@ -91,9 +95,13 @@ fn route_53_gets_aliases_with_the_documented_permissions() {
         ("AWS_ACCESS_KEY_ID", "AKIAEXAMPLE".to_owned()),
         ("AWS_SECRET_ACCESS_KEY", "secret".to_owned()),
     ];
-    // `aws` only checks its files, and `dig` notes the name for the model of Route 53.
+    // `aws` notes its arguments and copies the policies, and `dig` notes the name for the model of Route 53.
     reader.functions = format!(
-        r#"aws() {{ for word; do case $word in file://*) test -f "${{word#file://}}";; esac; done; echo /hostedzone/{zone}; }}
+        r#"aws() {{
+  echo "$*" > "$HOME/$2.arguments"
+  for word; do case $word in file://*) cp "${{word#file://}}" "$HOME/$2.json";; esac; done
+  case $1 in sts) echo {ACCOUNT};; route53) echo /hostedzone/{zone};; esac
+}}
 dig() {{ echo "$2" >> ~/queried; }}"#
     );
     let check_queries = || {
@@ -107,9 +115,10 @@ dig() {{ echo "$2" >> ~/queried; }}"#
         fs::remove_file(home.join("queried")).expect("a file");
     };
 
-    let (role, rest) = labels.split_once("\n## 3.").expect("a third step");
+    let (role, rest) = page.split_once("\n## 3.").expect("a third step");
     reader.follow(role);
-    let policy = fs::read_to_string(home.join("mcdns-eks/policy.json")).expect("the policy");
+    check_trust(&home);
+    let policy = fs::read_to_string(home.join("put-role-policy.json")).expect("the policy");
     route53.set_policy(&serde_json::from_str(&policy).expect("JSON"));
     let (deploy, publish) = rest.split_once("\n## 5.").expect("a fifth step");
     reader.follow(deploy);
@@ -117,34 +126,56 @@ dig() {{ echo "$2" >> ~/queried; }}"#
     // There is no pod to forward a port to.
     reader.follow(&publish.replace("plan --context host", &format!("plan --admin {}", reader.pod().admin)));
     check_queries();
-    reader.follow(&records);
+
+    reader.switch_to_record_objects("fed.example.com");
+    reader.run(blocks(&read("records.md"), "sh").last().expect("a wait for the publisher"));
+    reader.run(blocks(publish, "sh").last().expect("the queries"));
     check_queries();
 }
 
 #[test]
 fn lookups_fall_back_and_work_through_a_stub_domain() {
-    let (labels, records) = read("lookup.md");
+    let page = read("lookup.md");
     let mut reader = Reader::new(|network, _, host| format!("{network}.{host}"));
-    reader.follow(&labels);
+    reader.follow(&page);
 
     let (coredns, corefile) = (free_address(), reader.shell.home.join("Corefile"));
-    let stub = blocks(&labels, "text")[0]
+    let stub = blocks(&page, "text")[0]
         .replace(":53 {", &format!(":{} {{\n    bind {}", coredns.port(), coredns.ip()))
         .replace("203.0.113.53", &reader.pod().server.to_string());
     fs::write(&corefile, stub).expect("a Corefile");
     let _process = Kept::start(Command::new(tools::COREDNS.path()).arg("-conf").arg(corefile).stdout(Stdio::null()));
     dns::until_data(coredns, "web.shop.galactic.svc.example.com", &["198.51.100.11"]);
-
-    reader.follow(&records);
 }
 
-/// Returns the part of a tutorial that uses labels, and the part that uses record objects.
-fn read(name: &str) -> (String, String) {
-    let page = fs::read_to_string(programs::repository().join("docs/tutorials").join(name)).expect("the page");
-    let (labels, records) = page.split_once(RECORD_OBJECTS).expect("a section about record objects");
-    assert!(labels.contains("mcdns.io/publish=true") && records.contains("mcdns.io/publish-"));
-    assert!(records.contains("kind: ServiceDNSRecord") && records.contains("kind: IngressDNSRecord"));
-    (labels.to_owned(), records.to_owned())
+#[test]
+fn record_objects_give_names_and_dns_endpoints() {
+    let page = read("records.md");
+    // The tests that start with labels run the last section.
+    let (steps, _) = page.split_once(SWITCH).expect("a section about labels");
+    assert!(!steps.contains("mcdns.io/publish=true"), "the names must come from the record objects");
+    Reader::new(|network, _, host| format!("{network}.{host}")).follow(steps);
+}
+
+fn read(name: &str) -> String {
+    fs::read_to_string(programs::repository().join("docs/tutorials").join(name)).expect("the page")
+}
+
+/// Checks that the role trusts the reader's account, and the pods that the page associates with it.
+fn check_trust(home: &Path) {
+    let file = |name: &str| fs::read_to_string(home.join(name)).expect("a file from the stand-in for aws");
+    let trust: Value = serde_json::from_str(&file("create-role.json")).expect("JSON");
+    let association = file("create-pod-identity-association.arguments");
+    let flag = |name: &str| association.split_whitespace().skip_while(|word| *word != name).nth(1).expect("a flag");
+    let expected = json!({
+        "aws:SourceAccount": ACCOUNT,
+        "aws:RequestTag/eks-cluster-name": flag("--cluster-name"),
+        "aws:RequestTag/kubernetes-namespace": flag("--namespace"),
+        "aws:RequestTag/kubernetes-service-account": flag("--service-account"),
+    });
+    assert_eq!(trust["Statement"][0]["Condition"]["StringEquals"], expected);
+    assert_ne!(flag("--cluster-name"), "host", "the cluster of the example policy");
+    assert_eq!(flag("--role-arn"), format!("arn:aws:iam::{ACCOUNT}:role/mcdns-route53"));
 }
 
 /// Adds the defaults of the Gateway API's CRDs to the route `shop/api`.
@@ -187,8 +218,7 @@ impl Reader {
         &self.pod.as_ref().expect("an installed chart").0
     }
 
-    /// Runs each `sh` block, and repeats each command of a `console` block until it prints what the page shows.
-    /// Returns the output of the `sh` blocks.
+    /// Runs each `sh` block, and checks each `console` block. Returns the output of the `sh` blocks.
     fn follow(&mut self, text: &str) -> String {
         let mut output = String::new();
         for block in text.split("```").skip(1).step_by(2) {
@@ -196,12 +226,31 @@ impl Reader {
                 output += &self.run(script);
                 self.reconcile();
             }
-            for query in block.strip_prefix("console\n").unwrap_or_default().split("$ ").skip(1) {
-                let (command, answer) = query.split_once('\n').expect("a command and its output");
-                until_equal(command, &sorted_lines(answer), || sorted_lines(&self.run(command)));
+            if let Some(console) = block.strip_prefix("console\n") {
+                self.until_outputs(console);
             }
         }
         output
+    }
+
+    /// Repeats each command of a `console` block until it prints what the page shows.
+    fn until_outputs(&self, console: &str) {
+        for query in console.split("$ ").skip(1) {
+            let (command, answer) = query.split_once('\n').expect("a command and its output");
+            until_equal(command, &sorted_lines(answer), || sorted_lines(&self.run(command)));
+        }
+    }
+
+    /// Replaces the labels with record objects in `zone`, as the last section of their tutorial describes.
+    fn switch_to_record_objects(&mut self, zone: &str) {
+        let page = read("records.md").replace("example.com", zone);
+        let (steps, switch) = page.split_once(SWITCH).expect("a section about labels");
+        let create = blocks(steps, "sh").into_iter().find(|block| block.contains("kind: ServiceDNSRecord"));
+        let [add_label, remove_label, _] = blocks(switch, "sh")[..] else { panic!("expected two labels and a wait") };
+        for script in [add_label, create.expect("the record objects"), remove_label] {
+            self.run(script);
+            self.reconcile();
+        }
     }
 
     /// Runs a script with the variables that earlier ones have set.
