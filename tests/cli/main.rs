@@ -22,6 +22,8 @@ mod handover;
 mod holds;
 mod host_choice;
 mod manual;
+mod manual_output;
+mod manual_quotes;
 mod master_files;
 mod members;
 mod names;
