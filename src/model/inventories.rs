@@ -170,16 +170,17 @@ impl Inventories {
     }
 
     /// Replaces the entries among sorted observations by the clusters that follow from them.
-    pub fn merge(&mut self, observations: Vec<Observation>) -> Vec<Observation> {
-        let (entries, mut others): (Vec<_>, Vec<_>) = observations.into_iter().partition(|one| self.is_entry(&one.key));
+    pub fn merge(&mut self, mut observations: Vec<Observation>) -> Vec<Observation> {
+        let entries: Vec<_> = observations.extract_if(.., |one| self.is_entry(&one.key)).collect();
         for Observation { key, object } in entries {
             self.set(key, object);
         }
         for name in self.refresh() {
             let (key, object) = (self.cluster_key(&name), self.chosen(&name).map(|(_, object)| object.clone()));
-            others.insert(others.partition_point(|other| other.key < key), Observation { key, object });
+            observations.push(Observation { key, object });
         }
-        others
+        observations.sort_by(|one, other| one.key.cmp(&other.key));
+        observations
     }
 }
 

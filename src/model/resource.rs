@@ -51,7 +51,7 @@ pub enum Resource {
     /// For [`ResourceKind::TrafficPolicy`].
     TrafficPolicy(Arc<Policy>),
     /// For [`ResourceKind::PolicyStatus`].
-    PolicyStatus(PolicyStatus),
+    PolicyStatus(Box<PolicyStatus>),
     /// For [`ResourceKind::Drain`].
     Drain(Arc<Drain>),
     /// For [`ResourceKind::DrainStatus`].
@@ -218,6 +218,9 @@ impl Resource {
         }
     }
 }
+
+// With the counters of its `Arc`, an object just fits the allocator's size class of 160 bytes. Box a larger resource.
+const _: () = assert!(size_of::<Object>() <= 144);
 
 impl Object {
     /// An object without metadata.

@@ -158,7 +158,7 @@ impl StoredObject {
                         record.view.ipv6 = Some(tiers.clone());
                     }
                 }
-                Resource::PolicyStatus(PolicyStatus { records, views: status_views.clone() })
+                Resource::PolicyStatus(PolicyStatus { records, views: status_views.clone() }.into())
             }
             Resource::Cluster(mut cluster) => {
                 cluster.is_host = is_host;
@@ -207,7 +207,8 @@ impl From<&Object> for StoredObject {
                 let Policy { targets: _, ttl: policy_ttl, retry_interval, spec: _ } = **policy;
                 Self { policy_ttl, retry_interval, ..common }
             }
-            Resource::PolicyStatus(PolicyStatus { records, views }) => {
+            Resource::PolicyStatus(status) => {
+                let PolicyStatus { records, views } = &**status;
                 let records = records.iter().enumerate();
                 let ipv6_tiers = records.filter_map(|(index, record)| Some((index, record.view.ipv6.clone()?)));
                 Self { ipv6_tiers: ipv6_tiers.collect(), status_views: views.clone(), ..common }

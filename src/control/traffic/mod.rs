@@ -323,7 +323,7 @@ pub(crate) fn notice(engine: &Engine, record: &RecordId, event: &TrafficEvent) -
 /// Whether the watch has returned these verdicts of a policy.
 fn is_published(engine: &Engine, name: &NamespacedName, status: &PolicyStatus) -> bool {
     match engine.facts().host_resource(ResourceKind::PolicyStatus, name) {
-        Some(Resource::PolicyStatus(published)) => published == status,
+        Some(Resource::PolicyStatus(published)) => **published == *status,
         _ => status.is_empty(),
     }
 }

@@ -78,6 +78,7 @@ impl Discovery {
         repack(&mut self.derived);
         repack(&mut self.readers);
         repack(&mut self.children);
+        self.references.repack();
     }
 
     /// The findings of all adapters.

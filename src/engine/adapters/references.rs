@@ -7,7 +7,7 @@ use mcdns_model::{
     discovery::{GATEWAY_LABELS, RouterFact},
 };
 
-use crate::small::SmallSet;
+use crate::small::{SmallSet, repack};
 
 /// What an object can be found by, within its cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,6 +27,10 @@ pub(super) enum Reference {
 pub(super) struct References(BTreeMap<(Scope, Reference), SmallSet<NamespacedName>>);
 
 impl References {
+    pub(super) fn repack(&mut self) {
+        repack(&mut self.0);
+    }
+
     /// Follows the change of an object. Returns its former and its new references.
     pub(super) fn update(&mut self, key: &ObjectKey, versions: [Option<&Resource>; 2]) -> Vec<(Scope, Reference)> {
         let scoped = |reference| (key.scope.clone(), reference);

@@ -105,6 +105,7 @@ impl LayerReader<'_> {
                 let after = self.compose(index, &owner);
                 (before != after).then(|| NameChange { apex: zone.apex.clone(), owner, before, after })
             }));
+            changes[first..].sort_unstable_by(|one, other| one.owner.cmp(&other.owner));
             let names = changes[first..].iter().map(|change| (change.owner.clone(), change.after.clone())).collect();
             let mut change = ZonePatch { names, ..ZonePatch::default() };
             if full {
@@ -125,29 +126,27 @@ impl LayerReader<'_> {
         (patch, changes)
     }
 
-    /// Collects all served or wanted names, sorted and grouped by zone. Zones without names are included.
+    /// Collects all served or wanted names, each once, by zone. Zones without names are included. The names of a record
+    /// are adjacent, so that composing them finds the record in the processor's cache.
     fn all_names(&self, by_zone: &mut BTreeMap<usize, Vec<OwnerName>>) {
-        for (index, zone) in self.context.zones.list.iter().enumerate() {
-            let names = by_zone.entry(index).or_default();
-            names.extend(zone.generated.keys().cloned());
-            names.extend(zone.static_zone.iter().flat_map(|static_zone| static_zone.names.keys().cloned()));
-            if let Some(served) = self.layer.snapshot.zone(&zone.apex) {
-                names.extend(served.entries().map(|(name, _)| name));
-            }
-        }
+        let mut seen = hashbrown::HashSet::with_hasher(foldhash::fast::RandomState::default());
         let wanted = self.layer.records.values().flat_map(RecordState::names);
         let claimed = self.layer.records.values().flat_map(|state| state.claims.iter().map(|claim| &claim.name));
         let others =
             self.layer.foreign.names().chain(self.dynamic.names()).chain(self.context.facts.default_import_names());
         for name in wanted.chain(claimed).chain(others) {
-            if let Some(zone) = self.context.zones.zone_of(name) {
+            if let Some(zone) = self.context.zones.zone_of(name).filter(|zone| seen.insert((*zone, name))) {
                 by_zone.entry(zone).or_default().push(name.clone());
             }
         }
-        // Sorting once is cheaper than a set, which makes dozens of comparisons for each insertion.
-        for names in by_zone.values_mut() {
-            names.sort_unstable();
-            names.dedup();
+        for (index, zone) in self.context.zones.list.iter().enumerate() {
+            let names = by_zone.entry(index).or_default();
+            let own =
+                zone.generated.keys().chain(zone.static_zone.iter().flat_map(|static_zone| static_zone.names.keys()));
+            names.extend(own.filter(|name| seen.insert((index, *name))).cloned());
+            if let Some(served) = self.layer.snapshot.zone(&zone.apex) {
+                names.extend(served.entries().map(|(name, _)| name).filter(|name| !seen.contains(&(index, name))));
+            }
         }
     }
 }

@@ -112,7 +112,7 @@ impl<'a> Evaluator<'a> {
         let name = self.traffic.policies.of(record).next()?;
         let (object, policy) = self.facts.policy_with_object(name)?;
         let status = match self.model.resource(ResourceKind::PolicyStatus, &Scope::Host, name) {
-            Some((_, Resource::PolicyStatus(status))) if !object.is_remote() => Some(status),
+            Some((_, Resource::PolicyStatus(status))) if !object.is_remote() => Some(&**status),
             _ => self.traffic.policies.reported.get(name),
         };
         let has_status = object.origin.is_none() && (status.is_some() || !object.is_remote());

@@ -132,7 +132,7 @@ impl From<&Resource> for Fact {
             }
             Resource::Unknown(envelope) => return Self::ForeignRrsets(envelope),
             Resource::TrafficPolicy(policy) => Extension::TrafficPolicy(policy.spec.clone()),
-            Resource::PolicyStatus(status) => Extension::PolicyStatus((&status).into()),
+            Resource::PolicyStatus(status) => Extension::PolicyStatus((&*status).into()),
             Resource::DrainStatus(status) => Extension::DrainStatus(*status),
             Resource::Restored(restored) => {
                 let crate::Restored { key, uid, created, restore } = Arc::unwrap_or_clone(restored);
@@ -199,7 +199,7 @@ impl Extension {
                 let records = records.into_iter();
                 let records = records
                     .map(|one| traffic::RecordHealth { record: one.target.record(namespace), view: one.view.into() });
-                Resource::PolicyStatus(traffic::PolicyStatus { records: records.collect(), views: [].into() })
+                Resource::PolicyStatus(traffic::PolicyStatus { records: records.collect(), views: [].into() }.into())
             }
             Self::DrainStatus(status) => Resource::DrainStatus(status.into()),
             Self::Restored(restored) => {

@@ -2,10 +2,12 @@
 
 use std::{cmp::Ordering, fmt, sync::Arc};
 
-use super::{ClusterName, EndpointFamily, NamespacedName, ResourceKind, Scope, WorkloadRef, compare_names};
+use super::{
+    ClusterName, EndpointFamily, NamespacedName, ResourceKind, Scope, WorkloadRef, compare_names, compare_shared,
+};
 
 /// Equal keys identify the same object, whichever file or watch it came from.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ObjectKey {
     /// The cluster that holds it.
     pub scope: Scope,
@@ -24,6 +26,25 @@ pub struct EndpointId {
     pub name: NamespacedName,
     /// Its API group, or where else it comes from.
     pub family: EndpointFamily,
+}
+
+impl Ord for ObjectKey {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let by_scope = match (&self.scope, &other.scope) {
+            (Scope::Member(one), Scope::Member(other)) => compare_shared(one, other),
+            (one, other) => one.cmp(other),
+        };
+        by_scope
+            .then_with(|| self.kind.cmp(&other.kind))
+            .then_with(|| compare_shared(&self.namespace, &other.namespace))
+            .then_with(|| compare_shared(&self.name, &other.name))
+    }
+}
+
+impl PartialOrd for ObjectKey {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 impl ResourceKind {

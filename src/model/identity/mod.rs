@@ -46,12 +46,30 @@ pub struct Origin {
 }
 
 /// Namespace and name of a namespaced object.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct NamespacedName {
     /// Namespace.
     pub namespace: Arc<str>,
     /// Name within it.
     pub name: Arc<str>,
+}
+
+impl Ord for NamespacedName {
+    fn cmp(&self, other: &Self) -> Ordering {
+        compare_shared(&self.namespace, &other.namespace).then_with(|| compare_shared(&self.name, &other.name))
+    }
+}
+
+impl PartialOrd for NamespacedName {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+/// Equal strings mostly share their allocation (see [`crate::Interner`]), and then need not be read.
+#[inline]
+fn compare_shared(one: &Arc<str>, other: &Arc<str>) -> Ordering {
+    if Arc::ptr_eq(one, other) { Ordering::Equal } else { one.as_bytes().cmp(other.as_bytes()) }
 }
 
 impl NamespacedName {

@@ -153,8 +153,12 @@ impl RecordId {
 
     /// Compares by namespace, name and kind. This order decides between claims of equal age.
     pub fn compare_by_name(&self, other: &Self) -> Ordering {
-        let [one, another] = [self, other].map(|id| (&*id.name.name, id.qualifier().is_some()));
-        let by_name = self.name.namespace.cmp(&other.name.namespace).then_with(|| compare_names(one, another));
+        let by_name = super::compare_shared(&self.name.namespace, &other.name.namespace).then_with(|| {
+            compare_names(
+                (&self.name.name, self.qualifier().is_some()),
+                (&other.name.name, other.qualifier().is_some()),
+            )
+        });
         by_name.then_with(|| (self.qualifier(), self.shape()).cmp(&(other.qualifier(), other.shape())))
     }
 

@@ -103,7 +103,7 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             selector: managed_selector(),
-            threads: std::thread::available_parallelism().map_or(1, |threads| threads.get().min(4)),
+            threads: std::thread::available_parallelism().map_or(1, usize::from),
             quiet: Duration::from_secs(1),
             rescan: Duration::from_secs(30),
             notifications: true,
@@ -173,6 +173,8 @@ impl Directory {
         let shown = root.to_string_lossy();
         let trimmed = shown.trim_end_matches('/');
         let shown = if trimmed.is_empty() { shown.to_string() } else { trimmed.to_owned() };
+        let mut table = Table::default();
+        table.ignores_new = true;
         Self {
             root,
             shown,
@@ -180,7 +182,7 @@ impl Directory {
             discovery: Vec::new(),
             annotation_prefix: None,
             inventories: Inventories::new(&InventoryOptions::default().system_namespace),
-            table: Table::default(),
+            table,
             unread: Vec::new(),
             scanned: false,
             lost: None,
@@ -255,7 +257,7 @@ impl Directory {
         if self.lost.is_some() {
             return (was_lost != self.told_lost).then(|| self.batch(Vec::new()));
         }
-        self.scanned = true;
+        (self.scanned, self.table.ignores_new) = (true, false);
         self.unread = self.table.stale_paths("").into_iter().filter(|path| !self.has_objects_at(path)).collect();
         let mut observations = changes.unwrap_or_default();
         observations.retain(|observation| observation.object.is_none());

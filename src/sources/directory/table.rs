@@ -48,6 +48,8 @@ pub(super) struct Table {
     ignored: BTreeMap<String, u64>,
     /// The previous state of changed objects.
     before: BTreeMap<ObjectKey, Option<Arc<Object>>>,
+    /// Set until the first batch, which lists all objects. New ones are then not noted in `before`.
+    pub(super) ignores_new: bool,
     /// True if findings or counts have changed.
     touched: bool,
 }
@@ -103,7 +105,9 @@ impl Table {
                     objects.push((key, object));
                 }
                 None => {
-                    self.remember(&key);
+                    if !self.ignores_new {
+                        self.remember(&key);
+                    }
                     self.hold(&key, &path);
                     objects.push((key, object));
                 }

@@ -244,12 +244,8 @@ fn is_leaving(resource: &ResourceType, meta: &wire::Meta<'_>) -> bool {
 }
 
 /// Counts newlines.
-#[expect(
-    clippy::naive_bytecount,
-    reason = "the compiler makes vector code of it; a crate for more speed is not earned"
-)]
 fn newlines(text: &[u8]) -> usize {
-    text.iter().filter(|octet| **octet == b'\n').count()
+    memchr::memchr_iter(b'\n', text).count()
 }
 
 /// The finding about `loser`, which has the same key as `winner` but comes after it.

@@ -32,10 +32,10 @@ pub(super) fn unknown_fields(shape: Shape, node: Node<'_>, path: &str) -> Vec<Fi
 pub(crate) fn is_typo(word: &str, known: &str) -> bool {
     let edits = if known.len() < 8 { 1 } else { 2 };
     // Each letter that `known` lacks takes an edit. That rules out the valid fields of every endpoint cheaply.
-    let is_foreign = |letter: &char| !known.chars().any(|other| other.eq_ignore_ascii_case(letter));
+    let letters = |text: &str| text.bytes().filter(u8::is_ascii).fold(0_u32, |set, octet| set | 1 << (octet % 32));
     word != known
         && word.len().abs_diff(known.len()) <= edits
-        && word.chars().filter(is_foreign).nth(edits).is_none()
+        && (letters(word) & !letters(known)).count_ones() as usize <= edits
         && strsim::osa_distance(&word.to_ascii_lowercase(), &known.to_ascii_lowercase()) <= edits
 }
 

@@ -9,7 +9,7 @@ use crate::federation::{Federation, cluster_at, domain, resolves};
 
 fn published_by(leader: &Federation) -> Observation {
     let status = leader.engine.inspect().report_policy(&NamespacedName::new("test", "web")).expect("a policy").status;
-    in_host(ResourceKind::PolicyStatus, "web", Resource::PolicyStatus(status))
+    in_host(ResourceKind::PolicyStatus, "web", Resource::PolicyStatus(status.into()))
 }
 
 #[test]

@@ -138,7 +138,7 @@ impl World {
         let key = |kind| ObjectKey::host(kind, "shop", "web");
         let policy =
             Resource::TrafficPolicy(Policy::new(vec![record_of(WEB)], self.policy.clone().unwrap_or(spec)).into());
-        let status = Resource::PolicyStatus(self.policy_status.clone().unwrap_or_default());
+        let status = Resource::PolicyStatus(self.policy_status.clone().unwrap_or_default().into());
         let mut objects = MEMBERS.map(cluster).to_vec();
         objects.push(system(ResourceKind::Domain, "galactic", Resource::Domain(domain.into())));
         objects.push(Observation::new(key(ResourceKind::TrafficPolicy), policy));

@@ -290,7 +290,7 @@ impl Process {
         for policy in policies.cloned().collect::<Vec<_>>() {
             let Some(status) = engine.policy_health(&policy.namespaced_name()) else { continue };
             let key = ObjectKey { kind: ResourceKind::PolicyStatus, ..policy };
-            host.objects.insert(key, Object::new(Resource::PolicyStatus(status)).into());
+            host.objects.insert(key, Object::new(Resource::PolicyStatus(status.into())).into());
         }
         for (name, peer) in sites.roster.peers().iter().filter(|(name, _)| !host.deleted_sites.contains(*name)) {
             host.links.entry(name.clone()).and_modify(|link| link.has_reported |= peer.report.is_some());

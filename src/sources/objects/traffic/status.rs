@@ -37,7 +37,7 @@ pub(in crate::objects) fn policy(body: Node<'_>) -> ParsedCompanion {
     for view in status.views {
         parsed.views.insert(view.name.into(), parse("status.views", &view.records)?);
     }
-    Ok((!parsed.is_empty()).then_some(Resource::PolicyStatus(parsed)))
+    Ok((!parsed.is_empty()).then(|| Resource::PolicyStatus(parsed.into())))
 }
 
 /// Parses the status of a Drain.
@@ -150,7 +150,7 @@ mod tests {
         let ipv6 = TierState { recovering: [(0, Timestamp(1007))].into(), ..TierState::default() };
         assert_eq!((&record.view.tiers.failed, record.view.ipv6.as_deref()), (&[1].into(), Some(&ipv6)));
         let views = [("internal".into(), vec![record.clone()]), ("public".into(), Vec::new())].into();
-        let object = Object::new(Resource::PolicyStatus(PolicyStatus { records: vec![record], views }));
+        let object = Object::new(Resource::PolicyStatus(PolicyStatus { records: vec![record], views }.into()));
         let stored: StoredObject = serde_json::from_value(json!(StoredObject::from(&object))).unwrap();
         assert_eq!(*stored.open(&ObjectKey::host(ResourceKind::PolicyStatus, "shop", "web")), object);
     }
