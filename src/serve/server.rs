@@ -335,6 +335,10 @@ impl Handler for Live {
         self.responder.respond(snapshot, self.policy.load(), request, client)
     }
 
+    fn prefetch<'r>(&mut self, requests: impl Iterator<Item = &'r [u8]>) {
+        self.responder.prefetch(self.snapshots.load(), requests);
+    }
+
     fn permit_transfers(&mut self, permitted: bool) {
         self.responder.permit_transfers(permitted);
     }

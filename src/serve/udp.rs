@@ -5,9 +5,14 @@
 //!      └─────retire──► end at once: another process reads the same socket
 //! ```
 //!
-//! Datagrams are received and answered one by one: batches (recvmmsg) were measured, and gain nothing when answers are
-//! this cheap. The thread wakes up a few times a second to see whether it has to stop. A socket that is bound to a
-//! wildcard answers from the address that was asked ([`crate::packet_info`]); all others have only one.
+//! The thread receives what the kernel has, answers it and sends the answers together; it never waits to fill a batch.
+//! This saves system calls, which are expensive with page-table isolation. It wakes up a few times a second to see
+//! whether it has to stop.
+
+mod batch;
+mod datagram;
+#[cfg(target_os = "linux")]
+mod mmsg;
 
 use std::{
     net::{SocketAddr, UdpSocket},
@@ -19,19 +24,22 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rustix::{
-    io::Errno,
-    net::{RecvFlags, SendFlags, recvfrom, sendto},
+use nix::{
+    errno::Errno,
+    sys::socket::{SockaddrIn, SockaddrIn6},
 };
 
+use self::{
+    batch::{Answers, Requests},
+    datagram::{Address, Route},
+};
 use crate::{
     client::{Client, Transport},
-    counters::{Cells, Received},
-    packet_info::Wildcard,
+    counters::Cells,
     rate_limit::{RateLimit, RateLimiter, Slipped, Verdict},
     respond::Answer,
     sockets,
-    update::{PendingUpdate, SendAnswer, UdpUpdates},
+    update::{PendingUpdate, UdpUpdates},
 };
 
 /// How long a thread waits for a datagram before it checks whether it has to stop.
@@ -39,15 +47,18 @@ pub(crate) const WAIT: Duration = Duration::from_millis(200);
 /// How long a stopping thread continues with what the kernel has delivered: a full receive buffer of 4 MiB holds some
 /// 5,000 queries, which take less than a tenth of this.
 const DRAIN: Duration = Duration::from_secs(1);
+/// The smallest batch for which prefetching is worth reading each name twice.
+const PREFETCHED: usize = 4;
 /// Pause after a socket error that does not concern a single datagram.
 const PAUSE: Duration = Duration::from_millis(10);
-/// Longest request that is read in full; queries are far shorter.
-const LONGEST: usize = 4096;
 
 /// Answers requests.
 pub(crate) trait Handler: Send + 'static {
     /// The answer to a request.
     fn handle(&mut self, request: &[u8], client: &Client) -> Answer<'_>;
+
+    /// Loads what these requests will read into the processor's cache.
+    fn prefetch<'r>(&mut self, _requests: impl Iterator<Item = &'r [u8]>) {}
 
     /// Sets whether zone transfers are allowed over the connection that the next requests come from; they are by
     /// default.
@@ -132,175 +143,88 @@ pub(crate) struct Worker<H> {
     pub(crate) updates: Option<UdpUpdates>,
 }
 
-/// How datagrams are received and sent.
-pub(crate) trait Exchange {
-    /// Where an answer has to go.
-    type Route;
-
-    /// The socket.
-    fn socket(&self) -> &UdpSocket;
-
-    /// Receives a datagram: its length, its source and the way back. `None` if its source is not an internet address,
-    /// which never happens on these sockets.
-    fn receive(&mut self, request: &mut [u8], wait: bool) -> Result<Option<(usize, SocketAddr, Self::Route)>, Errno>;
-
-    /// Sends an answer.
-    fn send(&mut self, answer: &[u8], route: &Self::Route) -> Result<(), Errno>;
-
-    /// Returns a function that sends an answer from another thread.
-    fn send_later(&self, route: Self::Route) -> SendAnswer;
-}
-
-/// A socket that is bound to one address.
-struct Plain<'s>(&'s UdpSocket);
-
 /// Answers what comes in until the phase changes. A panic costs the request that caused it.
 pub(crate) fn serve<H: Handler>(socket: &UdpSocket, mut worker: Worker<H>) {
-    match Wildcard::new(socket) {
-        Some(mut exchange) => worker.run(&mut exchange),
-        None => worker.run(&mut Plain(socket)),
+    match socket.local_addr() {
+        Ok(SocketAddr::V4(_)) => worker.run::<SockaddrIn>(socket),
+        Ok(SocketAddr::V6(_)) => worker.run::<SockaddrIn6>(socket),
+        Err(error) => tracing::error!(%error, "cannot read the address of a UDP socket"),
     }
 }
 
 impl<H: Handler> Worker<H> {
-    fn run(&mut self, exchange: &mut impl Exchange) {
-        let mut request = [0; LONGEST];
+    fn run<A: Address>(&mut self, socket: &UdpSocket) {
+        let (mut requests, mut answers) = (Requests::<A>::new(socket), Answers::new(socket));
         let mut deadline = None;
         loop {
             let wait = match self.phase.get() {
                 SERVING => true,
-                DRAINING => {
-                    let deadline = *deadline.get_or_insert_with(|| {
-                        if !self.phase.shared.load(Ordering::Relaxed) {
-                            sockets::let_no_more_in(exchange.socket());
-                        }
-                        Instant::now() + DRAIN
-                    });
-                    if Instant::now() >= deadline {
-                        return;
-                    }
-                    false
-                }
+                DRAINING if Instant::now() < *deadline.get_or_insert_with(|| self.start_draining(socket)) => false,
                 _ => return,
             };
-            match catch_unwind(AssertUnwindSafe(|| self.answer_all(exchange, &mut request, wait))) {
-                Ok(End::Empty) => return,
-                Ok(End::Phase) => {}
-                Err(_) => {
-                    self.cells.count_panic();
-                    tracing::error!(transport = "udp", "a query caused a panic and was lost");
-                }
-            }
-        }
-    }
-
-    /// Answers until the phase changes or, with `wait` false, until the socket is empty.
-    fn answer_all(&mut self, exchange: &mut impl Exchange, request: &mut [u8; LONGEST], wait: bool) -> End {
-        let phase = if wait { SERVING } else { DRAINING };
-        while self.phase.get() == phase {
-            let (length, address, route) = match exchange.receive(request, wait) {
-                Ok(Some(received)) => received,
-                Err(Errno::AGAIN) if !wait => return End::Empty,
-                Err(Errno::AGAIN) => {
-                    self.handler.rest();
-                    continue;
-                }
-                Ok(None) | Err(Errno::INTR) => continue,
+            match requests.receive(wait) {
+                Ok(()) => self.answer_batch(&requests, &mut answers),
+                Err(Errno::EAGAIN) if !wait => return,
+                Err(Errno::EAGAIN) => self.handler.rest(),
+                Err(Errno::EINTR) => {}
                 Err(error) => {
                     tracing::warn!(%error, "cannot receive from a UDP socket");
                     std::thread::sleep(PAUSE);
-                    continue;
                 }
+            }
+        }
+    }
+
+    /// Returns when to stop at the latest.
+    fn start_draining(&self, socket: &UdpSocket) -> Instant {
+        if !self.phase.shared.load(Ordering::Relaxed) {
+            sockets::let_no_more_in(socket);
+        }
+        Instant::now() + DRAIN
+    }
+
+    /// Answers all requests, even if the phase changes: no other process can read them any more.
+    fn answer_batch<A: Address>(&mut self, requests: &Requests<'_, A>, answers: &mut Answers<'_, A>) {
+        if requests.iter().len() >= PREFETCHED {
+            let _ =
+                catch_unwind(AssertUnwindSafe(|| self.handler.prefetch(requests.iter().map(|(request, _)| request))));
+        }
+        for (request, route) in requests.iter() {
+            if catch_unwind(AssertUnwindSafe(|| self.answer(request, route, answers))).is_err() {
+                self.cells.count_panic();
+                tracing::error!(transport = "udp", "a query caused a panic and was lost");
+            }
+        }
+        for _ in 0..answers.send() {
+            self.cells.count_unsent();
+        }
+    }
+
+    #[inline]
+    fn answer<A: Address>(&mut self, request: &[u8], route: &Route<A>, answers: &mut Answers<'_, A>) {
+        let received = self.cells.received();
+        let client = Client { address: route.to.into(), transport: Transport::Udp };
+        let limit = self.handler.rate_limit();
+        let answer = self.handler.handle(request, &client);
+        // There are no transfers over UDP.
+        let Answer::Message(reply) = &answer else {
+            return match (self.handler.take_update(), &self.updates) {
+                (Some(update), Some(updates)) => updates.answer_later(update, answers.send_later(*route)),
+                _ => self.cells.answered(received, &client, request, &Answer::Silence),
             };
-            let received = self.cells.received();
-            let client = Client { address, transport: Transport::Udp };
-            let limit = self.handler.rate_limit();
-            let answer = self.handler.handle(&request[..length], &client);
-            if let (Some(limit), Answer::Message(reply)) = (limit, &answer) {
-                match self.limiter.judge(limit, address.ip(), reply) {
-                    Verdict::Send => {}
-                    Verdict::Drop => {
-                        self.cells.limited(received, &client, &request[..length], &Answer::Silence);
-                        continue;
-                    }
-                    Verdict::Slip => {
-                        let slipped = Slipped::new(&request[..length], reply.octets);
-                        let sent = crate::Reply { octets: slipped.octets(), truncated: true, ..*reply };
-                        self.cells.limited(received, &client, &request[..length], &Answer::Message(sent));
-                        if exchange.send(slipped.octets(), &route).is_err() {
-                            self.cells.count_unsent();
-                        }
-                        continue;
-                    }
-                }
+        };
+        match limit.map_or(Verdict::Send, |limit| self.limiter.judge(limit, client.address.ip(), reply)) {
+            Verdict::Send => {
+                self.cells.answered(received, &client, request, &answer);
+                answers.push(reply.octets, route);
             }
-            if matches!(answer, Answer::Silence) {
-                self.pass_over(exchange, route, received, &client, &request[..length]);
-                continue;
-            }
-            self.cells.answered(received, &client, &request[..length], &answer);
-            match answer {
-                Answer::Message(reply) => {
-                    if exchange.send(reply.octets, &route).is_err() {
-                        self.cells.count_unsent();
-                    }
-                }
-                Answer::Silence => {}
-                // Never happens over UDP. A branch of its own, so that other answers need no destructor.
-                Answer::Transfer(transfer) => drop(transfer),
+            Verdict::Drop => self.cells.limited(received, &client, request, &Answer::Silence),
+            Verdict::Slip => {
+                let slipped = Slipped::new(request, reply.octets);
+                let sent = crate::Reply { octets: slipped.octets(), truncated: true, ..*reply };
+                self.cells.limited(received, &client, request, &Answer::Message(sent));
+                answers.push(slipped.octets(), route);
             }
         }
-        End::Phase
-    }
-
-    /// Handles a request that has no answer now.
-    #[cold]
-    #[inline(never)]
-    fn pass_over<E: Exchange>(
-        &mut self,
-        exchange: &E,
-        route: E::Route,
-        received: Received,
-        client: &Client,
-        request: &[u8],
-    ) {
-        match (self.handler.take_update(), &self.updates) {
-            (Some(update), Some(updates)) => updates.answer_later(update, exchange.send_later(route)),
-            _ => self.cells.answered(received, client, request, &Answer::Silence),
-        }
-    }
-}
-
-/// Why a thread stopped answering.
-enum End {
-    /// The phase has changed.
-    Phase,
-    /// The socket is empty.
-    Empty,
-}
-
-impl Exchange for Plain<'_> {
-    type Route = SocketAddr;
-
-    fn socket(&self) -> &UdpSocket {
-        self.0
-    }
-
-    #[inline]
-    fn receive(&mut self, request: &mut [u8], wait: bool) -> Result<Option<(usize, SocketAddr, SocketAddr)>, Errno> {
-        let flags = if wait { RecvFlags::empty() } else { RecvFlags::DONTWAIT };
-        let (length, _, from) = recvfrom(self.0, request, flags)?;
-        let from = from.and_then(|from| SocketAddr::try_from(from).ok());
-        Ok(from.map(|from| (length, from, from)))
-    }
-
-    #[inline]
-    fn send(&mut self, answer: &[u8], to: &SocketAddr) -> Result<(), Errno> {
-        sendto(self.0, answer, SendFlags::empty(), to).map(|_| ())
-    }
-
-    fn send_later(&self, to: SocketAddr) -> SendAnswer {
-        let socket = self.0.try_clone();
-        Box::new(move |answer| socket.is_ok_and(|socket| socket.send_to(answer, to).is_ok()))
     }
 }

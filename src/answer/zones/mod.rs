@@ -22,6 +22,7 @@ mod node;
 mod other;
 mod overlay;
 mod patch;
+mod prefetch;
 mod presigned;
 mod query_name;
 mod rotation;

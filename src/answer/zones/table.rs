@@ -12,7 +12,7 @@
 //! and that of the shard's head would be one more (a third of what the search takes where the table is larger than the
 //! caches).
 
-use std::sync::Arc;
+use std::{hint::black_box, sync::Arc};
 
 use super::node::Node;
 
@@ -82,6 +82,19 @@ impl Table {
     /// All nodes, in no particular order.
     pub(super) fn nodes(&self) -> impl Iterator<Item = Node<'_>> {
         self.groups.iter().flat_map(|group| group.iter()).flat_map(nodes_of)
+    }
+}
+
+/// Reads the slot of each hash, and then its node; see [`super::prefetch`].
+pub(super) fn prefetch(names: &[(&Shard, u64)]) {
+    for (shard, hash) in names {
+        black_box(shard.octets.get(first_slot(low_half(*hash), shard.slots()) * SLOT).copied());
+    }
+    for (shard, hash) in names {
+        if let Some((_, offset)) = next_tagged(shard, first_slot(low_half(*hash), shard.slots()), *hash) {
+            // Most nodes span two cache lines.
+            black_box([0, 64].map(|line| shard.octets.get(offset as usize + line).copied()));
+        }
     }
 }
 

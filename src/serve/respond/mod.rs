@@ -207,6 +207,13 @@ impl Responder {
         self.respond_unusual(&whole())
     }
 
+    /// Loads what these requests will read into the processor's cache.
+    pub(crate) fn prefetch<'r>(&mut self, snapshot: &Snapshot, requests: impl Iterator<Item = &'r [u8]>) {
+        if !snapshot.is_split() {
+            snapshot.prefetch(&mut requests.filter_map(|request| request.get(HEADER..)), &mut self.name);
+        }
+    }
+
     /// Reads the question of a plain query.
     #[inline]
     fn read_plain(&mut self, request: &[u8]) -> Option<Question> {

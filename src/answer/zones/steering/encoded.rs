@@ -11,19 +11,22 @@ use mcdns_model::{
     traffic::{AnswerPool, Selection, SteeredName},
 };
 
+use smallvec::SmallVec;
+
 use crate::{
     EncodedRrset,
     clients::{Site, SiteIndex, stable_hash},
     zones::node::encode_record,
 };
 
-/// A [`SteeredName`] in the form that queries read.
+/// A [`SteeredName`] in the form that queries read. A single stage and short RRsets are inline, which saves a query two
+/// cache misses.
 #[derive(Debug, Clone)]
 pub(super) struct EncodedName {
     pub(super) source: Arc<SteeredName>,
     pub(super) selection: Selection,
     /// Empty with `by_cluster`, so that other names need no test for that.
-    pub(super) stages: Box<[EncodedStage]>,
+    pub(super) stages: SmallVec<[EncodedStage; 1]>,
     pub(super) by_cluster: Option<Box<ByCluster>>,
 }
 
@@ -62,7 +65,7 @@ pub struct EncodedPool {
     pub(super) hash: u64,
     pub(super) weight: u32,
     pub(super) sites: Arc<[Site]>,
-    pub(super) octets: Arc<[u8]>,
+    pub(super) octets: SmallVec<[u8; 32]>,
 }
 
 impl EncodedName {
@@ -74,7 +77,7 @@ impl EncodedName {
         let by_cluster = ByCluster { clusters: clusters.collect(), others: Self::general(source.clone()) };
         // As with proximity, the answer depends on where the client is.
         let selection = Selection { proximity: true, ..Selection::default() };
-        Self { source, selection, stages: Box::default(), by_cluster: Some(by_cluster.into()) }
+        Self { source, selection, stages: SmallVec::new(), by_cluster: Some(by_cluster.into()) }
     }
 
     /// Encodes the answers for the clients that have none of their own.
@@ -122,8 +125,8 @@ impl Candidates {
                 name: pool.name.clone(),
                 hash: stable_hash(&pool.name),
                 weight: pool.weight.max(1),
-                sites: pool.locations.iter().filter(|_| selection.proximity).map(Site::of).collect(),
-                octets: octets.into(),
+                sites: if selection.proximity { pool.locations.iter().map(Site::of).collect() } else { Arc::default() },
+                octets: SmallVec::from_slice(&octets),
             }
         };
         let mut all = Self::of(found.iter().map(encode).collect(), selection);

@@ -1,12 +1,12 @@
 //! A persistent hash table in two levels. A change copies both levels and one of 4,096 buckets.
 
-use std::{array, sync::Arc};
+use std::{array, hint::black_box, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::traffic::SteeredName;
 
 use super::encoded::EncodedName;
-use crate::{QueryName, name_hash};
+use crate::{QueryName, name_hash, zones::prefetch::PerName};
 
 /// Groups in the table, and buckets in a group.
 const WIDTH: usize = 64;
@@ -92,6 +92,24 @@ impl SteeringTable {
         let candidates = nodes[nodes.partition_point(|(other, _)| *other < hash)..].iter();
         let mut candidates = candidates.take_while(|(other, _)| *other == hash).map(|(_, node)| &**node);
         candidates.find(|node| node.name.as_wire().strip_prefix(prefix) == Some(suffix))
+    }
+
+    /// Reads the buckets of these hashes, then their nodes, then their pools.
+    pub(crate) fn prefetch(&self, hashes: &[u64]) {
+        for hash in hashes {
+            black_box(self.bucket(*hash).and_then(|bucket| Some(bucket.nodes.first()?.0)));
+        }
+        let node = |hash: &u64| Some(&*self.bucket(*hash)?.nodes.iter().find(|(other, _)| other == hash)?.1);
+        let nodes: PerName<&Node> = hashes.iter().filter_map(node).collect();
+        for node in nodes {
+            black_box(node.name.as_wire().first().copied());
+            let stage = node.answers.as_ref().and_then(|answers| answers.stages.first());
+            if let Some(candidates) = stage.and_then(|stage| stage.candidates(mcdns_dns::RecordType::A)) {
+                for pool in candidates.pools.iter().take(4) {
+                    black_box((pool.weight, pool.octets.len()));
+                }
+            }
+        }
     }
 
     fn node(&self, name: &OwnerName) -> Option<&Node> {

@@ -1,0 +1,224 @@
+//! The buffers of one batch of requests, and of their answers. Outside Linux, a batch has one datagram.
+
+use std::{net::UdpSocket, ops::Range};
+
+use nix::errno::Errno;
+
+use super::datagram::{self, Address, Route};
+#[cfg(target_os = "linux")]
+use super::mmsg::{Receiver, Sender};
+use crate::{packet_info, update::SendAnswer};
+
+/// The most datagrams in a batch.
+pub(super) const BATCH: usize = 32;
+/// The longest request that is read in full; queries are far shorter. It is no multiple of the page size, because the
+/// starts of all buffers would then compete for one set of the processor's cache.
+const LONGEST: usize = 4096 + 128;
+/// Asking for a batch costs more than asking for one datagram. After this many requests have arrived alone, only one
+/// call in this many asks for a batch.
+#[cfg(target_os = "linux")]
+const SINGLES: usize = 8;
+
+/// The requests that one system call has delivered.
+pub(super) struct Requests<'s, A> {
+    socket: &'s UdpSocket,
+    is_wildcard: bool,
+    #[cfg(target_os = "linux")]
+    receiver: Receiver<'s, A>,
+    /// Calls since the last one that delivered several requests.
+    singles: usize,
+    buffers: Box<[u8]>,
+    /// The position of each request in `buffers`.
+    received: Vec<(Range<usize>, Route<A>)>,
+}
+
+/// Answers that have not been sent yet.
+pub(super) struct Answers<'s, A> {
+    socket: &'s UdpSocket,
+    #[cfg(target_os = "linux")]
+    sender: Sender<'s, A>,
+    octets: Vec<u8>,
+    /// The position of each answer in `octets`.
+    pending: Vec<(Range<usize>, Route<A>)>,
+}
+
+impl<'s, A: Address> Requests<'s, A> {
+    pub(super) fn new(socket: &'s UdpSocket) -> Self {
+        Self {
+            socket,
+            is_wildcard: socket.local_addr().is_ok_and(packet_info::is_wildcard),
+            #[cfg(target_os = "linux")]
+            receiver: Receiver::new(socket),
+            singles: 0,
+            buffers: vec![0; BATCH * LONGEST].into(),
+            received: Vec::with_capacity(BATCH),
+        }
+    }
+
+    /// Replaces the batch with the datagrams that the kernel has. With `wait`, it waits for the first one only.
+    #[inline]
+    pub(super) fn receive(&mut self, wait: bool) -> Result<(), Errno> {
+        self.singles = if self.received.len() > 1 { 0 } else { self.singles.wrapping_add(1) };
+        self.received.clear();
+        #[cfg(target_os = "linux")]
+        if self.singles < SINGLES || self.singles.is_multiple_of(SINGLES) {
+            return self.receiver.receive(self.buffers.chunks_exact_mut(LONGEST), wait, |index, length, route| {
+                self.received.push((index * LONGEST..index * LONGEST + length, route));
+            });
+        }
+        let (length, route) = datagram::receive(self.socket, self.is_wildcard, &mut self.buffers[..LONGEST], wait)?;
+        self.received.extend(route.map(|route| (0..length, route)));
+        Ok(())
+    }
+
+    pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (&[u8], &Route<A>)> {
+        self.received.iter().map(|(range, route)| (&self.buffers[range.clone()], route))
+    }
+}
+
+impl<'s, A: Address> Answers<'s, A> {
+    pub(super) fn new(socket: &'s UdpSocket) -> Self {
+        let (octets, pending) = (Vec::with_capacity(BATCH * LONGEST), Vec::with_capacity(BATCH));
+        Self {
+            socket,
+            #[cfg(target_os = "linux")]
+            sender: Sender::new(socket),
+            octets,
+            pending,
+        }
+    }
+
+    #[inline]
+    pub(super) fn push(&mut self, answer: &[u8], route: &Route<A>) {
+        let start = self.octets.len();
+        self.octets.extend_from_slice(answer);
+        self.pending.push((start..self.octets.len(), *route));
+    }
+
+    /// Sends all answers in order, and returns how many of them the kernel refused.
+    #[inline]
+    pub(super) fn send(&mut self) -> usize {
+        let (mut rest, mut refused) = (&self.pending[..], 0);
+        while let [(range, route), others @ ..] = rest {
+            let sent = match (others, route.from) {
+                #[cfg(target_os = "linux")]
+                ([_, ..], _) => self.sender.send::<BATCH>(&self.octets, rest),
+                #[cfg(target_os = "linux")]
+                ([], Some(_)) => self.sender.send::<1>(&self.octets, rest),
+                _ => route.send(self.socket, &self.octets[range.clone()]).into(),
+            };
+            refused += usize::from(sent == 0);
+            rest = &rest[sent.max(1)..];
+        }
+        self.octets.clear();
+        self.pending.clear();
+        refused
+    }
+
+    /// Returns a function that sends one answer from another thread.
+    #[cold]
+    pub(super) fn send_later(&self, route: Route<A>) -> SendAnswer {
+        let socket = self.socket.try_clone();
+        Box::new(move |answer| socket.is_ok_and(|socket| route.send(&socket, answer)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{net::SocketAddr, time::Duration};
+
+    use nix::sys::socket::{SockaddrIn, SockaddrIn6};
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::sockets::udp_socket;
+
+    /// A server, and a client on loopback.
+    fn sockets(listen: &str) -> (UdpSocket, UdpSocket) {
+        let server = udp_socket(listen.parse().unwrap(), false).unwrap();
+        let client = UdpSocket::bind(if listen.starts_with('[') { "[::1]:0" } else { "127.0.0.1:0" }).unwrap();
+        for socket in [&server, &client] {
+            socket.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        }
+        (server, client)
+    }
+
+    /// Echoes a query to each address. The answers to those that are marked are too long for UDP.
+    fn exchange<A: Address>(listen: &str, queries: &[(String, bool)]) {
+        let (server, client) = sockets(listen);
+        let at = |address: &str| SocketAddr::new(address.parse().unwrap(), server.local_addr().unwrap().port());
+        for (number, (address, _)) in (0_u8..).zip(queries) {
+            client.send_to(&[number], at(address)).unwrap();
+        }
+        let (mut requests, mut answers) = (Requests::<A>::new(&server), Answers::new(&server));
+        let (too_long, mut received, mut refused) = (vec![0; 1 << 16], 0, 0);
+        let allocations = allocation_counter::measure(|| {
+            while received < queries.len() {
+                requests.receive(true).unwrap();
+                for (request, route) in requests.iter() {
+                    answers.push(if queries[usize::from(request[0])].1 { &too_long } else { request }, route);
+                    received += 1;
+                }
+                refused += answers.send();
+            }
+        });
+        assert_eq!(requests.receive(false), Err(Errno::EAGAIN));
+        assert_eq!(refused, queries.iter().filter(|(_, fails)| *fails).count());
+        assert!(refused > 0 || allocations.count_total == 0, "{allocations:?}");
+        for (number, (address, _)) in (0_u8..).zip(queries).filter(|(_, (_, fails))| !fails) {
+            let mut answer = [0; 8];
+            assert_eq!((client.recv_from(&mut answer).unwrap(), answer[0]), ((1, at(address)), number));
+        }
+    }
+
+    #[test]
+    fn batches_need_no_allocation() {
+        let queries = |address: &str| vec![(address.to_owned(), false); 2 * BATCH + 1];
+        exchange::<SockaddrIn>("127.0.0.1:0", &queries("127.0.0.1"));
+        exchange::<SockaddrIn>("0.0.0.0:0", &queries("127.0.0.7"));
+        exchange::<SockaddrIn6>("[::1]:0", &queries("::1"));
+        exchange::<SockaddrIn6>("[::]:0", &queries("::1"));
+    }
+
+    proptest! {
+        #[test]
+        fn answers_come_from_the_queried_address_and_a_refused_one_costs_no_other(
+            queries in prop::collection::vec((r"127\.0\.0\.(1|1|1|2|3)", prop::bool::weighted(0.1)), 1..3 * BATCH),
+        ) {
+            exchange::<SockaddrIn>("0.0.0.0:0", &queries);
+        }
+    }
+
+    #[test]
+    fn single_requests_keep_their_source_and_a_burst_brings_batches_back() {
+        for (listen, last) in [("127.0.0.1:0", 1), ("0.0.0.0:0", 7)] {
+            let (server, client) = sockets(listen);
+            let queried = SocketAddr::from(([127, 0, 0, last], server.local_addr().unwrap().port()));
+            let (mut requests, mut answers) = (Requests::<SockaddrIn>::new(&server), Answers::new(&server));
+            for _ in 0..3 * SINGLES {
+                client.send_to(b"query", queried).unwrap();
+                let allocations = allocation_counter::measure(|| {
+                    requests.receive(true).unwrap();
+                    requests.iter().for_each(|(request, route)| answers.push(request, route));
+                    answers.send();
+                });
+                assert_eq!((allocations.count_total, client.recv_from(&mut [0; 8]).unwrap()), (0, (5, queried)));
+            }
+            for _ in 0..BATCH {
+                client.send_to(b"query", queried).unwrap();
+            }
+            assert!((0..SINGLES).any(|_| requests.receive(true).is_ok() && requests.iter().len() > 1));
+        }
+    }
+
+    #[test]
+    fn a_later_answer_comes_from_the_queried_address() {
+        let (server, client) = sockets("0.0.0.0:0");
+        let queried = SocketAddr::from(([127, 0, 0, 7], server.local_addr().unwrap().port()));
+        client.send_to(b"query", queried).unwrap();
+        let mut requests = Requests::<SockaddrIn>::new(&server);
+        requests.receive(true).unwrap();
+        assert!(Answers::new(&server).send_later(*requests.iter().next().unwrap().1)(b"answer"));
+        assert_eq!(client.recv_from(&mut [0; 8]).unwrap(), (6, queried));
+    }
+}

@@ -1,0 +1,101 @@
+//! The system calls of Linux for several datagrams. They need no allocation.
+
+use std::{
+    io::{IoSlice, IoSliceMut},
+    net::UdpSocket,
+    ops::Range,
+    os::fd::AsRawFd as _,
+};
+
+use nix::{
+    cmsg_space,
+    errno::Errno,
+    libc,
+    sys::socket::{MsgFlags, MultiHeaders, recvmmsg, sendmmsg},
+};
+
+use super::{
+    batch::BATCH,
+    datagram::{Address, CONTROL, Route},
+};
+use crate::packet_info::Source;
+
+pub(super) struct Receiver<'s, A> {
+    socket: &'s UdpSocket,
+    headers: MultiHeaders<A>,
+}
+
+/// The room of a header must match its control message exactly, so each kind of source has its own.
+pub(super) struct Sender<'s, A> {
+    socket: &'s UdpSocket,
+    plain: MultiHeaders<A>,
+    v4: MultiHeaders<A>,
+    v6: MultiHeaders<A>,
+}
+
+impl<'s, A: Address> Receiver<'s, A> {
+    pub(super) fn new(socket: &'s UdpSocket) -> Self {
+        Self { socket, headers: MultiHeaders::preallocate(BATCH, Some(vec![0; CONTROL])) }
+    }
+
+    /// Calls `received` with the index of the buffer, the length and the route of each datagram.
+    #[inline]
+    pub(super) fn receive<'b>(
+        &mut self,
+        mut buffers: impl Iterator<Item = &'b mut [u8]>,
+        wait: bool,
+        mut received: impl FnMut(usize, usize, Route<A>),
+    ) -> Result<(), Errno> {
+        let flags = if wait { MsgFlags::MSG_WAITFORONE } else { MsgFlags::MSG_DONTWAIT };
+        let mut slices: [_; BATCH] = std::array::from_fn(|_| [IoSliceMut::new(buffers.next().unwrap_or_default())]);
+        let mut lacks_room = false;
+        for (index, request) in
+            recvmmsg(self.socket.as_raw_fd(), &mut self.headers, &mut slices, flags, None)?.enumerate()
+        {
+            lacks_room |= request.flags.contains(MsgFlags::MSG_CTRUNC);
+            if let Some(route) = Route::of(&request) {
+                received(index, request.bytes, route);
+            }
+        }
+        // The kernel shrinks the room for control messages to what it has used, and nix does not restore it.
+        if lacks_room {
+            *self = Self::new(self.socket);
+        }
+        Ok(())
+    }
+}
+
+impl<'s, A: Address> Sender<'s, A> {
+    pub(super) fn new(socket: &'s UdpSocket) -> Self {
+        let controls = [None, Some(cmsg_space!(libc::in_pktinfo)), Some(cmsg_space!(libc::in6_pktinfo))];
+        let [plain, v4, v6] = controls.map(|control| MultiHeaders::preallocate(BATCH, control));
+        Self { socket, plain, v4, v6 }
+    }
+
+    /// Sends the first of these parts of `octets`, and those that follow it with the same source, because nix gives all
+    /// datagrams of a call one source. Returns how many were sent, which is 0 if the kernel refuses the first.
+    #[inline]
+    pub(super) fn send<const MOST: usize>(&mut self, octets: &[u8], answers: &[(Range<usize>, Route<A>)]) -> usize {
+        let from = answers.first().and_then(|(_, route)| route.from);
+        let (mut datagrams, mut clients, mut count) = ([[IoSlice::new(&[])]; MOST], [None; MOST], 0);
+        for (range, route) in answers.iter().take(MOST).take_while(|(_, route)| route.from == from) {
+            (datagrams[count], clients[count]) = ([IoSlice::new(&octets[range.clone()])], Some(route.to));
+            count += 1;
+        }
+        let headers = match from {
+            None => &mut self.plain,
+            Some(Source::V4(_)) => &mut self.v4,
+            Some(Source::V6(_)) => &mut self.v6,
+        };
+        let source = from.as_ref().map(Source::control_message);
+        sendmmsg(
+            self.socket.as_raw_fd(),
+            headers,
+            &datagrams[..count],
+            &clients[..count],
+            source.as_slice(),
+            MsgFlags::empty(),
+        )
+        .map_or(0, Iterator::count)
+    }
+}
