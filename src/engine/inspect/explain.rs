@@ -321,7 +321,7 @@ impl Inspector<'_> {
             .collect();
         let state = self.layer.records().get(&key);
         // This server's answers take precedence over the zone's content.
-        let steered = traffic.filter(|_| self.layer.snapshot().steering().get(name).is_some());
+        let steered = traffic.filter(|_| self.steered_answers(name, &coverage, &computed).is_some());
         let holds = match state.and_then(|state| state.wanted(name)) {
             _ if let Some(traffic) = steered => {
                 let answering = traffic.answering(&coverage);

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
+    sync::Arc,
 };
 
 use mcdns_answer::{PoolShare, clients::ClientMap, explain_steering};
@@ -10,7 +11,8 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
     ClusterName, RecordId,
     traffic::{
-        AddressVerdict, Affinity, Decision, DrainEffect, Family, FamilyDecision, Pool, Protocol, Removal, Vote, Weights,
+        AddressVerdict, Affinity, Decision, DrainEffect, Family, FamilyDecision, Pool, Protocol, Removal, SteeredName,
+        Vote, Weights,
     },
     units::TimeSpan,
 };
@@ -18,7 +20,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::Inspector;
-use crate::traffic::{Coverage, Evaluation, RecordHealthState};
+use crate::{
+    layer::ComputedRecord,
+    traffic::{Coverage, Evaluation, RecordHealthState},
+};
 
 /// How a TrafficPolicy and drains shape the answers at a name.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -134,6 +139,20 @@ impl Inspector<'_> {
         counts
     }
 
+    /// Returns this server's answers at a name. The steering table omits a level whose answer is the zone's content.
+    pub(super) fn steered_answers(
+        &self,
+        name: &OwnerName,
+        coverage: &Coverage,
+        computed: &ComputedRecord,
+    ) -> Option<Arc<SteeredName>> {
+        self.layer.snapshot().steering().get(name).cloned().or_else(|| {
+            let is_level = matches!(coverage, Coverage::Level { .. }) && computed.has_addresses_at(name);
+            let evaluation = computed.traffic.as_ref().filter(|_| is_level && !self.layer.is_reserved(name))?;
+            evaluation.steered(coverage, computed.ttl, true).map(Arc::new)
+        })
+    }
+
     /// Explains the steps at a name for a client; `None` if its record has neither a policy nor a drain.
     pub fn explain_traffic(
         &self,
@@ -142,11 +161,13 @@ impl Inspector<'_> {
         client: Option<IpAddr>,
     ) -> Option<TrafficExplanation> {
         let (key, name, coverage) = self.traffic_subject(name)?;
-        let evaluation = self.layer.context().compute(&key, false)?.traffic?;
+        let computed = self.layer.context().compute(&key, false)?;
+        let steered = self.steered_answers(&name, &coverage, &computed);
+        let evaluation = computed.traffic?;
         let cluster = client.and_then(|address| clients.cluster_of(address.to_canonical()).0);
         let own = cluster.and_then(|cluster| evaluation.clients.get(cluster)).filter(|_| coverage == Coverage::Global);
-        let steered = self.layer.snapshot().steering().get(&name);
-        let steered = steered.map(|all| cluster.and_then(|cluster| all.by_cluster.get(cluster)).unwrap_or(all));
+        let steered =
+            steered.as_ref().map(|all| cluster.and_then(|cluster| all.by_cluster.get(cluster)).unwrap_or(all));
         let shares = steered.map(|steered| explain_steering(steered, clients, client)).unwrap_or_default();
         let general =
             EvaluationAtName { inspector: self, evaluation: &evaluation, coverage: &coverage, shares: Vec::new() };

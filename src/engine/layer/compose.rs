@@ -175,7 +175,7 @@ impl<'a> LayerReader<'a> {
     fn wanted(&self, name: &OwnerName, claimant: &Claimant) -> Vec<Rrset> {
         let Some(state) = self.layer.records.get(&claimant.key()) else { return Vec::new() };
         match state.wanted(name) {
-            Some(WantedContent::Addresses(rrsets)) => rrsets.clone(),
+            Some(WantedContent::Addresses(rrsets)) => rrsets.to_vec(),
             Some(WantedContent::Fallback(alias)) => vec![alias.clone()],
             Some(WantedContent::Prefix(alias)) if self.holds_global(claimant, name) => vec![alias.clone()],
             Some(WantedContent::Prefix(_)) | None => Vec::new(),

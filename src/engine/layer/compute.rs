@@ -74,7 +74,7 @@ impl fmt::Display for OmittedName {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum WantedContent {
     /// A and AAAA RRsets.
-    Addresses(Vec<Rrset>),
+    Addresses(Arc<[Rrset]>),
     /// A CNAME from an empty level to the level above, in a zone that stores each level explicitly.
     Fallback(Rrset),
     /// CNAME to the record's own global name, as long as the record has addresses there.
@@ -151,7 +151,7 @@ impl ComputedRecord {
     }
 
     /// Whether the record wants addresses at a name.
-    pub(super) fn has_addresses_at(&self, name: &OwnerName) -> bool {
+    pub(crate) fn has_addresses_at(&self, name: &OwnerName) -> bool {
         matches!(self.wanted.get(name), Some(WantedContent::Addresses(_)))
     }
 
@@ -289,7 +289,7 @@ impl Context<'_> {
             self.facts.options().empty_levels == EmptyLevels::Climb && computed.presence == Presence::Present;
         computed.claims.push(Claim { name: global.clone(), family: !expanded });
         for (name, addresses) in &addresses {
-            computed.wanted.insert(name.clone(), WantedContent::Addresses(address_rrsets(addresses, ttl)));
+            computed.wanted.insert(name.clone(), WantedContent::Addresses(address_rrsets(addresses, ttl).into()));
         }
         if expanded {
             for (name, above) in levels.all(&self.facts.clusters().levels, &global) {
@@ -407,7 +407,7 @@ impl Context<'_> {
         });
         let ttl = computed.ttl;
         computed.wanted.extend(
-            addresses.into_iter().map(|(name, all)| (name, WantedContent::Addresses(address_rrsets(&all, ttl)))),
+            addresses.into_iter().map(|(name, all)| (name, WantedContent::Addresses(address_rrsets(&all, ttl).into()))),
         );
         self.admit_names(claim, &mut computed);
         computed
@@ -440,10 +440,16 @@ impl Context<'_> {
         }
         computed.wanted.retain(|name, wanted| {
             let WantedContent::Addresses(rrsets) = wanted else { return true };
-            let oversized = rrsets.extract_if(.., |rrset| !self.zones.fits(name, rrset));
-            computed
-                .too_large
-                .extend(oversized.map(|rrset| (name.clone(), too_large(name, rrset.record_type, rrset.data().len()))));
+            let fits = |rrset: &Rrset| self.zones.fits(name, rrset);
+            if !rrsets.iter().all(fits) {
+                let (kept, oversized): (Vec<_>, Vec<_>) = rrsets.iter().cloned().partition(fits);
+                *rrsets = kept.into();
+                computed.too_large.extend(
+                    oversized
+                        .iter()
+                        .map(|rrset| (name.clone(), too_large(name, rrset.record_type, rrset.data().len()))),
+                );
+            }
             !rrsets.is_empty()
         });
     }

@@ -288,8 +288,16 @@ impl Layer {
         let served = (self.scope.view.is_some() || !step.has_views).then_some(&self.snapshot);
         let traffic = context.record_traffic(key, &computed, served).map(Box::new);
         let usage = RecordUsage::of(&computed);
-        let ComputedRecord { globals, fallback_ttl, mut claims, wanted, .. } = computed;
+        let ComputedRecord { globals, fallback_ttl, mut claims, mut wanted, .. } = computed;
         claims.shrink_to_fit();
+        // A region often has the same addresses as its availability zones, which follow it.
+        let mut previous = None;
+        for content in wanted.values_mut() {
+            if let Some(same) = previous.filter(|previous| *previous == &*content) {
+                content.clone_from(same);
+            }
+            previous = Some(&*content);
+        }
         let wanted = wanted.into_iter().collect();
         Some(RecordState {
             claimant,

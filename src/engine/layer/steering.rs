@@ -13,7 +13,12 @@ use mcdns_model::{
     traffic::{Decision, Eligibility, Location, Pool, SteeredName},
 };
 
-use super::{AffectedNames, Context, LayerReader, compute::ComputedRecord, levels::LevelNames, presence::Presence};
+use super::{
+    AffectedNames, Context, LayerReader,
+    compute::{ComputedRecord, WantedContent},
+    levels::LevelNames,
+    presence::Presence,
+};
 use crate::traffic::{Coverage, Evaluation, RecordEffect, RecordTraffic};
 
 impl Context<'_> {
@@ -106,6 +111,9 @@ impl Context<'_> {
         let mut previous = None;
         let steered = names.filter(|(name, _)| !computed.is_removed(name)).filter_map(|(name, coverage)| {
             let steered = evaluation.steered(&coverage, computed.ttl, computed.has_addresses_at(&name))?;
+            if matches!(coverage, Coverage::Level { .. }) && repeats_content(&steered, computed.wanted.get(&name)) {
+                return None;
+            }
             let mut known = served.steering().get(&name).into_iter().chain(previous.as_ref());
             let shared = known.find(|known| ***known == steered).cloned().unwrap_or_else(|| Arc::new(steered));
             previous = Some(Arc::clone(&shared));
@@ -140,6 +148,12 @@ impl Context<'_> {
         let steered = served.map(|snapshot| self.steered_names(evaluation, computed, snapshot).into());
         Some(self.evaluator().record_traffic(key, evaluation, steered.unwrap_or_default(), effects.collect()))
     }
+}
+
+/// Whether there is nothing to choose, and the zone's content gives the same answer. That is so at most levels.
+fn repeats_content(steered: &SteeredName, content: Option<&WantedContent>) -> bool {
+    let ([stage], Some(WantedContent::Addresses(rrsets))) = (&steered.stages[..], content) else { return false };
+    steered.selection.max_addresses.is_none() && matches!(&stage.pools[..], [only] if *only.rrsets == **rrsets)
 }
 
 impl LayerReader<'_> {

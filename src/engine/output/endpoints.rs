@@ -36,7 +36,7 @@ impl ServedView<'_> {
         let mut prefix_names = BTreeSet::new();
         for (name, wanted) in &computed.wanted {
             let rrsets = match wanted {
-                WantedContent::Addresses(rrsets) => rrsets.clone(),
+                WantedContent::Addresses(rrsets) => rrsets.to_vec(),
                 WantedContent::Fallback(alias) => vec![alias.clone()],
                 WantedContent::Prefix(alias) => {
                     if !self.layer.holds_global(&state.claimant, name) {

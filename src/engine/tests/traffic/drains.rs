@@ -79,6 +79,15 @@ fn a_drain_lowers_the_ttl_moves_in_steps_and_waits_for_caches() {
 }
 
 #[test]
+fn a_level_with_one_pool_is_steered_only_while_there_is_a_choice() {
+    let mut federation = with_policy(THREE, checked());
+    assert_eq!((federation.content("us1.us"), federation.answers("us1.us")), ("A 1".into(), "unsteered".into()));
+    federation.start_drain(drain_to("a", "c"));
+    federation.wait_until(230);
+    assert_eq!(federation.answers("us1.us"), "50%: =P.us.example.com.; 50%: a=1");
+}
+
+#[test]
 fn the_destination_takes_over_weight_and_tier() {
     let policy = TrafficPolicy { failover: tiers("a b"), weights: Some(weights(&[("a", 80), ("b", 20)])), ..checked() };
     let mut federation = with_policy(THREE, policy);

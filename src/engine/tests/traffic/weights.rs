@@ -20,7 +20,7 @@ fn weight_zero_is_used_only_when_nothing_else_is_left() {
     let mut federation =
         with_policy(THREE, TrafficPolicy { weights: Some(weights(&[("a", 80), ("b", 20)])), ..checked() });
     assert_eq!((federation.answers(""), federation.content("")), ("a*80=1 b*20=2".into(), "A 1 2".into()));
-    assert_eq!(federation.answers("eu"), "c*1=3");
+    assert_eq!((federation.content("eu"), federation.answers("eu")), ("A 3".into(), "unsteered".into()));
     federation.fail(&["10.0.0.1", "10.0.0.2"]);
     assert_eq!(federation.answers(""), "c*1=3");
 }
