@@ -517,6 +517,7 @@ impl PublishedZone {
         for checksum in released {
             self.guard.use_up(checksum);
         }
+        self.referrers.is_complete = false;
         self.index_referrers(&plan.changes, &read);
         self.replace_cache(read);
         let names: BTreeSet<_> = plan.changes.iter().map(|change| change.owner().clone()).collect();
@@ -588,6 +589,7 @@ impl PublishedZone {
 
     fn replace_cache(&mut self, listing: CurrentZone) {
         self.published = listing.ours().count();
+        self.referrers.is_complete = false;
         (self.current, self.is_listing_fresh) = (Some(listing), false);
     }
 
@@ -595,6 +597,11 @@ impl PublishedZone {
         let Some(current) = &mut self.current else { return };
         let count = |one: Option<&Standing>| usize::from(one.is_some_and(|one| one.ownership == Ownership::Ours));
         self.published += count(existing.as_ref());
+        if let Some(own) =
+            existing.as_ref().filter(|one| self.referrers.is_complete && one.ownership == Ownership::Ours)
+        {
+            self.referrers.add(&own.group);
+        }
         let before = match existing {
             Some(existing) => current.names.insert(owner.clone(), existing),
             None => current.names.remove(owner),

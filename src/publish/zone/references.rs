@@ -19,17 +19,21 @@ const MAX_CHAIN: usize = 16;
 
 /// For each target, the names that may have a CNAME or alias to it.
 #[derive(Default)]
-pub(super) struct Referrers(HashMap<OwnerName, BTreeSet<OwnerName>>);
+pub(super) struct Referrers {
+    by_target: HashMap<OwnerName, BTreeSet<OwnerName>>,
+    /// Whether all cached names are indexed: from the first removal until the zone is listed again.
+    pub(super) is_complete: bool,
+}
 
 impl Referrers {
     pub(super) fn add(&mut self, group: &Group) {
         for target in group.sets().iter().filter_map(target) {
-            self.0.entry(target).or_default().insert(group.owner().clone());
+            self.by_target.entry(target).or_default().insert(group.owner().clone());
         }
     }
 
     fn of<'a>(&'a self, target: &OwnerName) -> impl Iterator<Item = &'a OwnerName> + use<'a> {
-        self.0.get(target).into_iter().flatten()
+        self.by_target.get(target).into_iter().flatten()
     }
 }
 
@@ -182,7 +186,8 @@ impl<'a> References<'a> {
 impl PublishedZone {
     /// Indexes the published references if any of these changes is a removal, which must wait for its referrers.
     pub(super) fn index_referrers(&mut self, changes: &[Change], current: &CurrentZone) {
-        if changes.iter().any(is_removal) {
+        if !self.referrers.is_complete && changes.iter().any(is_removal) {
+            self.referrers.is_complete = true;
             for existing in current.names.values().filter(|one| one.ownership == Ownership::Ours) {
                 self.referrers.add(&existing.group);
             }

@@ -138,7 +138,10 @@ impl PublishedZone {
             self.forget();
         }
         if self.queue.names().len() == 0 {
-            (self.queue, self.referrers) = (Queue::default(), Referrers::default());
+            self.queue = Queue::default();
+            if !self.referrers.is_complete {
+                self.referrers = Referrers::default();
+            }
         }
         (step, done)
     }
