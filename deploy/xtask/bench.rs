@@ -27,6 +27,12 @@ pub(crate) struct Benchmarks {
     /// With `scale` and `memory`: only the shapes whose name contains this text; can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,
+    /// The program to measure, such as that of `cargo xtask dist` [default: the release build].
+    #[arg(long, value_name = "FILE")]
+    mcdns: Option<PathBuf>,
+    /// With `dns`, `traffic` and `memory`: another build to measure in the same rounds; can be repeated.
+    #[arg(long, value_name = "FILE")]
+    beside: Vec<PathBuf>,
     /// Also build from nothing, in a folder of its own, and say how long that took.
     #[arg(long)]
     build: bool,
@@ -114,7 +120,17 @@ impl Benchmarks {
         let shapes = self.shapes.iter().map(|shape| format!("--shape={shape}"));
         let build = self.build.then(|| "--build".to_owned());
         let markdown = self.markdown.then(|| "--markdown".to_owned());
-        names.chain(rounds).chain(seconds).chain(shapes).chain(build).chain(markdown).collect()
+        let mcdns = self.mcdns.iter().map(|file| format!("--mcdns={}", file.display()));
+        let beside = self.beside.iter().map(|file| format!("--beside={}", file.display()));
+        names
+            .chain(rounds)
+            .chain(seconds)
+            .chain(shapes)
+            .chain(mcdns)
+            .chain(beside)
+            .chain(build)
+            .chain(markdown)
+            .collect()
     }
 }
 
@@ -129,8 +145,8 @@ mod tests {
             rounds: Some(5),
             seconds: Some(2),
             shapes: vec!["drain".to_owned()],
-            build: false,
             markdown: true,
+            ..Benchmarks::default()
         };
         assert_eq!(wanted.arguments(), ["dns", "--rounds=5", "--seconds=2", "--shape=drain", "--markdown"]);
         assert_eq!(Benchmarks::default().arguments(), Vec::<String>::new());

@@ -46,10 +46,10 @@ struct Arguments {
     #[arg(value_enum, value_name = "NAME")]
     names: Vec<Benchmark>,
     /// Rounds of what is compared; the median counts.
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
+    #[arg(long, value_name = "N", default_value_t = 9, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
     /// Seconds of load for each server in each round.
-    #[arg(long, value_name = "SECONDS", default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=60))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=60))]
     seconds: u32,
     /// Run `traffic`, `probes`, `dnssec`, `discovery`, `site-report`, `sites`, `route53`, `rfc2136`, `memory` and `console`
     /// with few records, to check that they work.
@@ -67,6 +67,9 @@ struct Arguments {
     /// The program to measure; the one beside this program when not given.
     #[arg(long, value_name = "FILE")]
     mcdns: Option<PathBuf>,
+    /// With `dns`, `traffic` and `memory`: another build of mcdns to measure in the same rounds; can be repeated.
+    #[arg(long, value_name = "FILE")]
+    beside: Vec<PathBuf>,
     /// Compute a federation in this process and print figures: how `compute` gets a process of its own.
     #[arg(long, hide = true, value_enum)]
     inside: Option<compute::Size>,
@@ -142,6 +145,8 @@ enum Benchmark {
 struct Setup {
     /// The program to measure.
     mcdns: PathBuf,
+    /// Other builds of it.
+    beside: Vec<PathBuf>,
     rounds: u32,
     seconds: u32,
     small: bool,
@@ -177,6 +182,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
     let here = std::env::current_exe().context("where this program is cannot be told")?;
     let setup = Setup {
         mcdns: arguments.mcdns.unwrap_or_else(|| here.with_file_name("mcdns")),
+        beside: arguments.beside,
         rounds: arguments.rounds,
         seconds: arguments.seconds,
         small: arguments.small,

@@ -10,6 +10,8 @@ pub(crate) struct Machine {
     /// In KiB.
     memory: u64,
     kernel: String,
+    /// Page-table isolation makes system calls more expensive.
+    isolates_page_tables: bool,
 }
 
 impl Machine {
@@ -21,6 +23,7 @@ impl Machine {
             cores: thread::available_parallelism().map_or(0, usize::from),
             memory: field(&read("/proc/meminfo"), "MemTotal").and_then(|text| kibibytes(&text)).unwrap_or_default(),
             kernel: read("/proc/sys/kernel/osrelease").trim().to_owned(),
+            isolates_page_tables: read("/sys/devices/system/cpu/vulnerabilities/meltdown").contains("PTI"),
         }
     }
 }
@@ -42,7 +45,8 @@ impl fmt::Display for Machine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let processor = if self.processor.is_empty() { "an unnamed processor" } else { &self.processor };
         let gibibytes = self.memory.div_ceil(1 << 20);
-        write!(f, "{processor}, {} cores, {gibibytes} GiB of memory, Linux {}", self.cores, self.kernel)
+        write!(f, "{processor}, {} cores, {gibibytes} GiB of memory, Linux {}", self.cores, self.kernel)?;
+        f.write_str(if self.isolates_page_tables { " with page-table isolation" } else { "" })
     }
 }
 

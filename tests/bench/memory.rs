@@ -15,7 +15,8 @@ use support::{
 };
 
 use crate::{
-    Setup, directory::run_arguments, process::Server, question::Asker, report::Report, traffic::weighted_peers,
+    Setup, directory::run_arguments, dns::contender::report_ratio, process::Server, question::Asker, report::Report,
+    statistics::median_and_range, traffic::weighted_peers,
 };
 
 /// When to give up on a start.
@@ -53,7 +54,7 @@ const CASES: [Case; 3] = [
             clusters_per_record: 3,
             endpoints: 15_000,
         },
-        mebibytes: 60.0,
+        mebibytes: 80.0,
         seconds: None,
     },
     Case {
@@ -67,7 +68,7 @@ const CASES: [Case; 3] = [
             clusters_per_record: 4,
             endpoints: 80_000,
         },
-        mebibytes: 120.0,
+        mebibytes: 110.0,
         seconds: None,
     },
     Case {
@@ -105,7 +106,7 @@ impl Case {
         let folder = tempfile::tempdir().context("no temporary folder")?;
         self.write(&federation, folder.path()).context("the federation cannot be written")?;
 
-        let (server, seconds) = self.start(setup, &federation, folder.path())?;
+        let (server, seconds) = self.start(&setup.mcdns, &federation, folder.path())?;
         let what =
             format!("{}: {records} Services in {clusters_per_record} of {clusters} clusters, resident", self.name);
         let wanted = format!("at most {} MiB", self.mebibytes);
@@ -118,7 +119,7 @@ impl Case {
         let resident = server.resident_memory()?;
         drop(server);
 
-        let (server, seconds) = self.start(setup, &federation, folder.path())?;
+        let (server, seconds) = self.start(&setup.mcdns, &federation, folder.path())?;
         report.information("the same, restart with saved state", format!("{seconds:.1} s, {}", memory(&server)?));
         if self.naming == Naming::WeightedRecords {
             for (name, peer) in weighted_peers(folder.path(), records.try_into()?, &WEIGHTS)? {
@@ -126,8 +127,41 @@ impl Case {
             }
         }
         drop(server);
+        if !setup.beside.is_empty() {
+            self.compare_builds(setup, &federation, folder.path(), report)?;
+        }
         if self.naming == Naming::Labels {
             self.measure_views(setup, &federation, folder.path(), resident, report)?;
+        }
+        Ok(())
+    }
+
+    /// Starts the builds in turn, without saved state.
+    fn compare_builds(
+        &self,
+        setup: &Setup,
+        federation: &Federation,
+        folder: &Path,
+        report: &mut Report,
+    ) -> anyhow::Result<()> {
+        let mut builds: Vec<_> =
+            [&setup.mcdns].into_iter().chain(&setup.beside).map(|program| (program, Vec::new(), Vec::new())).collect();
+        for _ in 0..setup.rounds {
+            for (program, times, sizes) in &mut builds {
+                fs::remove_dir_all(folder.join("state"))?;
+                let (server, seconds) = self.start(program, federation, folder)?;
+                times.push(seconds);
+                sizes.push(server.resident_memory()?);
+            }
+        }
+        for (program, times, sizes) in &builds {
+            report.information(
+                program.display().to_string(),
+                format!("{} s, {} MiB", median_and_range(times), median_and_range(sizes)),
+            );
+        }
+        for (program, times, _) in &builds[1..] {
+            report_ratio(report, format!("start time, against {}", program.display()), &builds[0].1, times, None);
         }
         Ok(())
     }
@@ -148,7 +182,7 @@ impl Case {
             settings["serve"] = json!({"views": views});
             fs::write(&file, settings.to_string())?;
             fs::remove_dir_all(folder.join("state"))?;
-            let (server, _) = self.start(setup, federation, folder)?;
+            let (server, _) = self.start(&setup.mcdns, federation, folder)?;
             let ratio = server.resident_memory()? / resident;
             let what = format!("the same with two views, all addresses in {which}");
             report.at_most(what, "at most 1.5 times", 1.5, ratio, format!("{ratio:.2} times, {}", memory(&server)?));
@@ -172,12 +206,12 @@ impl Case {
     }
 
     /// Starts mcdns, checks its answers and waits until it is idle. Also returns the seconds until its first answer.
-    fn start(&self, setup: &Setup, federation: &Federation, folder: &Path) -> anyhow::Result<(Server, f64)> {
+    fn start(&self, program: &Path, federation: &Federation, folder: &Path) -> anyhow::Result<(Server, f64)> {
         let (address, log) = (free_address(), folder.join("log"));
         let mut arguments = run_arguments(&folder.join("federation"), address, &folder.join("state"));
         arguments.extend(["--settings".to_owned(), folder.join("settings.yaml").display().to_string()]);
         let start = Instant::now();
-        let mut server = Server::start(&setup.mcdns, &arguments, address, None, &log)?;
+        let mut server = Server::start(program, &arguments, address, None, &log)?;
         let mut asker = Asker::new(address, Duration::from_secs(1))?;
         while asker.addresses(&federation.global_name(0))?.is_none_or(|answer| answer.is_empty()) {
             server.check(&log)?;

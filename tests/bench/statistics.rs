@@ -5,6 +5,12 @@ pub(crate) fn median(values: &[f64]) -> Option<f64> {
     quantile(values, 0.5)
 }
 
+/// The median with the lowest and the highest value, as text.
+pub(crate) fn median_and_range(values: &[f64]) -> String {
+    let [middle, lowest, highest] = [0.5, 0.0, 1.0].map(|share| quantile(values, share).unwrap_or(f64::NAN));
+    format!("{middle:.2} ({lowest:.2}–{highest:.2})")
+}
+
 /// The value that this share (0 to 1) of all lies below or at. None of none.
 pub(crate) fn quantile(values: &[f64], share: f64) -> Option<f64> {
     let mut sorted = values.to_vec();

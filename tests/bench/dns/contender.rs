@@ -5,7 +5,11 @@ use std::net::SocketAddr;
 use anyhow::Context;
 
 use super::load::Load;
-use crate::{process::Server, report::progress, statistics::median};
+use crate::{
+    process::Server,
+    report::{Report, progress},
+    statistics::{median, median_and_range},
+};
 
 /// Answers below which a figure says nothing.
 const FEWEST: f64 = 100.0;
@@ -60,6 +64,16 @@ impl Contender {
 pub(crate) fn ratio(ours: &[f64], theirs: impl Iterator<Item = f64>) -> anyhow::Result<f64> {
     let ratios: Vec<f64> = ours.iter().zip(theirs).map(|(ours, theirs)| ours / theirs).collect();
     median(&ratios).context("no round was measured")
+}
+
+/// Reports the ratios within rounds, against a target if there is one.
+pub(crate) fn report_ratio(report: &mut Report, what: String, ours: &[f64], theirs: &[f64], limit: Option<f64>) {
+    let ratios: Vec<f64> = ours.iter().zip(theirs).map(|(ours, theirs)| ours / theirs).collect();
+    let measured = format!("{} times", median_and_range(&ratios));
+    match limit.zip(median(&ratios)) {
+        Some((limit, ratio)) => report.at_most(what, &format!("at most {limit:.2} times"), limit, ratio, measured),
+        None => report.information(what, measured),
+    }
 }
 
 /// The lowest of several figures in each round.

@@ -2,7 +2,7 @@
 
 use super::{
     Zone,
-    contender::{Contender, best, ratio},
+    contender::{Contender, best, ratio, report_ratio},
     load::{Over, Questions, dnsperf},
     servers::{self, Peer},
 };
@@ -20,6 +20,9 @@ pub(super) fn measure(setup: &Setup, zone: &Zone, report: &mut Report) -> anyhow
         Contender::new("Knot", servers::knot(zone.folder())?),
         Contender::new("echo", servers::echo(zone.folder())?),
     ];
+    for program in &setup.beside {
+        contenders.push(Contender::new("beside", servers::mcdns(program, zone.folder())?));
+    }
     let file = zone.folder().join("questions");
     for (rate, words) in RATES {
         let questions = Questions { file: &file, seconds: setup.seconds, rate, over: Over::Udp };
@@ -33,15 +36,23 @@ pub(super) fn measure(setup: &Setup, zone: &Zone, report: &mut Report) -> anyhow
         }
         let costs = contenders.iter().filter_map(|one| Some(format!("{} {:.2} µs", one.name, median(&one.costs)?)));
         report.information(format!("processor time per query {words}"), costs.collect::<Vec<_>>().join(", "));
-        let [ours, nsd, knot, echo] = &contenders[..] else { unreachable!("four were started") };
-        let wanted = if rate.is_none() { ("at most 0.85 times", 0.85) } else { ("at most as much", 1.0) };
-        let ratio = ratio(&ours.costs, best(&[&nsd.costs, &knot.costs]).into_iter())?;
-        let what = format!("the same, against the better of NSD and Knot, {words}");
-        report.at_most(what, wanted.0, wanted.1, ratio, format!("{ratio:.2} times"));
-        if rate.is_none() {
-            let ratio = self::ratio(&ours.costs, echo.costs.iter().copied())?;
-            let what = "the same, against an echo that does nothing";
-            report.at_most(what, "at most 1.10 times", 1.10, ratio, format!("{ratio:.2} times"));
+        let [ours, nsd, knot, echo, others @ ..] = &contenders[..] else { unreachable!("four were started") };
+        for (program, build) in [(&setup.mcdns, ours)].into_iter().chain(setup.beside.iter().zip(others)) {
+            let mut against = |peer: &str, costs: &[f64], limit| {
+                report_ratio(
+                    report,
+                    format!("{}, against {peer}", program.display()),
+                    &build.costs,
+                    costs,
+                    Some(limit),
+                );
+            };
+            let limit = if rate.is_none() { 0.85 } else { 1.0 };
+            against("the better of NSD and Knot", &best(&[&nsd.costs, &knot.costs]), limit);
+            if rate.is_none() {
+                against("Knot", &knot.costs, limit);
+                against("the echo", &echo.costs, 1.10);
+            }
         }
     }
     Ok(())

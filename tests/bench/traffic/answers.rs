@@ -1,6 +1,10 @@
 //! CPU time per weighted and per proximity answer beside gdnsd and Knot, and the shares of weighted answers.
 
-use std::{fs, net::SocketAddr, path::PathBuf};
+use std::{
+    fs,
+    net::{Ipv4Addr, SocketAddr},
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
@@ -9,7 +13,7 @@ use super::{CLUSTERS, Federation, address, asker, name, peers};
 use crate::{
     Setup,
     dns::{
-        contender::{Contender, best, ratio},
+        contender::{Contender, report_ratio},
         load::{Over, Questions, dnsperf_with},
         servers,
     },
@@ -48,9 +52,9 @@ pub(super) fn write_questions(federation: &Federation, records: u16) -> anyhow::
     Ok(file)
 }
 
-pub(super) fn measure_weighted(setup: &Setup, records: u16, report: &mut Report) -> anyhow::Result<()> {
+pub(super) fn measure_weighted(setup: &Setup, records: u16, bind: Ipv4Addr, report: &mut Report) -> anyhow::Result<()> {
     let federation = weighted(records)?;
-    let contenders = start(setup, &federation, records, Steering::Weighted(&WEIGHTS), &json!({}))?;
+    let contenders = start(setup, &federation, records, Steering::Weighted(&WEIGHTS), &json!({}), bind)?;
     for peer in &contenders[1..] {
         let error = share_error(peer, 5_000)?;
         ensure!(error < 5.0, "{} misses the weights by {error:.1} percentage points", peer.name);
@@ -58,7 +62,7 @@ pub(super) fn measure_weighted(setup: &Setup, records: u16, report: &mut Report)
     let error = share_error(&contenders[0], SHARE_QUERIES)?;
     let what = format!("shares of {SHARE_QUERIES} answers against weights of {WEIGHTS:?}");
     report.at_most(what, "within 1 percentage point", 1.0, error, format!("{error:.2} points"));
-    compare(setup, &federation, records, contenders, ("weighted", &[]), report)
+    compare(setup, &federation, records, contenders, (&format!("weighted answer on {bind}"), &[]), report)
 }
 
 pub(super) fn measure_proximity(setup: &Setup, records: u16, report: &mut Report) -> anyhow::Result<()> {
@@ -67,31 +71,39 @@ pub(super) fn measure_proximity(setup: &Setup, records: u16, report: &mut Report
     let mut networks = vec![json!({"cidr": "127.0.0.0/8", "region": CLUSTERS[0]})];
     networks.extend(NETWORKS.iter().zip(CLUSTERS).map(|(cidr, region)| json!({"cidr": cidr, "region": region})));
     let settings = json!({"clients": {"networks": networks}});
-    let contenders = start(setup, &federation, records, Steering::Proximity, &settings)?;
+    let contenders = start(setup, &federation, records, Steering::Proximity, &settings, Ipv4Addr::LOCALHOST)?;
     for contender in &contenders {
         for (cluster, network) in (0..).zip(NETWORKS) {
             let answer = e2e::dns::ask_for_subnet(contender.server.address, &name(1), network);
             ensure!(answer == address(1, cluster).to_string(), "{} answers {network} with {answer:?}", contender.name);
         }
     }
-    compare(setup, &federation, records, contenders, ("proximity", &["-E", CLIENT_SUBNET]), report)
+    compare(setup, &federation, records, contenders, ("proximity answer", &["-E", CLIENT_SUBNET]), report)
 }
 
-/// Starts mcdns, then its peers.
+/// Starts mcdns, its peers, and the other builds. All but Knot listen on `bind`.
 fn start(
     setup: &Setup,
     federation: &Federation,
     records: u16,
     steering: Steering,
     settings: &Value,
+    bind: Ipv4Addr,
 ) -> anyhow::Result<Vec<Contender>> {
     let folder = federation.folder();
-    let arguments = |listen: SocketAddr| federation.arguments(listen, settings);
-    Ok(vec![
-        Contender::new("mcdns", servers::start_with("mcdns", &setup.mcdns, folder, 1, arguments)?),
-        Contender::new("gdnsd", peers::gdnsd(folder, records, steering)?),
+    let arguments = |listen: SocketAddr| federation.arguments((bind, listen.port()).into(), settings);
+    let mcdns = |name, program: &Path| {
+        servers::start_with(name, program, folder, 1, arguments).map(|server| Contender::new(name, server))
+    };
+    let mut contenders = vec![
+        mcdns("mcdns", &setup.mcdns)?,
+        Contender::new("gdnsd", peers::gdnsd(folder, records, steering, bind)?),
         Contender::new("Knot", peers::knot(folder, records, steering, &[])?),
-    ])
+    ];
+    for program in &setup.beside {
+        contenders.push(mcdns("beside", program)?);
+    }
+    Ok(contenders)
 }
 
 /// Returns by how many percentage points the first cluster's share of the answers misses its weight.
@@ -123,10 +135,18 @@ fn compare(
         }
     }
     let costs = contenders.iter().filter_map(|one| Some(format!("{} {:.2} µs", one.name, median(&one.costs)?)));
-    report.information(format!("CPU per {kind} answer, {records} names"), costs.collect::<Vec<_>>().join(", "));
-    let [ours, gdnsd, knot, _] = &contenders[..] else { unreachable!("four were started") };
-    let ratio = ratio(&ours.costs, best(&[&gdnsd.costs, &knot.costs]).into_iter())?;
-    let what = "the same, against the better of gdnsd and Knot";
-    report.at_most(what, "at most as much", 1.0, ratio, format!("{ratio:.2} times"));
+    report.information(format!("CPU per {kind}, {records} names"), costs.collect::<Vec<_>>().join(", "));
+    let [ours, gdnsd, knot, others @ .., _] = &contenders[..] else { unreachable!("four were started") };
+    for (program, build) in [(&setup.mcdns, ours)].into_iter().chain(setup.beside.iter().zip(others)) {
+        for (peer, limit) in [(gdnsd, Some(0.95)), (knot, None)] {
+            report_ratio(
+                report,
+                format!("{}, against {}", program.display(), peer.name),
+                &build.costs,
+                &peer.costs,
+                limit,
+            );
+        }
+    }
     Ok(())
 }

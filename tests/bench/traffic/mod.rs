@@ -36,7 +36,9 @@ struct Federation {
 /// Measures steered answers. A part that fails does not stop the others.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) {
     let records = if setup.small { 200 } else { 5_000 };
-    report.attempt("weighted answers", |report| answers::measure_weighted(setup, records, report));
+    for bind in [Ipv4Addr::LOCALHOST, Ipv4Addr::UNSPECIFIED] {
+        report.attempt("weighted answers", |report| answers::measure_weighted(setup, records, bind, report));
+    }
     report.attempt("proximity answers", |report| answers::measure_proximity(setup, records, report));
 }
 

@@ -1,6 +1,6 @@
 //! gdnsd and Knot with the same names, weights and client networks as mcdns, each with one UDP thread.
 
-use std::{fmt::Write as _, fs, path::Path};
+use std::{fmt::Write as _, fs, net::Ipv4Addr, path::Path};
 
 use support::zone::APEX;
 
@@ -20,11 +20,14 @@ pub(crate) fn weighted_peers(
     weights: &'static [u32],
 ) -> anyhow::Result<[(&'static str, Server); 2]> {
     let steering = Steering::Weighted(weights);
-    Ok([("gdnsd", gdnsd(folder, records, steering)?), ("Knot", knot(folder, records, steering, &[])?)])
+    Ok([
+        ("gdnsd", gdnsd(folder, records, steering, Ipv4Addr::LOCALHOST)?),
+        ("Knot", knot(folder, records, steering, &[])?),
+    ])
 }
 
 /// gdnsd with its plugin `weighted` or `geoip`.
-pub(super) fn gdnsd(folder: &Path, records: u16, steering: Steering) -> anyhow::Result<Server> {
+pub(super) fn gdnsd(folder: &Path, records: u16, steering: Steering, bind: Ipv4Addr) -> anyhow::Result<Server> {
     let ([east, west], mut zone, mut resources) = (CLUSTERS, ZONE.to_owned(), String::new());
     for record in 0..records {
         let (first, second) = (address(record, 0), address(record, 1));
@@ -49,7 +52,7 @@ pub(super) fn gdnsd(folder: &Path, records: u16, steering: Steering) -> anyhow::
             NETWORKS[0], NETWORKS[1]
         ),
     };
-    start_gdnsd(folder, &zone, &format!("plugins => {{ {plugin} }}"))
+    start_gdnsd(folder, bind, &zone, &format!("plugins => {{ {plugin} }}"))
 }
 
 /// gdnsd, checking both addresses of each record over HTTP every 10 s.
@@ -66,14 +69,20 @@ pub(super) fn probing_gdnsd(folder: &Path, records: u16, port: u16) -> anyhow::R
     }
     let check = format!("plugin => http_status, port => {port}, interval => 10, timeout => 5, down_thresh => 1");
     let plugin = format!("simplefo => {{ service_types => web, {resources} }}");
-    start_gdnsd(folder, &zone, &format!("service_types => {{ web => {{ {check} }} }}\nplugins => {{ {plugin} }}"))
+    start_gdnsd(
+        folder,
+        Ipv4Addr::LOCALHOST,
+        &zone,
+        &format!("service_types => {{ web => {{ {check} }} }}\nplugins => {{ {plugin} }}"),
+    )
 }
 
-fn start_gdnsd(folder: &Path, zone: &str, config: &str) -> anyhow::Result<Server> {
+fn start_gdnsd(folder: &Path, bind: Ipv4Addr, zone: &str, config: &str) -> anyhow::Result<Server> {
     let home = folder.join("gdnsd");
     fs::create_dir_all(home.join("zones"))?;
     fs::write(home.join("zones").join(APEX), zone)?;
     servers::start_with("gdnsd", &servers::find("gdnsd")?, folder, 1, |listen| {
+        let listen = format!("{bind}:{}", listen.port());
         let options = format!(
             "listen => \"{listen}\", udp_threads => 1, tcp_threads => 1, run_dir => \"{0}/run\", state_dir => \"{0}/state\"",
             home.display()
