@@ -4,10 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use mcdns_model::check::{
-    OneLine,
-    checklist::{Check, Verdict},
-};
+use mcdns_model::check::{OneLine, checklist::Verdict};
 
 use super::{
     Query, View, link,
@@ -29,15 +26,17 @@ const TRUNK: f64 = 26.0;
 pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
     let overview = overview::overview(&admin, query.view()).await?;
     let ready = overview.clusters.iter().filter(|cluster| cluster.health == "Ready").count();
+    let is_in_checklist =
+        |message: &str| overview.checks.iter().flat_map(|check| &check.problems).any(|one| one.message == message);
     let live = html! {
         section.card #attention {
             h2 { "Verdict: " (overview.verdict.as_str()) }
             @if overview.attention.is_empty() && overview.verdict == Verdict::Ok {
                 p.calm { (Tone::Good.icon()) "Nothing needs attention." }
             } @else {
-                (checklist(&overview.checks))
+                (checklist(&overview))
                 ul.attention {
-                    @for item in &overview.attention {
+                    @for item in overview.attention.iter().filter(|item| !is_in_checklist(&item.message)) {
                         li { (widgets::severity(item.severity)) a href=(item.link) { (item.message) } }
                     }
                 }
@@ -76,11 +75,18 @@ pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
 }
 
 /// The problems of the failing checks.
-fn checklist(checks: &[Check]) -> Markup {
+fn checklist(Overview { checks, attention, .. }: &Overview) -> Markup {
     let rows = html! {
         @for check in checks { @for problem in &check.problems {
             @let tone = if problem.verdict == Verdict::Error { Tone::Bad } else { Tone::Warn };
-            tr { td { (tone.badge(&check.name)) } td { (problem.message) } td { (problem.help) } }
+            @let item = attention.iter().find(|item| item.message == problem.message);
+            tr {
+                td { (tone.badge(&check.name)) }
+                td { @if let Some(item) = item { a href=(item.link) { (item.message) } } @else { (problem.message) } }
+                td { @for (index, part) in problem.help.split('`').enumerate() {
+                    @if index % 2 == 1 { code { (part) } } @else { (part) }
+                } }
+            }
         } }
     };
     html! { @if Verdict::of(checks) != Verdict::Ok { (widgets::table(&["Check", "Cause", "Next step"], &rows)) } }
