@@ -131,7 +131,7 @@ fn a_misspelt_setting_is_located() {
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "the demo's backends have other addresses")]
+#[cfg(target_os = "linux")]
 fn the_demo_fails_over() {
     let demo = Program::start(&["demo", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]);
     let printed = |before: &str, after: &str| {
