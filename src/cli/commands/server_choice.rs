@@ -2,8 +2,10 @@
 //!
 //! Flags decide. Without them, the command tries its default, and then the other of local server and current context.
 
+use std::cell::RefCell;
+
 use anyhow::Result;
-use clap::Parser as _;
+use clap::{Command, CommandFactory as _};
 use mcdns_config::Settings;
 
 use super::{admin_port::AdminPort, kube_clients, live};
@@ -104,6 +106,11 @@ impl ServerChoice<'_> {
     }
 }
 
+thread_local! {
+    /// Building the parser costs far more than using it, and a command may print thousands of findings.
+    static PARSER: RefCell<Command> = RefCell::new(CommandLine::command());
+}
+
 /// Flags with their values.
 pub(super) struct Flags(Vec<(&'static str, String)>);
 
@@ -113,7 +120,10 @@ impl Flags {
         let complete = |text: &str| {
             let accepts = |flag: &str, value: &str| {
                 let is_own = text.starts_with("mcdns ") && !text.contains("CONTEXT");
-                is_own && CommandLine::try_parse_from(text.split(' ').chain([flag, value])).is_ok()
+                is_own
+                    && PARSER.with_borrow_mut(|parser| {
+                        parser.try_get_matches_from_mut(text.split(' ').chain([flag, value])).is_ok()
+                    })
             };
             self.0.iter().filter(|(flag, value)| accepts(flag, value)).fold(text.to_owned(), append)
         };
