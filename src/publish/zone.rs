@@ -437,7 +437,7 @@ impl PublishedZone {
             let mut names = names | &already_held;
             let (plan, desired) = loop {
                 let (plan, desired) = self.draft(source, Some(&names), current).await?;
-                self.index_referrers(&plan.changes, current);
+                self.referrers.index(&plan.changes, current);
                 let related = &self.dependencies(&plan.changes, current) | &desired.related;
                 if related.is_subset(&names) {
                     break (plan, desired);
@@ -452,7 +452,7 @@ impl PublishedZone {
             }
         }
         let (plan, desired) = self.draft(source, None, current).await?;
-        self.index_referrers(&plan.changes, current);
+        self.referrers.index(&plan.changes, current);
         let mut guard = self.guard.clone();
         let plan = self.apply_guard(&mut guard, self.skip_quarantined(plan, now), current, &desired, now);
         self.guard = guard;
@@ -517,9 +517,10 @@ impl PublishedZone {
         for checksum in released {
             self.guard.use_up(checksum);
         }
-        self.referrers.is_complete = false;
-        self.index_referrers(&plan.changes, &read);
         self.replace_cache(read);
+        if let Some(current) = &self.current {
+            self.referrers.index(&plan.changes, current);
+        }
         let names: BTreeSet<_> = plan.changes.iter().map(|change| change.owner().clone()).collect();
         self.enqueue(plan, &Scope::Names(names.clone()));
         (self.last_plan.skipped, self.last_plan.held) = (skipped, held);
@@ -590,6 +591,9 @@ impl PublishedZone {
     fn replace_cache(&mut self, listing: CurrentZone) {
         self.published = listing.ours().count();
         self.referrers.is_complete = false;
+        if self.queue.names().len() == 0 {
+            self.referrers = Referrers::default();
+        }
         (self.current, self.is_listing_fresh) = (Some(listing), false);
     }
 

@@ -32,6 +32,16 @@ impl Referrers {
         }
     }
 
+    /// Indexes the published references if any of these changes is a removal, which must wait for its referrers.
+    pub(super) fn index(&mut self, changes: &[Change], current: &CurrentZone) {
+        if !self.is_complete && changes.iter().any(is_removal) {
+            self.is_complete = true;
+            for existing in current.names.values().filter(|one| one.ownership == Ownership::Ours) {
+                self.add(&existing.group);
+            }
+        }
+    }
+
     fn of<'a>(&'a self, target: &OwnerName) -> impl Iterator<Item = &'a OwnerName> + use<'a> {
         self.by_target.get(target).into_iter().flatten()
     }
@@ -184,16 +194,6 @@ impl<'a> References<'a> {
 }
 
 impl PublishedZone {
-    /// Indexes the published references if any of these changes is a removal, which must wait for its referrers.
-    pub(super) fn index_referrers(&mut self, changes: &[Change], current: &CurrentZone) {
-        if !self.referrers.is_complete && changes.iter().any(is_removal) {
-            self.referrers.is_complete = true;
-            for existing in current.names.values().filter(|one| one.ownership == Ownership::Ours) {
-                self.referrers.add(&existing.group);
-            }
-        }
-    }
-
     /// The names that these changes may have to wait for. They must be planned too, to find out whether they are
     /// unfinished.
     pub(super) fn dependencies(&self, changes: &[Change], current: &CurrentZone) -> BTreeSet<OwnerName> {
