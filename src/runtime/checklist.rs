@@ -93,6 +93,16 @@ impl State {
                 }
             }
         }
+        // A member that has not answered since the start has no finding yet.
+        let members = &mut checks[Topic::Members as usize];
+        if members.verdict == Verdict::Ok {
+            let clusters = self.engine().facts().cluster_states();
+            for (name, _) in clusters
+                .filter(|(_, cluster)| cluster.health != Health::Ready && cluster.standing != Standing::Cordoned)
+            {
+                members.add(Verdict::Warning, format!("cluster {name} is not ready"), "run `mcdns clusters -o wide`");
+            }
+        }
         checks
     }
 
