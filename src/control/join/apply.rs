@@ -294,7 +294,10 @@ async fn update_cluster(
 ) -> Result<(), ControlError> {
     let endpoint = &found.data["spec"]["apiEndpoint"];
     if existing == Existing::Repeat && *endpoint != wanted.value()["spec"]["apiEndpoint"] {
-        say(format!("its apiEndpoint stays {}, as changed since it joined", endpoint.as_str().unwrap_or_default()));
+        say(format!(
+            "its apiEndpoint stays {}, as changed since it joined; that address was not checked",
+            endpoint.as_str().unwrap_or_default()
+        ));
         return apply(client, Place::Host, &wanted.reached_as(found)).await.map(|_| ());
     }
     let applied = apply(client, Place::Host, &wanted).await?;
