@@ -119,14 +119,14 @@ async fn read_host(host: &args::Host, settings: &Settings) -> Result<Vec<SiteSum
 #[cfg(test)]
 mod tests {
     use super::{
-        SiteContact::{Ready, Silent},
+        SiteContact::{Heard, Silent},
         *,
     };
 
     #[test]
     fn a_link_is_one_way_only_if_the_server_hears_a_site_that_is_silent_at_the_host() {
         let site = |contact| [SiteSummary { name: "tokyo".to_owned(), contact, ..SiteSummary::default() }];
-        for (stored, heard, warnings) in [(Silent, Ready, 1), (Silent, Silent, 0), (Ready, Ready, 0)] {
+        for (stored, heard, warnings) in [(Silent, Heard, 1), (Silent, Silent, 0), (Heard, Heard, 0)] {
             assert_eq!(one_way_links(&site(stored), &site(heard)).len(), warnings);
         }
     }

@@ -124,6 +124,7 @@ impl<'s, A: Address> Answers<'s, A> {
 }
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use std::{net::SocketAddr, time::Duration};
 
