@@ -93,17 +93,33 @@ impl State {
                 }
             }
         }
-        // A member that has not answered since the start has no finding yet.
         let members = &mut checks[Topic::Members as usize];
         if members.verdict == Verdict::Ok {
-            let clusters = self.engine().facts().cluster_states();
-            for (name, _) in clusters
-                .filter(|(_, cluster)| cluster.health != Health::Ready && cluster.standing != Standing::Cordoned)
-            {
-                members.add(Verdict::Warning, format!("cluster {name} is not ready"), "run `mcdns clusters -o wide`");
-            }
+            self.check_unread_members(members);
         }
         checks
+    }
+
+    /// Adds the problems that have no finding here: a member has not answered since the start, or its objects come from
+    /// the report of a server that can no longer read them.
+    fn check_unread_members(&self, check: &mut Check) {
+        for (name, cluster) in self.engine().facts().cluster_states().filter(|(_, cluster)| !cluster.cordoned) {
+            if cluster.health != Health::Ready {
+                check.add(Verdict::Warning, format!("cluster {name} is not ready"), "run `mcdns clusters -o wide`");
+            } else if self.is_outdated(name, cluster.site.as_ref()) {
+                let (reader, help) = match &cluster.site {
+                    Some(site) => {
+                        (format!("site {site}"), "run `mcdns status --context CONTEXT` with the context of that site")
+                    }
+                    None => ("mcdns".to_owned(), "run `mcdns clusters -o wide`"),
+                };
+                check.add(
+                    Verdict::Warning,
+                    format!("{reader} cannot read all of cluster {name}, so answers may be out of date"),
+                    help,
+                );
+            }
+        }
     }
 
     fn server_check(&self, now: Timestamp) -> Check {

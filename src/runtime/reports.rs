@@ -94,6 +94,15 @@ impl Reports {
         self.sources.values().any(|lists| lists.is_host_only)
     }
 
+    /// Whether a list of this scope is not current. A host-only server reads none, so the report decides.
+    pub(crate) fn is_outdated(&self, scope: &Scope) -> bool {
+        if self.is_host_only() {
+            self.report.as_ref().is_some_and(|report| has_outdated_list(report, scope))
+        } else {
+            self.behind.keys().any(|list| list.scope == *scope)
+        }
+    }
+
     /// Dates the stale lists that have not been read since the start. An unlinked site may be a restored linked one.
     pub(crate) fn dates(&self) -> BTreeMap<ListId, u64> {
         let is_stale = |list| self.states.get(list) == Some(&ListState::Stale);
@@ -290,6 +299,11 @@ impl Reports {
         self.states.insert(list.clone(), if is_unknown { ListState::Unread } else { ListState::Stale });
         self.behind.insert(list, known_at);
     }
+}
+
+/// Whether the author of a report cannot follow a list of this scope.
+pub(crate) fn has_outdated_list(report: &SiteReport, scope: &Scope) -> bool {
+    report.scopes.get(scope).is_some_and(|scope| scope.lists.values().any(|state| *state != ListState::Current))
 }
 
 /// Saved state may have a change that was never reported.

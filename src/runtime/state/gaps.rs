@@ -1,6 +1,6 @@
 //! Collects the gaps of the sources, the engine and the linked sites, and applies what they forbid.
 
-use mcdns_model::{Timestamp, report::UnknownList};
+use mcdns_model::{ClusterName, Scope, Timestamp, report::UnknownList, site::SiteName};
 use mcdns_serve::Condition;
 
 use super::State;
@@ -51,6 +51,14 @@ impl State {
     /// The parts of sources that may have names, but were never read.
     pub fn unread(&self) -> impl Iterator<Item = &str> {
         self.gaps().filter_map(Gap::unread_part)
+    }
+
+    /// Whether a list of a member is not being followed by its reader, which is `site` or else this site.
+    pub(crate) fn is_outdated(&self, member: &ClusterName, site: Option<&SiteName>) -> bool {
+        let scope = Scope::Member(member.clone());
+        let Some(site) = site else { return self.reports.is_outdated(&scope) };
+        let report = self.sites.roster.peers().get(site).and_then(|peer| peer.report.as_ref());
+        report.is_some_and(|report| crate::reports::has_outdated_list(report, &scope))
     }
 
     /// True while verdicts may be from before the start, so that nothing may be published.

@@ -54,6 +54,17 @@ impl Federation {
 }
 
 #[test]
+fn every_site_warns_while_one_cannot_read_its_member() {
+    let mut sites = Federation::new();
+    sites.run(&[Step::Hide { site: TOKYO, is_partial: true }, Step::Wait(20)]);
+    for site in [OHIO, PARIS, TOKYO] {
+        let failing = format!("{:?}", sites.failing_checks(site));
+        assert!(failing.contains("cannot read all of cluster tokyo"), "{failing}");
+    }
+    sites.heal();
+}
+
+#[test]
 fn new_pods_take_each_list_from_the_best_copy_before_the_restored_site_has_adopted_it() {
     for is_partial in [false, true] {
         let mut sites = Federation::new();
