@@ -214,10 +214,15 @@ mod tests {
 
     #[test]
     fn a_later_answer_comes_from_the_queried_address() {
-        let (server, client) = sockets("0.0.0.0:0");
-        let queried = SocketAddr::from(([127, 0, 0, 7], server.local_addr().unwrap().port()));
+        answer_later::<SockaddrIn>("0.0.0.0:0", "127.0.0.7");
+        answer_later::<SockaddrIn6>("[::]:0", "::1");
+    }
+
+    fn answer_later<A: Address>(listen: &str, queried: &str) {
+        let (server, client) = sockets(listen);
+        let queried = SocketAddr::new(queried.parse().unwrap(), server.local_addr().unwrap().port());
         client.send_to(b"query", queried).unwrap();
-        let mut requests = Requests::<SockaddrIn>::new(&server);
+        let mut requests = Requests::<A>::new(&server);
         requests.receive(true).unwrap();
         assert!(Answers::new(&server).send_later(*requests.iter().next().unwrap().1)(b"answer"));
         assert_eq!(client.recv_from(&mut [0; 8]).unwrap(), (6, queried));
