@@ -1,16 +1,17 @@
-//! Makes a batch of changes, in one call if possible.
+//! Makes a batch of changes, and finds those that the peer refuses.
 
 mod confirm;
+mod overlap;
 mod ttl;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque, btree_map::Entry},
     time::{Duration, Instant},
 };
 
 use hyper::StatusCode;
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, CurrentZone, Group, Mark, Ownership, RecordSet};
+use mcdns_plan::{Change, Content, CurrentZone, Group, Mark, Ownership, RecordSet};
 use mcdns_publish::{ApplyReport, Batch, Outcome, PublishError};
 
 use crate::{
@@ -31,6 +32,9 @@ const MEMORY: Duration = Duration::from_mins(30);
 
 /// Where a set is: name, type, identifier.
 type Place = (OwnerName, RecordType, Option<String>);
+
+/// The edits of one name and of its ownership records.
+type NameEdits = BTreeMap<Place, Edit>;
 
 /// What the peer holds, as sets for comparing and as endpoints for sending.
 struct Held {
@@ -53,7 +57,7 @@ enum Trouble {
     Told(PublishError),
 }
 
-/// The result of some changes sent in one call.
+/// The result of some changes sent together.
 struct Attempt {
     /// The outcome of each change, if the call succeeded.
     outcomes: BTreeMap<OwnerName, Outcome>,
@@ -213,36 +217,35 @@ impl Webhook {
         Ok(())
     }
 
-    /// Sends these changes in one call, based on a new reading: an earlier call that failed may have made some of them.
+    /// Sends these changes together, based on a new reading: an earlier call that failed may have made some of them.
     async fn attempt(&self, batch: &Batch, changes_of: &[Change]) -> Result<Attempt, PublishError> {
         if !batch.leadership.holds() {
             return Err(PublishError::NotLeader);
         }
         let held = self.held(&batch.apex, self.begin_request(batch).await?);
         let mut outcomes = BTreeMap::new();
-        let (mut edited, mut sent, mut by_name) = (Vec::new(), Vec::new(), confirm::Edits::new());
+        let (mut sent, mut by_name) = (Vec::new(), confirm::Edits::new());
         for change in changes_of {
             let owner = change.owner().clone();
             match self.edits(&batch.apex, &held, change) {
                 Ok(edits) => {
                     outcomes.insert(owner, self.done(&batch.apex, &held, change, &edits));
                     sent.push(change.clone());
-                    by_name.insert(change.owner().clone(), edits.clone());
-                    edited.extend(edits.into_iter().map(|(place, edit)| (place.0 != *change.owner(), edit)));
+                    by_name.insert(change.owner().clone(), edits);
                 }
                 Err(outcome) => {
                     outcomes.insert(owner, outcome);
                 }
             }
         }
-        if edited.is_empty() {
+        if by_name.values().all(BTreeMap::is_empty) {
             return Ok(Attempt { outcomes, sent: Vec::new(), answer: Ok(()) });
         }
         if !batch.leadership.holds() {
             return Err(PublishError::NotLeader);
         }
-        let answer = self.post_changes(&changes(edited)).await?;
-        let answer = if answer.status == StatusCode::NO_CONTENT { Ok(()) } else { Err(Self::refusal(&answer)) };
+        let in_order: Vec<_> = sent.iter().filter_map(|change| by_name.get_key_value(change.owner())).collect();
+        let answer = self.send(batch, &held, &in_order).await?;
         if answer.is_ok() {
             let (names, words) = match self.unconfirmed(batch, by_name).await {
                 Ok(names) => (names, "the peer answered 204, but lists other records; see its log".to_owned()),
@@ -265,14 +268,27 @@ impl Webhook {
 
     fn held(&self, apex: &OwnerName, listing: Listing) -> Held {
         let zone = self.zone(apex, &listing);
-        let place = |(owner, set, endpoint): (OwnerName, RecordSet, Endpoint)| {
-            ((owner, set.record_type, set.identifier.clone()), (set, endpoint))
-        };
-        Held { zone, places: listing.sets.into_iter().map(place).collect() }
+        let mut places = BTreeMap::new();
+        for (owner, set, endpoint) in listing.sets {
+            match places.entry(place(&owner, &set)) {
+                Entry::Vacant(entry) => {
+                    entry.insert((set, endpoint));
+                }
+                // A peer may list each record as an endpoint of its own.
+                Entry::Occupied(entry) => {
+                    let (known, listed) = entry.into_mut();
+                    if let (Content::Data(known), Content::Data(more)) = (&mut known.content, set.content) {
+                        known.extend(more);
+                        listed.targets.extend(endpoint.targets);
+                    }
+                }
+            }
+        }
+        Held { zone, places }
     }
 
     /// The edits for a change, if it still applies.
-    fn edits(&self, apex: &OwnerName, held: &Held, change: &Change) -> Result<BTreeMap<Place, Edit>, Outcome> {
+    fn edits(&self, apex: &OwnerName, held: &Held, change: &Change) -> Result<NameEdits, Outcome> {
         let step = self.registry.step(apex, change.before(), change.after()).map_err(|why| Outcome::Refused(why.0))?;
         let owner = change.owner();
         if let Some(why) = held.zone.unreadable.get(owner) {
@@ -337,7 +353,7 @@ impl Webhook {
     }
 
     /// What a reading would return after the edits.
-    fn done(&self, apex: &OwnerName, held: &Held, change: &Change, edits: &BTreeMap<Place, Edit>) -> Outcome {
+    fn done(&self, apex: &OwnerName, held: &Held, change: &Change, edits: &NameEdits) -> Outcome {
         let owner = change.owner();
         let before = held.zone.names.get(owner);
         let marks = before.into_iter().flat_map(|before| &before.marks).map(|mark| &mark.owner);
@@ -378,10 +394,11 @@ impl Webhook {
         count
     }
 
-    /// Classifies an unsuccessful answer to changes.
-    fn refusal(answer: &Answer) -> Trouble {
+    /// Classifies the answer to changes.
+    fn verdict(answer: &Answer) -> Result<(), Trouble> {
         let words = answer.words();
-        Trouble::Told(match answer.status {
+        Err(Trouble::Told(match answer.status {
+            StatusCode::NO_CONTENT => return Ok(()),
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::PROXY_AUTHENTICATION_REQUIRED => {
                 PublishError::Denied { words }
             }
@@ -391,16 +408,16 @@ impl Webhook {
                 PublishError::Unavailable { words }
             }
             status if status.is_server_error() => {
-                return Trouble::Unclear(format!(
+                return Err(Trouble::Unclear(format!(
                     "{words}; see the provider's log, and set minTtl if it refuses the TTL"
-                ));
+                )));
             }
             // 404 and 405 concern the path, so the peer is not a webhook provider.
             StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => PublishError::Garbage { words },
             status if status.is_client_error() => PublishError::Refused { group: None, words },
             // 200 is not a success either: such a peer did something else.
             _ => PublishError::Garbage { words: format!("expected 204, but {words}") },
-        })
+        }))
     }
 }
 
@@ -430,7 +447,7 @@ impl Held {
     }
 
     /// The edit at a place, beginning with the set that is there now.
-    fn begin<'e>(&self, edits: &'e mut BTreeMap<Place, Edit>, owner: &OwnerName, set: &RecordSet) -> &'e mut Edit {
+    fn begin<'e>(&self, edits: &'e mut NameEdits, owner: &OwnerName, set: &RecordSet) -> &'e mut Edit {
         let place = place(owner, set);
         let before = self.places.get(&place).map(|(_, endpoint)| endpoint.clone());
         edits.entry(place).or_insert(Edit { before, after: None })

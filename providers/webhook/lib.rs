@@ -6,6 +6,7 @@
 //!   prepare    POST /adjustendpoints  the form in which the peer will hold what is wanted
 //!   apply      GET /records           does it still stand as the plan was made for?
 //!              POST /records          one call for a batch: creates, updates in pairs, deletes
+//!              GET, POST /records     remove replaced records, once their successors exist
 //!              GET /records           were the changes made?
 //! ```
 //!

@@ -1,5 +1,5 @@
 //! The part of Cloudflare's API that external-dns uses, with one zone. Like a zone without an Enterprise plan, it
-//! refuses TTLs below 60 s, except 1 for "automatic".
+//! refuses TTLs below 60 s, except 1 for "automatic". It also refuses the contents that a test names.
 
 #![allow(clippy::missing_panics_doc, reason = "a test fails by a panic")]
 
@@ -28,6 +28,7 @@ pub struct Cloudflare {
 struct Zone {
     records: BTreeMap<String, Value>,
     last_id: u64,
+    refused: Vec<String>,
     interruptions: usize,
 }
 
@@ -58,7 +59,12 @@ impl Cloudflare {
         [("CLOUDFLARE_BASE_URL", format!("http://{}/", self.address)), ("CF_API_TOKEN", "token".to_owned())]
     }
 
-    /// How many records were deleted outside an atomic batch.
+    /// Refuses records with this content from now on, as Cloudflare refuses a private address for a proxied name.
+    pub fn refuse(&self, content: &str) {
+        self.zone.lock().expect("a zone").refused.push(content.to_owned());
+    }
+
+    /// How often a name lost its last record outside an atomic batch.
     pub fn interruptions(&self) -> usize {
         self.zone.lock().expect("a zone").interruptions
     }
@@ -82,8 +88,9 @@ impl Zone {
             ("POST", [_, "dns_records"]) => self.put(None, body),
             ("PUT", [_, "dns_records", id]) => self.put(Some(id), body),
             ("DELETE", [_, "dns_records", id]) => {
-                self.interruptions += 1;
-                self.records.remove(*id).ok_or("no such record")
+                let record = self.records.remove(*id).ok_or("no such record")?;
+                self.interruptions += usize::from(self.records.values().all(|one| one["name"] != record["name"]));
+                Ok(record)
             }
             ("POST", [_, "dns_records", "batch"]) => {
                 let (mut next, list) = (self.clone(), |key: &str| body[key].as_array().into_iter().flatten());
@@ -101,6 +108,9 @@ impl Zone {
     fn put(&mut self, id: Option<&str>, record: &Value) -> Result<Value, &'static str> {
         if record["ttl"].as_u64().is_some_and(|ttl| (2..60).contains(&ttl)) {
             return Err("the TTL must be 1, or at least 60");
+        }
+        if self.refused.iter().any(|content| record["content"] == **content) {
+            return Err("the content is not allowed");
         }
         self.last_id += 1;
         let (id, mut record) = (id.map_or_else(|| self.last_id.to_string(), str::to_owned), record.clone());

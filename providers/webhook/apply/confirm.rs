@@ -10,14 +10,14 @@ use mcdns_dns::OwnerName;
 use mcdns_plan::{Content, Group, type_family};
 use mcdns_publish::{Batch, PublishError};
 
-use super::{Edit, Place, place};
+use super::{Edit, NameEdits, Place, place};
 use crate::{
     Webhook,
     wire::{Changes, Endpoint, Listing},
 };
 
 /// The edits of a call, by the name that they change.
-pub(super) type Edits = BTreeMap<OwnerName, BTreeMap<Place, Edit>>;
+pub(super) type Edits = BTreeMap<OwnerName, NameEdits>;
 /// Only the data is compared: a peer may change TTLs and properties without announcing it.
 type Contents = BTreeMap<Place, Content>;
 
@@ -69,7 +69,7 @@ fn drop_made(edits: &mut Edits, stored: &Contents) {
 }
 
 /// The new records that do not exist, and the deleted ownership records of records that still do.
-fn missing(owner: &OwnerName, edits: &BTreeMap<Place, Edit>, stored: &Contents) -> Vec<Endpoint> {
+fn missing(owner: &OwnerName, edits: &NameEdits, stored: &Contents) -> Vec<Endpoint> {
     let remains =
         edits.iter().any(|(place, edit)| place.0 == *owner && edit.after.is_none() && stored.contains_key(place));
     let mut absent: Vec<_> = edits.iter().filter(|(place, _)| !stored.contains_key(place)).collect();
@@ -82,7 +82,7 @@ fn missing(owner: &OwnerName, edits: &BTreeMap<Place, Edit>, stored: &Contents) 
 }
 
 /// The deleted records of a name whose replacement does not exist, preceded by its deleted ownership records.
-fn lost(owner: &OwnerName, edits: &BTreeMap<Place, Edit>, stored: &Contents) -> Vec<Endpoint> {
+fn lost(owner: &OwnerName, edits: &NameEdits, stored: &Contents) -> Vec<Endpoint> {
     let lacks_successor = |old: &Place, edit: &Edit| {
         let is_successor = |new: &Place| new.0 == *owner && type_family(new.1) == type_family(old.1);
         let successors = edits.iter().filter(|(new, edit)| edit.after.is_some() && is_successor(new));

@@ -1,7 +1,7 @@
 //! The webhook publisher writes to BIND and Cloudflare through the real `external-dns --webhook-server`. Its port is
 //! fixed, so each test has a network namespace of its own.
 
-use std::{fs, net::TcpStream, process::Command};
+use std::{fs, net::TcpStream, path::Path, process::Command};
 
 use e2e::{
     keeper::{Kept, Scratch},
@@ -76,12 +76,9 @@ fn the_chart_example_publishes_through_external_dns() {
 fn a_low_ttl_deletes_no_name_at_cloudflare() {
     let program = support::external_dns::program();
     isolated(0, |_| {
-        let (api, scratch, mut values) = (Cloudflare::start(APEX), Scratch::new("cloudflare"), example());
-        let _sidecar = Kept::start(Command::new(program).env_clear().envs(api.variables()).args(arguments(&values)));
-        wait_for("external-dns listens", || TcpStream::connect("127.0.0.1:8888"));
-        let until = |label: &str, record: &str| {
-            until_equal(label, &vec![record.to_owned()], || api.records(&format!("{label}.{APEX}")));
-        };
+        let (scratch, mut values) = (Scratch::new("cloudflare"), example());
+        let (api, _sidecar) = cloudflare(&program, &values);
+        let until = |label, record| until_record(&api, label, record);
 
         let mut mcdns = start(&scratch, "example", &values, "www 10 A 192.0.2.1");
         until("www", "60 192.0.2.1");
@@ -99,6 +96,44 @@ fn a_low_ttl_deletes_no_name_at_cloudflare() {
         until("shop", "60 192.0.2.3");
         assert_eq!(api.interruptions(), 0);
     });
+}
+
+#[test]
+fn a_refused_address_deletes_no_name_at_cloudflare() {
+    let program = support::external_dns::program();
+    isolated(0, |_| {
+        let (scratch, values) = (Scratch::new("cloudflare-refusal"), example());
+        let (api, _sidecar) = cloudflare(&program, &values);
+        let until = |label, record| until_record(&api, label, record);
+        api.refuse("192.0.2.66");
+        api.refuse("2001:db8::66");
+
+        let mut mcdns = start(&scratch, "mcdns", &values, "www A 192.0.2.1\nsix A 192.0.2.1\nshop A 192.0.2.1");
+        until("www", "60 192.0.2.1");
+        mcdns.reload(&zone(&scratch, 2, "www A 192.0.2.66\nsix AAAA 2001:db8::66\nshop A 192.0.2.2"));
+        until("shop", "60 192.0.2.2");
+        until("www", "60 192.0.2.1");
+        until("six", "60 192.0.2.1");
+        until_equal("the refusal", &Some(0.0), || mcdns.metric("mcdns_publish_in_sync", ""));
+
+        mcdns.reload(&zone(&scratch, 3, "www A 192.0.2.66\nwww A 192.0.2.3\nsix AAAA 2001:db8::3\nshop A 192.0.2.3"));
+        until("www", "60 192.0.2.3");
+        until("six", "60 2001:db8::3");
+        until("shop", "60 192.0.2.3");
+        assert_eq!(api.interruptions(), 0);
+    });
+}
+
+/// Starts the API, and external-dns in front of it.
+fn cloudflare(program: &Path, values: &Value) -> (Cloudflare, Kept) {
+    let api = Cloudflare::start(APEX);
+    let sidecar = Kept::start(Command::new(program).env_clear().envs(api.variables()).args(arguments(values)));
+    wait_for("external-dns listens", || TcpStream::connect("127.0.0.1:8888"));
+    (api, sidecar)
+}
+
+fn until_record(api: &Cloudflare, label: &str, record: &str) {
+    until_equal(label, &vec![record.to_owned()], || api.records(&format!("{label}.{APEX}")));
 }
 
 /// The values of the chart example, after the switch to `sync`.

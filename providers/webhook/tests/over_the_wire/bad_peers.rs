@@ -295,11 +295,52 @@ async fn what_is_replaced_is_sent_as_the_peer_told_it() {
     let mut zone = zone(publisher(&json!({"url": peer.url()})));
     let step = zone.converge(&wishes, Scope::Zone, mcdns_core::model::Timestamp(0)).await;
     assert_eq!(step.done, 1, "{step:?}");
-    let change = peer.log().pop().expect("a change");
+    let [change, removal] = &peer.log()[..] else { panic!("{:?}", peer.log()) };
     assert_eq!(change["updateOld"][0]["targets"], json!(["2001:DB8:0::1"]));
-    assert_eq!(change["updateNew"][0]["targets"], json!(["2001:db8::2"]));
+    assert_eq!(removal["updateOld"][0]["targets"], json!(["2001:db8::2", "2001:DB8:0::1"]));
+    assert_eq!(removal["updateNew"][0]["targets"], json!(["2001:db8::2"]));
     assert_eq!(change["delete"][0]["targets"], json!([mark]));
     assert_eq!(change["create"][0]["dnsName"], "_owner-aaaa.www.example.com");
+}
+
+/// Publishes `www` with these records, and returns the addresses that the peer stores afterwards.
+async fn publish_www(zone: &mut PublishedZone, peer: &Peer, records: &[&str]) -> Vec<String> {
+    let lines: Vec<_> = records.iter().map(|record| format!("www 60 {record}")).collect();
+    let wishes = Wishes::of(&apex(), &lines.iter().map(String::as_str).collect::<Vec<_>>()).expect("wishes");
+    zone.converge(&wishes, Scope::Zone, mcdns_core::model::Timestamp(0)).await;
+    let sets = peer.store().into_iter().filter(|one| one["dnsName"] == "www.example.com");
+    sets.flat_map(|one| serde_json::from_value::<Vec<String>>(one["targets"].clone()).expect("targets")).collect()
+}
+
+#[rstest]
+#[case::same_family("A 192.0.2.2")]
+#[case::other_family("AAAA 2001:db8::2")]
+#[tokio::test]
+async fn old_addresses_are_removed_only_after_the_new_ones_exist(#[case] new: &str) {
+    let (peer, address) = (Peer::start(Manners::default()).await, new.split(' ').nth(1).expect("an address"));
+    let start = || zone(publisher(&json!({"url": peer.url()})));
+    publish_www(&mut start(), &peer, &["A 192.0.2.1"]).await;
+    peer.poison(address, true);
+    assert_eq!(publish_www(&mut start(), &peer, &[new]).await, ["192.0.2.1"]);
+    peer.poison(address, false);
+    assert_eq!(publish_www(&mut start(), &peer, &[new]).await, [address]);
+    assert_eq!(peer.store().len(), 2, "one record and its ownership record");
+
+    let [_, addition, _] = &peer.log()[..] else { panic!("{:?}", peer.log()) };
+    let mentions_old = |key: &str| addition[key].to_string().contains("192.0.2.1");
+    assert!(addition["delete"].is_null() && mentions_old("updateOld") == mentions_old("updateNew"), "{addition}");
+}
+
+#[rstest]
+#[tokio::test]
+async fn addresses_are_replaced_at_a_peer_that_lists_or_stores_single_records(#[values(false, true)] truncates: bool) {
+    let peer = Peer::start(Manners::default()).await;
+    peer.set_splits(true);
+    peer.set_truncates(truncates);
+    let mut zone = zone(publisher(&json!({"url": peer.url()})));
+    for address in ["192.0.2.1", "192.0.2.2", "192.0.2.1"] {
+        assert_eq!(publish_www(&mut zone, &peer, &[&format!("A {address}")]).await, [address]);
+    }
 }
 
 fn zone(publisher: Arc<dyn Publisher>) -> PublishedZone {

@@ -64,11 +64,14 @@ struct Inner {
     calls: usize,
     changes: usize,
     faults: BTreeMap<usize, Fault>,
+    /// Names and targets that are refused.
     poisoned: BTreeSet<String>,
     /// Its back end is away: 500 without a word to every change.
     away: bool,
     /// Stores only the first target of each endpoint.
     truncates: bool,
+    /// Lists each record as an endpoint of its own.
+    splits: bool,
     /// Changes of this type are dropped without an error.
     ignored_type: String,
     filter: Value,
@@ -116,6 +119,10 @@ impl Peer {
 
     pub(crate) fn set_truncates(&self, truncates: bool) {
         self.lock().truncates = truncates;
+    }
+
+    pub(crate) fn set_splits(&self, splits: bool) {
+        self.lock().splits = splits;
     }
 
     pub(crate) fn ignore_type(&self, record_type: &str) {
@@ -187,6 +194,7 @@ impl Inner {
         let json = |value: &Value| ([(header::CONTENT_TYPE, MEDIA_TYPE)], value.to_string()).into_response();
         match (method.as_str(), path) {
             ("GET", "/") => json(&self.filter),
+            ("GET", "/records") if self.splits => json(&self.store.values().flat_map(split).collect()),
             ("GET", "/records") => json(&self.store.values().cloned().collect()),
             ("POST", "/adjustendpoints") => {
                 let Ok(Value::Array(endpoints)) = serde_json::from_slice(body) else {
@@ -261,13 +269,15 @@ impl Inner {
 
     fn check(&self, endpoint: &Value) -> Result<(), String> {
         let name = endpoint["dnsName"].as_str().unwrap_or_default();
-        if self.poisoned.contains(name) {
+        let targets = endpoint["targets"].as_array().cloned().unwrap_or_default();
+        if self.poisoned.contains(name)
+            || targets.iter().filter_map(Value::as_str).any(|one| self.poisoned.contains(one))
+        {
             return Err(format!("{name} is not wanted here"));
         }
         if name.is_empty() || name.ends_with('.') || name.to_lowercase() != name {
             return Err(format!("the name `{name}` is not in normal form"));
         }
-        let targets = endpoint["targets"].as_array().cloned().unwrap_or_default();
         if targets.is_empty() {
             return Err(format!("{name} has no targets"));
         }
@@ -294,6 +304,14 @@ impl Inner {
 fn place(endpoint: &Value) -> Place {
     let text = |key: &str| endpoint[key].as_str().unwrap_or_default().to_owned();
     (text("dnsName"), text("recordType"), text("setIdentifier"))
+}
+
+fn split(endpoint: &Value) -> impl Iterator<Item = Value> {
+    endpoint["targets"].as_array().into_iter().flatten().map(|target| {
+        let mut one = endpoint.clone();
+        one["targets"] = json!([target]);
+        one
+    })
 }
 
 fn without_labels(endpoint: &Value) -> Map<String, Value> {

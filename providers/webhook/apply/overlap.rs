@@ -1,0 +1,115 @@
+//! Adds the new records of a name in one call, and removes the old ones in the next.
+//!
+//! When Cloudflare refuses a batch, external-dns repeats its changes record by record, and the deletions first. So a
+//! call must not delete the last old record of a name together with the creation of its replacement.
+//!
+//! This needs records that can exist side by side. A CNAME excludes all others, and a second TXT record can invalidate
+//! the first (RFC 7208 section 3.2). Those are replaced in one call, and [`Webhook::restore`] repairs a refusal.
+
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Content, RecordSet, type_family};
+use mcdns_publish::{Batch, PublishError};
+
+use super::{Edit, Held, NameEdits, Place, Trouble, changes};
+use crate::Webhook;
+
+/// An edit that is completed once the peer lists one of the new records.
+struct Postponed<'a> {
+    is_mark: bool,
+    place: &'a Place,
+    edit: &'a Edit,
+    /// The place and the set of the new records.
+    successor: (&'a Place, &'a RecordSet),
+}
+
+impl Webhook {
+    /// Sends the edits of these names, and returns the first refusal, if any.
+    pub(super) async fn send(
+        &self,
+        batch: &Batch,
+        held: &Held,
+        names: &[(&OwnerName, &NameEdits)],
+    ) -> Result<Result<(), Trouble>, PublishError> {
+        let (mut first, mut postponed) = (Vec::new(), Vec::new());
+        for &(owner, edits) in names {
+            let other_family = new_address_family(owner, edits);
+            for (place, edit) in edits {
+                let is_mark = place.0 != *owner;
+                if let Some((set, both)) = with_old_records(held, place, edit) {
+                    first.push((is_mark, both));
+                    postponed.push(Postponed { is_mark, place, edit, successor: (place, set) });
+                } else if let Some(successor) = other_family.filter(|_| edit.after.is_none()) {
+                    postponed.push(Postponed { is_mark, place, edit, successor });
+                } else {
+                    first.push((is_mark, edit.clone()));
+                }
+            }
+        }
+        let answer = Self::verdict(&self.post_changes(&changes(first)).await?);
+        // A peer may have made the other changes of a call that it refused, and their failover must not wait.
+        let is_reachable =
+            matches!(answer, Ok(()) | Err(Trouble::Unclear(_) | Trouble::Told(PublishError::Refused { .. })));
+        if postponed.is_empty() || !is_reachable {
+            return Ok(answer);
+        }
+        let now = self.held(&batch.apex, self.begin_request(batch).await?);
+        let second: Vec<_> = postponed.iter().filter_map(|one| Some((one.is_mark, one.rest(held, &now)?))).collect();
+        if second.is_empty() {
+            return Ok(answer);
+        }
+        if !batch.leadership.holds() {
+            return Err(PublishError::NotLeader);
+        }
+        Ok(answer.and(Self::verdict(&self.post_changes(&changes(second)).await?)))
+    }
+}
+
+impl Postponed<'_> {
+    /// What is left to do. None if no new record exists, or if somebody else has added one meanwhile.
+    fn rest(&self, before: &Held, now: &Held) -> Option<Edit> {
+        let (place, wanted) = self.successor;
+        let stored = &now.places.get(place)?.0;
+        let has_successor = stored.content == wanted.content || records(stored).any(|record| contains(wanted, record));
+        let (old, new) = (&before.places.get(self.place)?.0, self.edit.after.as_ref().map(|(_, set, _)| set));
+        let (set, listed) = now.places.get(self.place)?;
+        let is_ours = records(set).all(|record| contains(old, record) || new.is_some_and(|new| contains(new, record)));
+        let is_done = new.is_some_and(|new| new.content == set.content);
+        (has_successor && is_ours && !is_done)
+            .then(|| Edit { before: Some(listed.clone()), after: self.edit.after.clone() })
+    }
+}
+
+/// For an edit that replaces every record of a set: the new set, and the same edit with the old records kept.
+fn with_old_records<'a>(held: &Held, place: &Place, edit: &'a Edit) -> Option<(&'a RecordSet, Edit)> {
+    let ((old, listed), (owner, new, endpoint)) = (held.places.get(place)?, edit.after.as_ref()?);
+    let can_coexist = ![RecordType::CNAME, RecordType::DNAME, RecordType::TXT].contains(&place.1)
+        && [old, new].iter().all(|set| matches!(set.content, Content::Data(_)));
+    if !can_coexist || records(old).any(|record| contains(new, record)) {
+        return None;
+    }
+    // The new records come first, for a peer that stores only one.
+    let mut both = endpoint.clone();
+    both.targets.extend_from_slice(&listed.targets);
+    Some((new, Edit { before: edit.before.clone(), after: Some((owner.clone(), new.clone(), both)) }))
+}
+
+/// The new set of a name that changes from IPv4 to IPv6 addresses, or the reverse.
+fn new_address_family<'a>(owner: &OwnerName, edits: &'a NameEdits) -> Option<(&'a Place, &'a RecordSet)> {
+    let addresses = edits.iter().filter(|(place, _)| place.0 == *owner && type_family(place.1) == RecordType::A);
+    let (deleted, written): (Vec<_>, Vec<_>) = addresses.partition(|(_, edit)| edit.after.is_none());
+    let ([(old, _)], [(new, edit)]) = (&deleted[..], &written[..]) else { return None };
+    let can_coexist = old.1 != new.1 && ![old.1, new.1].contains(&RecordType::CNAME);
+    edit.after.as_ref().filter(|_| can_coexist && edit.before.is_none()).map(|(_, set, _)| (*new, set))
+}
+
+fn records(set: &RecordSet) -> impl Iterator<Item = &[u8]> {
+    let data = match &set.content {
+        Content::Data(data) => Some(data),
+        Content::Alias(_) => None,
+    };
+    data.into_iter().flatten().map(AsRef::as_ref)
+}
+
+fn contains(set: &RecordSet, record: &[u8]) -> bool {
+    matches!(&set.content, Content::Data(data) if data.contains(record))
+}
