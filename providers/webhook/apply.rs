@@ -245,7 +245,7 @@ impl Webhook {
             return Err(PublishError::NotLeader);
         }
         let in_order: Vec<_> = sent.iter().filter_map(|change| by_name.get_key_value(change.owner())).collect();
-        let answer = self.send(batch, &held, &in_order).await?;
+        let overlap::Sent { answer, not_added } = self.send(batch, &held, &in_order).await?;
         if answer.is_ok() {
             let (names, words) = match self.unconfirmed(batch, by_name).await {
                 Ok(names) => (names, "the peer answered 204, but lists other records; see its log".to_owned()),
@@ -253,10 +253,10 @@ impl Webhook {
             };
             outcomes.extend(names.into_iter().map(|owner| (owner, Outcome::Unknown(words.clone()))));
         } else if let Err(Trouble::Unclear(words) | Trouble::Told(PublishError::Refused { words, .. })) = &answer {
-            let restored = self.restore(batch, &by_name).await.unwrap_or_default();
-            // Each attempt interrupts these names, so they get only one more, alone.
+            // The peer made other parts of the call, so these names caused the refusal. They get one more attempt, alone.
+            let suspects = [self.restore(batch, &by_name).await.unwrap_or_default(), not_added].concat();
             let culprits: Vec<_> =
-                sent.iter().filter(|one| restored.contains(one.owner()) && !self.is_blamed(one)).collect();
+                sent.iter().filter(|one| suspects.contains(one.owner()) && !self.is_blamed(one)).collect();
             if !culprits.is_empty() {
                 self.state().blamed.extend(culprits.into_iter().map(|one| (one.owner().clone(), one.after().cloned())));
                 outcomes.extend(by_name.into_keys().map(|owner| (owner, Outcome::Unknown(words.clone()))));

@@ -22,14 +22,22 @@ struct Postponed<'a> {
     successor: (&'a Place, &'a RecordSet),
 }
 
+/// The result of both calls.
+pub(super) struct Sent {
+    /// The first refusal, if any.
+    pub(super) answer: Result<(), Trouble>,
+    /// The names whose new records the peer did not add, although it accepted the second call.
+    pub(super) not_added: Vec<OwnerName>,
+}
+
 impl Webhook {
-    /// Sends the edits of these names, and returns the first refusal, if any.
+    /// Sends the edits of these names.
     pub(super) async fn send(
         &self,
         batch: &Batch,
         held: &Held,
         names: &[(&OwnerName, &NameEdits)],
-    ) -> Result<Result<(), Trouble>, PublishError> {
+    ) -> Result<Sent, PublishError> {
         let (mut first, mut postponed) = (Vec::new(), Vec::new());
         for &(owner, edits) in names {
             let other_family = new_address_family(owner, edits);
@@ -50,31 +58,38 @@ impl Webhook {
         let is_reachable =
             matches!(answer, Ok(()) | Err(Trouble::Unclear(_) | Trouble::Told(PublishError::Refused { .. })));
         if postponed.is_empty() || !is_reachable {
-            return Ok(answer);
+            return Ok(Sent { answer, not_added: Vec::new() });
         }
         let now = self.held(&batch.apex, self.begin_request(batch).await?);
         let second: Vec<_> = postponed.iter().filter_map(|one| Some((one.is_mark, one.rest(held, &now)?))).collect();
         if second.is_empty() {
-            return Ok(answer);
+            return Ok(Sent { answer, not_added: Vec::new() });
         }
         if !batch.leadership.holds() {
             return Err(PublishError::NotLeader);
         }
-        Ok(answer.and(Self::verdict(&self.post_changes(&changes(second)).await?)))
+        let last = Self::verdict(&self.post_changes(&changes(second)).await?);
+        let not_added = postponed.iter().filter(|one| last.is_ok() && !one.has_successor(&now));
+        let not_added = not_added.map(|one| one.successor.0.0.clone()).collect();
+        Ok(Sent { answer: answer.and(last), not_added })
     }
 }
 
 impl Postponed<'_> {
+    fn has_successor(&self, now: &Held) -> bool {
+        let (place, wanted) = self.successor;
+        now.places.get(place).is_some_and(|(stored, _)| {
+            stored.content == wanted.content || records(stored).any(|record| contains(wanted, record))
+        })
+    }
+
     /// What is left to do. None if no new record exists, or if somebody else has added one meanwhile.
     fn rest(&self, before: &Held, now: &Held) -> Option<Edit> {
-        let (place, wanted) = self.successor;
-        let stored = &now.places.get(place)?.0;
-        let has_successor = stored.content == wanted.content || records(stored).any(|record| contains(wanted, record));
         let (old, new) = (&before.places.get(self.place)?.0, self.edit.after.as_ref().map(|(_, set, _)| set));
         let (set, listed) = now.places.get(self.place)?;
         let is_ours = records(set).all(|record| contains(old, record) || new.is_some_and(|new| contains(new, record)));
         let is_done = new.is_some_and(|new| new.content == set.content);
-        (has_successor && is_ours && !is_done)
+        (self.has_successor(now) && is_ours && !is_done)
             .then(|| Edit { before: Some(listed.clone()), after: self.edit.after.clone() })
     }
 }

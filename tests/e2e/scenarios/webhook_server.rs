@@ -114,12 +114,13 @@ fn a_refused_address_deletes_no_name_at_cloudflare() {
         until("shop", "60 192.0.2.2");
         until("www", "60 192.0.2.1");
         until("six", "60 192.0.2.1");
-        until_equal("the refusal", &Some(0.0), || mcdns.metric("mcdns_publish_in_sync", ""));
+        until_equal("the refusals", &Some(2.0), || mcdns.metric("mcdns_publish_quarantined", ""));
 
-        mcdns.reload(&zone(&scratch, 3, "www A 192.0.2.66\nwww A 192.0.2.3\nsix AAAA 2001:db8::3\nshop A 192.0.2.3"));
-        until("www", "60 192.0.2.3");
+        mcdns.reload(&zone(&scratch, 3, "www A 192.0.2.66\nsix AAAA 2001:db8::3\nshop A 192.0.2.3"));
         until("six", "60 2001:db8::3");
         until("shop", "60 192.0.2.3");
+        mcdns.reload(&zone(&scratch, 4, "www A 192.0.2.66\nwww A 192.0.2.3\nsix AAAA 2001:db8::3\nshop A 192.0.2.3"));
+        until("www", "60 192.0.2.3");
         assert_eq!(api.interruptions(), 0);
     });
 }
