@@ -2,6 +2,7 @@
 
 mod confirm;
 mod overlap;
+mod probe;
 mod ttl;
 
 use std::{
@@ -144,8 +145,8 @@ impl Webhook {
     /// ```
     ///
     /// A peer whose back end is unavailable answers 500 to everything, so no change is blamed before another part has
-    /// succeeded. Parts of one size are tried before smaller ones. If none succeeds after [`PROBES`] calls, the peer
-    /// gets a pause; the next search may take twice as many calls.
+    /// succeeded. Parts of one size are tried before smaller ones. If none succeeds after [`PROBES`] calls, and
+    /// neither does a harmless write, the peer gets a pause; the next search may take twice as many calls.
     async fn halve(
         &self,
         batch: &Batch,
@@ -201,7 +202,14 @@ impl Webhook {
             }
         }
         if !worked {
-            return Err(stopped.unwrap_or(PublishError::Unavailable { words }));
+            let error = stopped.unwrap_or_else(|| PublishError::Unavailable { words: words.clone() });
+            if !matches!(error, PublishError::Unavailable { .. }) || !self.accepts_writes(batch, &changes).await? {
+                return Err(error);
+            }
+            // The peer may only just have recovered, so each change gets one more attempt.
+            self.blame(&changes);
+            set_all(report, &changes, &Outcome::Unknown(words));
+            return Ok(());
         }
         if let Some(error) = stopped {
             // The peer itself may have stopped working since the last part that succeeded.
@@ -258,7 +266,7 @@ impl Webhook {
             let culprits: Vec<_> =
                 sent.iter().filter(|one| suspects.contains(one.owner()) && !self.is_blamed(one)).collect();
             if !culprits.is_empty() {
-                self.state().blamed.extend(culprits.into_iter().map(|one| (one.owner().clone(), one.after().cloned())));
+                self.blame(culprits);
                 outcomes.extend(by_name.into_keys().map(|owner| (owner, Outcome::Unknown(words.clone()))));
                 return Ok(Attempt { outcomes, sent: Vec::new(), answer: Ok(()) });
             }
@@ -377,6 +385,11 @@ impl Webhook {
                 state.blamed.remove(change.owner());
             }
         }
+    }
+
+    /// Makes later batches send each of these changes alone.
+    fn blame<'a>(&self, changes: impl IntoIterator<Item = &'a Change>) {
+        self.state().blamed.extend(changes.into_iter().map(|one| (one.owner().clone(), one.after().cloned())));
     }
 
     /// True if this exact change was found to cause an answer 500.

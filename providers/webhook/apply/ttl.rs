@@ -35,7 +35,7 @@ impl Webhook {
             report.outcomes.extend(outcomes);
         } else {
             set_all(&mut report, &rest, &Outcome::Unknown("the TTL could not be lowered".to_owned()));
-            self.state().blamed.extend(rest.iter().map(|one| (one.owner().clone(), one.after().cloned())));
+            self.blame(&rest);
         }
         Ok(report)
     }

@@ -121,6 +121,11 @@ fn a_refused_address_deletes_no_name_at_cloudflare() {
         until("shop", "60 192.0.2.3");
         mcdns.reload(&zone(&scratch, 4, "www A 192.0.2.66\nwww A 192.0.2.3\nsix AAAA 2001:db8::3\nshop A 192.0.2.3"));
         until("www", "60 192.0.2.3");
+        until_equal("one refusal", &Some(1.0), || mcdns.metric("mcdns_publish_quarantined", ""));
+
+        mcdns.reload(&zone(&scratch, 5, "www A 192.0.2.66\nwww A 192.0.2.3\nsix AAAA 2001:db8::3\nshop A 192.0.2.66"));
+        until_equal("a refusal by itself", &Some(2.0), || mcdns.metric("mcdns_publish_quarantined", ""));
+        until("shop", "60 192.0.2.3");
         assert_eq!(api.interruptions(), 0);
     });
 }

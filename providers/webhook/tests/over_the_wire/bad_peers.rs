@@ -333,6 +333,22 @@ async fn old_addresses_are_removed_only_after_the_new_ones_exist(#[case] new: &s
 
 #[rstest]
 #[tokio::test]
+async fn a_lone_failover_is_quarantined_only_if_the_peer_can_write(#[values(false, true)] is_away: bool) {
+    let peer = Peer::start(Manners { mute: true, ..Manners::default() }).await;
+    let mut zone = zone(publisher(&json!({"url": peer.url()})));
+    publish_www(&mut zone, &peer, &["A 192.0.2.1"]).await;
+    let before = peer.store();
+    peer.poison("192.0.2.2", !is_away);
+    peer.set_away(is_away);
+    for _ in 0..5 {
+        publish_www(&mut zone, &peer, &["A 192.0.2.2"]).await;
+    }
+    assert_eq!(zone.quarantine().contains_key(&wish_name("www")), !is_away);
+    assert_eq!(peer.store(), before);
+}
+
+#[rstest]
+#[tokio::test]
 async fn addresses_are_replaced_at_a_peer_that_lists_or_stores_single_records(#[values(false, true)] truncates: bool) {
     let peer = Peer::start(Manners::default()).await;
     peer.set_splits(true);
