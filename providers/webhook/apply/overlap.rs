@@ -97,8 +97,9 @@ impl Postponed<'_> {
 /// For an edit that replaces every record of a set: the new set, and the same edit with the old records kept.
 fn with_old_records<'a>(held: &Held, place: &Place, edit: &'a Edit) -> Option<(&'a RecordSet, Edit)> {
     let ((old, listed), (owner, new, endpoint)) = (held.places.get(place)?, edit.after.as_ref()?);
+    // An alias has no records, and neither has a set that cannot be parsed.
     let can_coexist = ![RecordType::CNAME, RecordType::DNAME, RecordType::TXT].contains(&place.1)
-        && [old, new].iter().all(|set| matches!(set.content, Content::Data(_)));
+        && [old, new].iter().all(|set| records(set).next().is_some());
     if !can_coexist || records(old).any(|record| contains(new, record)) {
         return None;
     }

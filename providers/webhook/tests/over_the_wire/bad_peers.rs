@@ -303,7 +303,7 @@ async fn what_is_replaced_is_sent_as_the_peer_told_it() {
     assert_eq!(change["create"][0]["dnsName"], "_owner-aaaa.www.example.com");
 }
 
-/// Publishes `www` with these records, and returns the addresses that the peer stores afterwards.
+/// Publishes `www` with these records, and returns the targets that the peer stores afterwards.
 async fn publish_www(zone: &mut PublishedZone, peer: &Peer, records: &[&str]) -> Vec<String> {
     let lines: Vec<_> = records.iter().map(|record| format!("www 60 {record}")).collect();
     let wishes = Wishes::of(&apex(), &lines.iter().map(String::as_str).collect::<Vec<_>>()).expect("wishes");
@@ -357,6 +357,15 @@ async fn addresses_are_replaced_at_a_peer_that_lists_or_stores_single_records(#[
     for address in ["192.0.2.1", "192.0.2.2", "192.0.2.1"] {
         assert_eq!(publish_www(&mut zone, &peer, &[&format!("A {address}")]).await, [address]);
     }
+}
+
+#[tokio::test]
+async fn an_invalid_record_of_ours_is_replaced_in_one_call() {
+    let peer = Peer::start(Manners::default()).await;
+    let start = || zone(publisher(&json!({"url": peer.url()})));
+    publish_www(&mut start(), &peer, &["MX 10 mail.example.net."]).await;
+    peer.put(json!({"dnsName": "www.example.com", "recordType": "MX", "recordTTL": 60, "targets": ["damaged"]}));
+    assert_eq!(publish_www(&mut start(), &peer, &["MX 10 mail.example.net."]).await, ["10 mail.example.net"]);
 }
 
 fn zone(publisher: Arc<dyn Publisher>) -> PublishedZone {
