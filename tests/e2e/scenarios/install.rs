@@ -187,6 +187,7 @@ fn an_upgrade_renames_the_domain_only_on_purpose() {
     helm.refuses(&renamed, consent);
     kubectl(&world, consent);
     helm.run("upgrade", &renamed);
+    helm.run("uninstall", &[]);
 }
 
 /// Runs kubectl against the host, in the top of the repository.
