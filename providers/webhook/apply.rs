@@ -3,6 +3,9 @@
 mod confirm;
 mod overlap;
 mod probe;
+mod replace;
+mod send;
+mod trial;
 mod ttl;
 
 use std::{
@@ -253,7 +256,7 @@ impl Webhook {
             return Err(PublishError::NotLeader);
         }
         let in_order: Vec<_> = sent.iter().filter_map(|change| by_name.get_key_value(change.owner())).collect();
-        let overlap::Sent { answer, not_added } = self.send(batch, &held, &in_order).await?;
+        let send::Sent { answer, not_added } = self.send(batch, &held, &in_order).await?;
         if answer.is_ok() {
             let (names, words) = match self.unconfirmed(batch, by_name).await {
                 Ok(names) => (names, "the peer answered 204, but lists other records; see its log".to_owned()),

@@ -7,6 +7,7 @@
 //!   apply      GET /records           does it still stand as the plan was made for?
 //!              POST /records          one call for a batch: creates, updates in pairs, deletes
 //!              GET, POST /records     remove replaced records, once their successors exist
+//!              GET, POST /records     try new CNAME and TXT records at a temporary name, then replace the old ones
 //!              GET /records           were the changes made?
 //! ```
 //!

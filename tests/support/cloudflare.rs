@@ -1,10 +1,11 @@
 //! The part of Cloudflare's API that external-dns uses, with one zone. Like a zone without an Enterprise plan, it
-//! refuses TTLs below 60 s, except 1 for "automatic". It also refuses the contents that a test names.
+//! refuses TTLs below 60 s, except 1 for "automatic". It also refuses a CNAME beside addresses or another CNAME,
+//! and the contents that a test names.
 
 #![allow(clippy::missing_panics_doc, reason = "a test fails by a panic")]
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::{SocketAddr, TcpListener},
     sync::{Arc, Mutex},
 };
@@ -29,7 +30,10 @@ struct Zone {
     records: BTreeMap<String, Value>,
     last_id: u64,
     refused: Vec<String>,
-    interruptions: usize,
+    quota: Option<usize>,
+    /// The names that have lost their last record.
+    emptied: BTreeSet<String>,
+    interrupted: BTreeSet<String>,
 }
 
 impl Cloudflare {
@@ -64,9 +68,20 @@ impl Cloudflare {
         self.zone.lock().expect("a zone").refused.push(content.to_owned());
     }
 
-    /// How often a name lost its last record outside an atomic batch.
-    pub fn interruptions(&self) -> usize {
-        self.zone.lock().expect("a zone").interruptions
+    /// Refuses records beyond the present number from now on.
+    pub fn fill_quota(&self) {
+        let mut zone = self.zone.lock().expect("a zone");
+        zone.quota = Some(zone.records.len());
+    }
+
+    /// The names that lost their last record in one call, and got a record again in a later one.
+    pub fn interrupted(&self) -> BTreeSet<String> {
+        self.zone.lock().expect("a zone").interrupted.clone()
+    }
+
+    /// The names that have records.
+    pub fn names(&self) -> BTreeSet<String> {
+        self.zone.lock().expect("a zone").names()
     }
 
     /// The records at a name, as `TTL content`.
@@ -78,7 +93,20 @@ impl Cloudflare {
 }
 
 impl Zone {
+    fn names(&self) -> BTreeSet<String> {
+        self.records.values().filter_map(|one| one["name"].as_str()).map(str::to_owned).collect()
+    }
+
     fn call(&mut self, apex: &str, method: &Method, uri: &Uri, body: &Value) -> Result<Value, &'static str> {
+        let before = self.names();
+        let result = self.route(apex, method, uri, body);
+        let after = self.names();
+        self.interrupted.extend(self.emptied.intersection(&after).cloned());
+        self.emptied.extend(before.difference(&after).cloned());
+        result
+    }
+
+    fn route(&mut self, apex: &str, method: &Method, uri: &Uri, body: &Value) -> Result<Value, &'static str> {
         let is_later_page =
             uri.query().unwrap_or_default().split('&').any(|one| one.starts_with("page=") && one != "page=1");
         match (method.as_str(), &uri.path().split('/').skip(2).collect::<Vec<_>>()[..]) {
@@ -87,11 +115,7 @@ impl Zone {
             ("GET", [_, "dns_records"]) => Ok(self.records.values().cloned().collect()),
             ("POST", [_, "dns_records"]) => self.put(None, body),
             ("PUT", [_, "dns_records", id]) => self.put(Some(id), body),
-            ("DELETE", [_, "dns_records", id]) => {
-                let record = self.records.remove(*id).ok_or("no such record")?;
-                self.interruptions += usize::from(self.records.values().all(|one| one["name"] != record["name"]));
-                Ok(record)
-            }
+            ("DELETE", [_, "dns_records", id]) => self.records.remove(*id).ok_or("no such record"),
             ("POST", [_, "dns_records", "batch"]) => {
                 let (mut next, list) = (self.clone(), |key: &str| body[key].as_array().into_iter().flatten());
                 next.records.retain(|id, _| list("deletes").all(|one| one["id"] != **id));
@@ -111,6 +135,17 @@ impl Zone {
         }
         if self.refused.iter().any(|content| record["content"] == **content) {
             return Err("the content is not allowed");
+        }
+        let conflicts = |other: &Value| {
+            let types = [other, record].map(|one| one["type"].as_str().unwrap_or_default());
+            other["name"] == record["name"]
+                && matches!(types, ["CNAME", "A" | "AAAA" | "CNAME"] | ["A" | "AAAA", "CNAME"])
+        };
+        if id.is_none() && self.records.values().any(conflicts) {
+            return Err("an A, AAAA or CNAME record with that host already exists");
+        }
+        if id.is_none() && self.quota.is_some_and(|quota| self.records.len() >= quota) {
+            return Err("record quota exceeded");
         }
         self.last_id += 1;
         let (id, mut record) = (id.map_or_else(|| self.last_id.to_string(), str::to_owned), record.clone());

@@ -3,14 +3,16 @@
 //! When Cloudflare refuses a batch, external-dns repeats its changes record by record, and the deletions first. So a
 //! call must not delete the last old record of a name together with the creation of its replacement.
 //!
-//! This needs records that can exist side by side. A CNAME excludes all others, and a second TXT record can invalidate
-//! the first (RFC 7208 section 3.2). Those are replaced in one call, and [`Webhook::restore`] repairs a refusal.
+//! This needs records that can exist side by side; see [`super::replace`] for the others.
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_plan::{Content, RecordSet, type_family};
 use mcdns_publish::{Batch, PublishError};
 
-use super::{Edit, Held, NameEdits, Place, Trouble, changes};
+use super::{
+    Edit, Held, NameEdits, Place, changes,
+    send::{Part, Sent},
+};
 use crate::Webhook;
 
 /// An edit that is completed once the peer lists one of the new records.
@@ -22,24 +24,17 @@ struct Postponed<'a> {
     successor: (&'a Place, &'a RecordSet),
 }
 
-/// The result of both calls.
-pub(super) struct Sent {
-    /// The first refusal, if any.
-    pub(super) answer: Result<(), Trouble>,
-    /// The names whose new records the peer did not add, although it accepted the second call.
-    pub(super) not_added: Vec<OwnerName>,
-}
-
 impl Webhook {
-    /// Sends the edits of these names.
-    pub(super) async fn send(
+    /// Sends these edits, and adds the result to `sent`.
+    pub(super) async fn add_then_remove(
         &self,
         batch: &Batch,
         held: &Held,
-        names: &[(&OwnerName, &NameEdits)],
-    ) -> Result<Sent, PublishError> {
+        names: &[Part<'_>],
+        sent: &mut Sent,
+    ) -> Result<(), PublishError> {
         let (mut first, mut postponed) = (Vec::new(), Vec::new());
-        for &(owner, edits) in names {
+        for &(owner, ref edits) in names {
             let other_family = new_address_family(owner, edits);
             for (place, edit) in edits {
                 let is_mark = place.0 != *owner;
@@ -53,25 +48,23 @@ impl Webhook {
                 }
             }
         }
-        let answer = Self::verdict(&self.post_changes(&changes(first)).await?);
-        // A peer may have made the other changes of a call that it refused, and their failover must not wait.
-        let is_reachable =
-            matches!(answer, Ok(()) | Err(Trouble::Unclear(_) | Trouble::Told(PublishError::Refused { .. })));
-        if postponed.is_empty() || !is_reachable {
-            return Ok(Sent { answer, not_added: Vec::new() });
+        sent.add(Self::verdict(&self.post_changes(&changes(first)).await?));
+        if postponed.is_empty() || !sent.is_reachable() {
+            return Ok(());
         }
         let now = self.held(&batch.apex, self.begin_request(batch).await?);
         let second: Vec<_> = postponed.iter().filter_map(|one| Some((one.is_mark, one.rest(held, &now)?))).collect();
         if second.is_empty() {
-            return Ok(Sent { answer, not_added: Vec::new() });
+            return Ok(());
         }
         if !batch.leadership.holds() {
             return Err(PublishError::NotLeader);
         }
         let last = Self::verdict(&self.post_changes(&changes(second)).await?);
         let not_added = postponed.iter().filter(|one| last.is_ok() && !one.has_successor(&now));
-        let not_added = not_added.map(|one| one.successor.0.0.clone()).collect();
-        Ok(Sent { answer: answer.and(last), not_added })
+        sent.not_added.extend(not_added.map(|one| one.successor.0.0.clone()));
+        sent.add(last);
+        Ok(())
     }
 }
 
@@ -94,13 +87,17 @@ impl Postponed<'_> {
     }
 }
 
+/// Whether old and new records of this type can exist side by side.
+pub(super) fn can_coexist(record_type: RecordType) -> bool {
+    ![RecordType::CNAME, RecordType::DNAME, RecordType::TXT].contains(&record_type)
+}
+
 /// For an edit that replaces every record of a set: the new set, and the same edit with the old records kept.
 fn with_old_records<'a>(held: &Held, place: &Place, edit: &'a Edit) -> Option<(&'a RecordSet, Edit)> {
     let ((old, listed), (owner, new, endpoint)) = (held.places.get(place)?, edit.after.as_ref()?);
     // An alias has no records, and neither has a set that cannot be parsed.
-    let can_coexist = ![RecordType::CNAME, RecordType::DNAME, RecordType::TXT].contains(&place.1)
-        && [old, new].iter().all(|set| records(set).next().is_some());
-    if !can_coexist || records(old).any(|record| contains(new, record)) {
+    let has_records = [old, new].iter().all(|set| records(set).next().is_some());
+    if !can_coexist(place.1) || !has_records || records(old).any(|record| contains(new, record)) {
         return None;
     }
     // The new records come first, for a peer that stores only one.
@@ -114,8 +111,7 @@ fn new_address_family<'a>(owner: &OwnerName, edits: &'a NameEdits) -> Option<(&'
     let addresses = edits.iter().filter(|(place, _)| place.0 == *owner && type_family(place.1) == RecordType::A);
     let (deleted, written): (Vec<_>, Vec<_>) = addresses.partition(|(_, edit)| edit.after.is_none());
     let ([(old, _)], [(new, edit)]) = (&deleted[..], &written[..]) else { return None };
-    let can_coexist = old.1 != new.1 && ![old.1, new.1].contains(&RecordType::CNAME);
-    edit.after.as_ref().filter(|_| can_coexist && edit.before.is_none()).map(|(_, set, _)| (*new, set))
+    edit.after.as_ref().filter(|_| old.1 != new.1 && edit.before.is_none()).map(|(_, set, _)| (*new, set))
 }
 
 fn records(set: &RecordSet) -> impl Iterator<Item = &[u8]> {

@@ -94,7 +94,7 @@ fn a_low_ttl_deletes_no_name_at_cloudflare() {
         mcdns.reload(&zone(&scratch, 3, "www 10 A 192.0.2.4\nshop A 192.0.2.3"));
         until("www", "60 192.0.2.4");
         until("shop", "60 192.0.2.3");
-        assert_eq!(api.interruptions(), 0);
+        assert_uninterrupted(&api);
     });
 }
 
@@ -126,8 +126,72 @@ fn a_refused_address_deletes_no_name_at_cloudflare() {
         mcdns.reload(&zone(&scratch, 5, "www A 192.0.2.66\nwww A 192.0.2.3\nsix AAAA 2001:db8::3\nshop A 192.0.2.66"));
         until_equal("a refusal by itself", &Some(2.0), || mcdns.metric("mcdns_publish_quarantined", ""));
         until("shop", "60 192.0.2.3");
-        assert_eq!(api.interruptions(), 0);
+        assert_uninterrupted(&api);
     });
+}
+
+#[test]
+fn a_refused_cname_or_txt_record_deletes_no_name_at_cloudflare() {
+    let program = support::external_dns::program();
+    isolated(0, |_| {
+        let (scratch, values) = (Scratch::new("cloudflare-replacement"), example());
+        let (api, _sidecar) = cloudflare(&program, &values);
+        let until = |label, record| until_record(&api, label, record);
+        for content in ["bad.test", "\"bad\"", "192.0.2.66"] {
+            api.refuse(content);
+        }
+        let old = "www CNAME old.test.\n*.app A 192.0.2.1\napi CNAME old.test.\nspf TXT old\nshop CNAME old.test.";
+        let mut mcdns = start(&scratch, "mcdns", &values, old);
+        until("shop", "60 old.test");
+        let names = api.names();
+
+        let bad = "www CNAME bad.test.\n*.app CNAME bad.test.\napi A 192.0.2.66\nspf TXT bad\nshop CNAME new.test.";
+        mcdns.reload(&zone(&scratch, 2, bad));
+        until("shop", "60 new.test");
+        until_equal("the refusals", &Some(4.0), || mcdns.metric("mcdns_publish_quarantined", ""));
+        until_equal("the same names", &names, || api.names());
+        for (label, record) in
+            [("www", "60 old.test"), ("*.app", "60 192.0.2.1"), ("api", "60 old.test"), ("spf", "60 \"old\"")]
+        {
+            until(label, record);
+        }
+
+        mcdns.reload(&zone(&scratch, 3, &bad.replace("bad", "good").replace(".66", ".2")));
+        for (label, record) in
+            [("www", "60 good.test"), ("*.app", "60 good.test"), ("api", "60 192.0.2.2"), ("spf", "60 \"good\"")]
+        {
+            until(label, record);
+        }
+        assert_uninterrupted(&api);
+    });
+}
+
+/// external-dns splits a call with more than 200 changes into several transactions.
+#[test]
+fn many_cnames_fail_over_without_a_gap_at_cloudflare_also_in_a_full_zone() {
+    let program = support::external_dns::program();
+    isolated(0, |_| {
+        let (scratch, values) = (Scratch::new("cloudflare-many"), example());
+        let (api, _sidecar) = cloudflare(&program, &values);
+        let records = |target: &str| (0..110).map(|index| format!("n{index} CNAME {target}.")).collect::<Vec<_>>();
+        let until_all = |target: &str| {
+            (0..110).for_each(|index| until_record(&api, &format!("n{index}"), &format!("60 {target}")));
+        };
+        let mut mcdns = start(&scratch, "mcdns", &values, &records("eu.test").join("\n"));
+        until_all("eu.test");
+        mcdns.reload(&zone(&scratch, 2, &records("us.test").join("\n")));
+        until_all("us.test");
+        api.fill_quota();
+        mcdns.reload(&zone(&scratch, 3, &records("eu.test").join("\n")));
+        until_all("eu.test");
+        assert_uninterrupted(&api);
+    });
+}
+
+#[track_caller]
+fn assert_uninterrupted(api: &Cloudflare) {
+    let names: Vec<_> = api.interrupted().into_iter().filter(|name| !name.starts_with("mcdns-trial-")).collect();
+    assert!(names.is_empty(), "these names were missing for a while: {names:?}");
 }
 
 /// Starts the API, and external-dns in front of it.

@@ -23,7 +23,7 @@ fn apex() -> OwnerName {
     OwnerName::parse("example.com").expect("a name")
 }
 
-fn publisher(section: &Value) -> Arc<dyn Publisher> {
+pub(crate) fn publisher(section: &Value) -> Arc<dyn Publisher> {
     let manager = "prod".parse().expect("a manager");
     mcdns_webhook::publisher("other", &[apex()], &manager, section).expect("a publisher")
 }
@@ -304,7 +304,7 @@ async fn what_is_replaced_is_sent_as_the_peer_told_it() {
 }
 
 /// Publishes `www` with these records, and returns the targets that the peer stores afterwards.
-async fn publish_www(zone: &mut PublishedZone, peer: &Peer, records: &[&str]) -> Vec<String> {
+pub(crate) async fn publish_www(zone: &mut PublishedZone, peer: &Peer, records: &[&str]) -> Vec<String> {
     let lines: Vec<_> = records.iter().map(|record| format!("www 60 {record}")).collect();
     let wishes = Wishes::of(&apex(), &lines.iter().map(String::as_str).collect::<Vec<_>>()).expect("wishes");
     zone.converge(&wishes, Scope::Zone, mcdns_core::model::Timestamp(0)).await;
@@ -368,7 +368,7 @@ async fn an_invalid_record_of_ours_is_replaced_in_one_call() {
     assert_eq!(publish_www(&mut start(), &peer, &["MX 10 mail.example.net."]).await, ["10 mail.example.net"]);
 }
 
-fn zone(publisher: Arc<dyn Publisher>) -> PublishedZone {
+pub(crate) fn zone(publisher: Arc<dyn Publisher>) -> PublishedZone {
     let manager = "prod".parse().expect("a manager");
     let guard = mcdns_core::plan::GuardOptions { percent: 100, ..Default::default() };
     PublishedZone::new(publisher, manager, apex(), PlanOptions::default(), guard, leads())

@@ -5,4 +5,5 @@ mod battery;
 mod flatten;
 mod lease;
 mod peer;
+mod replacements;
 mod routing;

@@ -68,6 +68,8 @@ struct Inner {
     poisoned: BTreeSet<String>,
     /// Its back end is away: 500 without a word to every change.
     away: bool,
+    /// Keeps the deletions of a call that it refuses.
+    deletes_first: bool,
     /// Stores only the first target of each endpoint.
     truncates: bool,
     /// Lists each record as an endpoint of its own.
@@ -115,6 +117,10 @@ impl Peer {
 
     pub(crate) fn set_away(&self, away: bool) {
         self.lock().away = away;
+    }
+
+    pub(crate) fn set_deletes_first(&self, deletes_first: bool) {
+        self.lock().deletes_first = deletes_first;
     }
 
     pub(crate) fn set_truncates(&self, truncates: bool) {
@@ -237,6 +243,9 @@ impl Inner {
             if without_labels(&stored) != without_labels(endpoint) {
                 return Err(format!("{stored} stands there, not {endpoint}"));
             }
+        }
+        if self.deletes_first {
+            self.store.clone_from(&store);
         }
         for (before, after) in old.iter().zip(&new) {
             if place(before) != place(after) {

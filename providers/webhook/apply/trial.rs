@@ -1,0 +1,121 @@
+//! Finds out at a temporary name whether the peer accepts new records, before the old ones are deleted.
+//!
+//! If it does not, the old records get the same trial. If it refuses those as well, the cause is not the new records
+//! but, for example, a full zone or a rule about names. That must not hold up a failover, so they count as accepted.
+//!
+//! A temporary name is `mcdns-trial-HASH-new` or `-old` below the real one, where the peer's filters are most likely to
+//! allow it. It has no underscore, because BIND refuses addresses at such names. The hash of the manager stands in for
+//! an ownership record, so that the next write removes whatever a crash has left.
+
+use data_encoding::HEXLOWER;
+use mcdns_dns::OwnerName;
+use mcdns_plan::RecordSet;
+use mcdns_publish::{Batch, PublishError};
+use sha2::{Digest as _, Sha256};
+
+use super::{Held, Trouble, place};
+use crate::{
+    Webhook,
+    wire::{Changes, to_endpoint},
+};
+
+/// The records that are to replace others at a name.
+pub(super) struct Candidate<'a> {
+    pub(super) owner: &'a OwnerName,
+    pub(super) old: Vec<&'a RecordSet>,
+    pub(super) new: Vec<&'a RecordSet>,
+}
+
+/// The names whose new records the peer did not store, although it stored their old ones.
+pub(super) struct Rejected {
+    pub(super) names: Vec<OwnerName>,
+    pub(super) trouble: Trouble,
+}
+
+/// Records at a temporary name.
+type Trial<'a> = (OwnerName, &'a [&'a RecordSet]);
+
+impl Webhook {
+    /// Tries the new records of these names, and removes the temporary names again.
+    pub(super) async fn try_out(
+        &self,
+        batch: &Batch,
+        candidates: &[Candidate<'_>],
+    ) -> Result<Option<Rejected>, PublishError> {
+        let trials = candidates.iter().filter_map(|one| {
+            let (new, old) = (self.trial_name(one.owner, "new")?, self.trial_name(one.owner, "old")?);
+            Some((one.owner, (new, &one.new[..]), (old, &one.old[..])))
+        });
+        let mut trials: Vec<(&OwnerName, Trial<'_>, Trial<'_>)> = trials.collect();
+        if trials.is_empty() {
+            return Ok(None);
+        }
+        let (answer, mut now) = self.create_trials(batch, trials.iter().map(|(_, new, _)| new).collect()).await?;
+        trials.retain(|(_, new, _)| !is_stored(&now, new));
+        if !trials.is_empty() {
+            (_, now) = self.create_trials(batch, trials.iter().map(|(_, _, old)| old).collect()).await?;
+            trials.retain(|(_, new, old)| is_stored(&now, old) && !is_stored(&now, new));
+        }
+        // Before the replacement, which may need the room in the zone's quota.
+        self.remove_trials(batch, &now).await?;
+        let trouble = answer.err().unwrap_or_else(|| {
+            Trouble::Unclear("the provider answered 204, but did not store the new records; see its log".to_owned())
+        });
+        let names: Vec<_> = trials.into_iter().map(|(owner, ..)| owner.clone()).collect();
+        Ok((!names.is_empty()).then_some(Rejected { names, trouble }))
+    }
+
+    /// Deletes this manager's temporary names in a zone. A refusal is only logged, so that it blocks no change.
+    pub(super) async fn remove_trials(&self, batch: &Batch, held: &Held) -> Result<(), PublishError> {
+        let prefix = self.trial_prefix();
+        let is_trial = |name: &OwnerName| {
+            name.labels().next().is_some_and(|label| label.starts_with(prefix.as_bytes()))
+                && self.is_in(&batch.apex, name)
+        };
+        let found = held.places.iter().filter(|(place, _)| is_trial(&place.0));
+        let changes = Changes { delete: found.map(|(_, (_, listed))| listed.clone()).collect(), ..Changes::default() };
+        let Some(first) = changes.delete.first().filter(|_| batch.leadership.may_repair()) else { return Ok(()) };
+        let answer = self.post_changes(&changes).await?;
+        if !answer.status.is_success() {
+            let (name, answer) = (&first.dns_name, answer.words());
+            tracing::warn!(publisher = self.name, name, answer, "the provider did not delete a temporary name");
+        }
+        Ok(())
+    }
+
+    /// Returns the peer's answer, and its records afterwards.
+    async fn create_trials(
+        &self,
+        batch: &Batch,
+        trials: Vec<&Trial<'_>>,
+    ) -> Result<(Result<(), Trouble>, Held), PublishError> {
+        if !batch.leadership.holds() {
+            return Err(PublishError::NotLeader);
+        }
+        let mut changes = Changes::default();
+        for (name, sets) in trials {
+            changes.create.extend(sets.iter().map(|set| to_endpoint(name, set, self.labels())));
+        }
+        match Self::verdict(&self.post_changes(&changes).await?) {
+            Err(Trouble::Told(error @ (PublishError::Throttled { .. } | PublishError::Unavailable { .. }))) => {
+                Err(error)
+            }
+            answer => Ok((answer, self.held(&batch.apex, self.listing().await?))),
+        }
+    }
+
+    /// None if the name would be too long, or outside the peer's filter.
+    fn trial_name(&self, owner: &OwnerName, role: &str) -> Option<OwnerName> {
+        let (parent, suffix) = if owner.is_wildcard() { (&owner.parent()?, "-wildcard") } else { (owner, "") };
+        let name = parent.child(format!("{}{role}{suffix}", self.trial_prefix()).as_bytes()).ok()?;
+        self.state().filter.as_ref().is_none_or(|filter| filter.matches(&name)).then_some(name)
+    }
+
+    fn trial_prefix(&self) -> String {
+        format!("mcdns-trial-{}-", HEXLOWER.encode(&Sha256::digest(self.manager.as_str())[..4]))
+    }
+}
+
+fn is_stored(now: &Held, (name, sets): &Trial<'_>) -> bool {
+    sets.iter().all(|set| now.places.get(&place(name, set)).is_some_and(|(stored, _)| stored.content == set.content))
+}
