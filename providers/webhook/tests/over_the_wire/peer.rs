@@ -47,6 +47,8 @@ pub(crate) struct Manners {
     pub(crate) mute: bool,
     /// Raises TTLs to 120 s and adds a property of its own, as its `/adjustendpoints` says.
     pub(crate) opinionated: bool,
+    /// Keeps the deletions of a call that it refuses.
+    pub(crate) deletes_first: bool,
 }
 
 /// The peer.
@@ -68,8 +70,6 @@ struct Inner {
     poisoned: BTreeSet<String>,
     /// Its back end is away: 500 without a word to every change.
     away: bool,
-    /// Keeps the deletions of a call that it refuses.
-    deletes_first: bool,
     /// Stores only the first target of each endpoint.
     truncates: bool,
     /// Lists each record as an endpoint of its own.
@@ -117,10 +117,6 @@ impl Peer {
 
     pub(crate) fn set_away(&self, away: bool) {
         self.lock().away = away;
-    }
-
-    pub(crate) fn set_deletes_first(&self, deletes_first: bool) {
-        self.lock().deletes_first = deletes_first;
     }
 
     pub(crate) fn set_truncates(&self, truncates: bool) {
@@ -244,7 +240,7 @@ impl Inner {
                 return Err(format!("{stored} stands there, not {endpoint}"));
             }
         }
-        if self.deletes_first {
+        if self.manners.deletes_first {
             self.store.clone_from(&store);
         }
         for (before, after) in old.iter().zip(&new) {

@@ -35,9 +35,8 @@ async fn a_refused_replacement_never_touches_the_name(
     #[case] target: &str,
     #[values(false, true)] mute: bool,
 ) {
-    let (peer, mut first) = start(Manners { mute, ..Manners::default() }, old).await;
+    let (peer, mut first) = start(Manners { mute, deletes_first: true, ..Manners::default() }, old).await;
     let before = peer.store();
-    peer.set_deletes_first(true);
     peer.poison(target, true);
     for _ in 0..2 {
         publish_www(&mut first, &peer, new).await;
