@@ -41,6 +41,7 @@ settings:
           timeout: 2m
           # Cloudflare refuses lower TTLs, except 30 on an Enterprise plan.
           minTtl: 60
-          types: [A, AAAA, CNAME, TXT, MX, NS]
+          # Without MX, because external-dns reads every priority at Cloudflare as 0.
+          types: [A, AAAA, CNAME, TXT, NS]
           # A failover then changes no record type, which many providers cannot do in one step.
           flattenFallbacks: true

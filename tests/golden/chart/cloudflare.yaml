@@ -91,7 +91,6 @@ data:
           - AAAA
           - CNAME
           - TXT
-          - MX
           - NS
           url: http://127.0.0.1:8888
         zones:
@@ -466,7 +465,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 37acef4b33d2f3d8be9a0b7f1938c53f91fa1f7f3469cd6853aa072b87df879a
+        checksum/settings: 586f75624de1effb89be1faebbf2bbdb6a67a5605ce134924abbe7b344b83350
         mcdns.io/settings: |
           admin:
             listen: 0.0.0.0:8080
@@ -490,7 +489,6 @@ spec:
                 - AAAA
                 - CNAME
                 - TXT
-                - MX
                 - NS
                 url: http://127.0.0.1:8888
               zones:
