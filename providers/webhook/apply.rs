@@ -425,7 +425,7 @@ impl Webhook {
             }
             status if status.is_server_error() => {
                 return Err(Trouble::Unclear(format!(
-                    "{words}; see the provider's log, and set minTtl if it refuses the TTL"
+                    "{words}; see the provider's log, and check minTtl and the zone's record quota"
                 )));
             }
             // 404 and 405 concern the path, so the peer is not a webhook provider.

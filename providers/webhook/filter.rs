@@ -109,6 +109,9 @@ impl Filter {
     pub(crate) fn words(&self) -> String {
         let list = |entries: &[Entry]| entries.iter().take(10).map(Entry::text).collect::<Vec<_>>().join(", ");
         match self {
+            Self::Names { include, exclude } if include.is_empty() && exclude.is_empty() => {
+                "it accepts all names".to_owned()
+            }
             Self::Names { include, exclude } if exclude.is_empty() => format!("it accepts {}", list(include)),
             Self::Names { include, exclude } if include.is_empty() => format!("it accepts all but {}", list(exclude)),
             Self::Names { include, exclude } => format!("it accepts {}, but not {}", list(include), list(exclude)),

@@ -46,7 +46,10 @@ impl Webhook {
                 continue;
             }
             let now = self.held(&batch.apex, self.begin_request(batch).await?);
-            accepted.retain(|(_, edits)| edits.keys().all(|place| now.places.get(place) == held.places.get(place)));
+            // Sets are compared, because a peer lists the targets of an endpoint in any order.
+            let is_unchanged =
+                |place| now.places.get(place).map(|one| &one.0) == held.places.get(place).map(|one| &one.0);
+            accepted.retain(|(_, edits)| edits.keys().all(is_unchanged));
             if !batch.leadership.holds() {
                 return Err(PublishError::NotLeader);
             }

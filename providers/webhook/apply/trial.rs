@@ -3,9 +3,11 @@
 //! If it does not, the old records get the same trial. If it refuses those as well, the cause is not the new records
 //! but, for example, a full zone or a rule about names. That must not hold up a failover, so they count as accepted.
 //!
-//! A temporary name is `mcdns-trial-HASH-new` or `-old` below the real one, where the peer's filters are most likely to
-//! allow it. It has no underscore, because BIND refuses addresses at such names. The hash of the manager stands in for
-//! an ownership record, so that the next write removes whatever a crash has left.
+//! A temporary name is `mcdns-trial-MANAGER-OWNER-new` or `-old`, with two hashes. It lies below the real name, where
+//! the peer's filters are most likely to allow it, and has no underscore, because BIND refuses addresses at such names.
+//! The manager's hash stands in for an ownership record, so that the next write removes whatever a crash has left.
+
+use std::iter;
 
 use data_encoding::HEXLOWER;
 use mcdns_dns::OwnerName;
@@ -43,8 +45,8 @@ impl Webhook {
         candidates: &[Candidate<'_>],
     ) -> Result<Option<Rejected>, PublishError> {
         let trials = candidates.iter().filter_map(|one| {
-            let (new, old) = (self.trial_name(one.owner, "new")?, self.trial_name(one.owner, "old")?);
-            Some((one.owner, (new, &one.new[..]), (old, &one.old[..])))
+            let name = |role| self.trial_name(&batch.apex, one.owner, role);
+            Some((one.owner, (name("new")?, &one.new[..]), (name("old")?, &one.old[..])))
         });
         let mut trials: Vec<(&OwnerName, Trial<'_>, Trial<'_>)> = trials.collect();
         if trials.is_empty() {
@@ -104,16 +106,22 @@ impl Webhook {
         }
     }
 
-    /// None if the name would be too long, or outside the peer's filter.
-    fn trial_name(&self, owner: &OwnerName, role: &str) -> Option<OwnerName> {
-        let (parent, suffix) = if owner.is_wildcard() { (&owner.parent()?, "-wildcard") } else { (owner, "") };
-        let name = parent.child(format!("{}{role}{suffix}", self.trial_prefix()).as_bytes()).ok()?;
+    /// The name below `owner`, or below its nearest ancestor that allows one. None if the peer's filter excludes it.
+    fn trial_name(&self, apex: &OwnerName, owner: &OwnerName, role: &str) -> Option<OwnerName> {
+        let label = format!("{}{}-{role}", self.trial_prefix(), hash(owner.as_wire()));
+        let parents = iter::successors(Some(owner.clone()), OwnerName::parent);
+        let mut parents = parents.filter(|name| name.is_at_or_below(apex) && !name.is_wildcard());
+        let name = parents.find_map(|parent| parent.child(label.as_bytes()).ok())?;
         self.state().filter.as_ref().is_none_or(|filter| filter.matches(&name)).then_some(name)
     }
 
     fn trial_prefix(&self) -> String {
-        format!("mcdns-trial-{}-", HEXLOWER.encode(&Sha256::digest(self.manager.as_str())[..4]))
+        format!("mcdns-trial-{}-", hash(self.manager.as_str().as_bytes()))
     }
+}
+
+fn hash(bytes: &[u8]) -> String {
+    HEXLOWER.encode(&Sha256::digest(bytes)[..4])
 }
 
 fn is_stored(now: &Held, (name, sets): &Trial<'_>) -> bool {

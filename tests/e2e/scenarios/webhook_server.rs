@@ -141,15 +141,21 @@ fn a_refused_cname_or_txt_record_deletes_no_name_at_cloudflare() {
             api.refuse(content);
         }
         let old = "www CNAME old.test.\n*.app A 192.0.2.1\napi CNAME old.test.\nspf TXT old\nshop CNAME old.test.";
-        let mut mcdns = start(&scratch, "mcdns", &values, old);
+        // A name without room for another label, and one whose addresses external-dns lists in random order.
+        let long = vec!["x".repeat(57); 4].join(".");
+        let pool = (1..=9).map(|index| format!("pool A 192.0.2.{index}")).collect::<Vec<_>>().join("\n");
+        let mut mcdns = start(&scratch, "mcdns", &values, &format!("{old}\n{long} CNAME old.test.\n{pool}"));
         until("shop", "60 old.test");
-        let names = api.names();
+        let names = api.names().len();
 
         let bad = "www CNAME bad.test.\n*.app CNAME bad.test.\napi A 192.0.2.66\nspf TXT bad\nshop CNAME new.test.";
-        mcdns.reload(&zone(&scratch, 2, bad));
+        let bad = format!("{bad}\n{long} CNAME bad.test.\npool CNAME new.test.");
+        mcdns.reload(&zone(&scratch, 2, &bad));
         until("shop", "60 new.test");
-        until_equal("the refusals", &Some(4.0), || mcdns.metric("mcdns_publish_quarantined", ""));
-        until_equal("the same names", &names, || api.names());
+        until("pool", "60 new.test");
+        until_equal("the refusals", &Some(5.0), || mcdns.metric("mcdns_publish_quarantined", ""));
+        until_equal("as many names as before", &names, || api.names().len());
+        until(&long, "60 old.test");
         for (label, record) in
             [("www", "60 old.test"), ("*.app", "60 192.0.2.1"), ("api", "60 old.test"), ("spf", "60 \"old\"")]
         {

@@ -9,7 +9,8 @@ use super::{
     peer::{Fault, Manners, Peer},
 };
 
-const TRIAL: &str = "mcdns-trial-6754af96";
+/// With the hashes of `prod` and `www.example.com`.
+const TRIAL: &str = "mcdns-trial-6754af96-57563462";
 
 async fn start(manners: Manners, records: &[&str]) -> (Peer, PublishedZone) {
     let peer = Peer::start(manners).await;
@@ -76,7 +77,7 @@ async fn an_interrupted_trial_leaves_nothing_behind(
 ) {
     for call in 0..8 {
         let (peer, mut first) = start(Manners::default(), &["CNAME old.test."]).await;
-        let of_other_manager = "mcdns-trial-00000000-new.www.example.com";
+        let of_other_manager = "mcdns-trial-00000000-57563462-new.www.example.com";
         peer.put(json!({"dnsName": of_other_manager, "recordType": "CNAME", "targets": ["other.test"]}));
         let before = names(&peer);
         peer.fail(call, fault);
