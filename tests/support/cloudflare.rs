@@ -74,7 +74,7 @@ impl Cloudflare {
         zone.quota = Some(zone.records.len());
     }
 
-    /// The names that lost their last record in one call, and got a record again in a later one.
+    /// The names that lost their last record outside a batch, or in a batch before the one that gave them another.
     pub fn interrupted(&self) -> BTreeSet<String> {
         self.zone.lock().expect("a zone").interrupted.clone()
     }
@@ -115,7 +115,13 @@ impl Zone {
             ("GET", [_, "dns_records"]) => Ok(self.records.values().cloned().collect()),
             ("POST", [_, "dns_records"]) => self.put(None, body),
             ("PUT", [_, "dns_records", id]) => self.put(Some(id), body),
-            ("DELETE", [_, "dns_records", id]) => self.records.remove(*id).ok_or("no such record"),
+            ("DELETE", [_, "dns_records", id]) => {
+                let record = self.records.remove(*id).ok_or("no such record")?;
+                if self.records.values().all(|one| one["name"] != record["name"]) {
+                    self.interrupted.extend(record["name"].as_str().map(str::to_owned));
+                }
+                Ok(record)
+            }
             ("POST", [_, "dns_records", "batch"]) => {
                 let (mut next, list) = (self.clone(), |key: &str| body[key].as_array().into_iter().flatten());
                 next.records.retain(|id, _| list("deletes").all(|one| one["id"] != **id));

@@ -146,7 +146,8 @@ fn a_refused_cname_or_txt_record_deletes_no_name_at_cloudflare() {
         let pool = (1..=9).map(|index| format!("pool A 192.0.2.{index}")).collect::<Vec<_>>().join("\n");
         let mut mcdns = start(&scratch, "mcdns", &values, &format!("{old}\n{long} CNAME old.test.\n{pool}"));
         until("shop", "60 old.test");
-        let names = api.names().len();
+        let until_only_ours = || until_equal("seven names and their ownership records", &14, || api.names().len());
+        until_only_ours();
 
         let bad = "www CNAME bad.test.\n*.app CNAME bad.test.\napi A 192.0.2.66\nspf TXT bad\nshop CNAME new.test.";
         let bad = format!("{bad}\n{long} CNAME bad.test.\npool CNAME new.test.");
@@ -154,7 +155,7 @@ fn a_refused_cname_or_txt_record_deletes_no_name_at_cloudflare() {
         until("shop", "60 new.test");
         until("pool", "60 new.test");
         until_equal("the refusals", &Some(5.0), || mcdns.metric("mcdns_publish_quarantined", ""));
-        until_equal("as many names as before", &names, || api.names().len());
+        until_only_ours();
         until(&long, "60 old.test");
         for (label, record) in
             [("www", "60 old.test"), ("*.app", "60 192.0.2.1"), ("api", "60 old.test"), ("spf", "60 \"old\"")]
