@@ -451,7 +451,8 @@ impl Members for OneMember {
 async fn the_holder_keeps_tokens_renewed_and_tells_when_it_cannot() {
     let (host, member) = (ApiServer::new(), ApiServer::new());
     let in_hours = |hours: i64| jiff::Timestamp::from_second(wall() + hours * 3600).expect("a time").to_string();
-    secret(&host, &in_hours(1));
+    let expires = in_hours(1);
+    secret(&host, &expires);
     host.put(CLUSTER, json!({"metadata": {"name": "c1", "namespace": "fed"}}));
     let (leadership, receiver) = watch::channel(Leadership::Follower { holder: None });
     let recorder = recorder(host.client(), "r", receiver.clone());
@@ -465,7 +466,7 @@ async fn the_holder_keeps_tokens_renewed_and_tells_when_it_cannot() {
     host.until("it is told", |server| server.objects().values().any(|one| is_told(&one))).await;
     let objects = host.objects();
     let event = objects.values().find(is_told).expect("the Event");
-    let remedy = format!("the old one expires at {}; join the cluster again before that", in_hours(1));
+    let remedy = format!("the old one expires at {expires}; join the cluster again before that");
     assert!(event["note"].as_str().is_some_and(|note| note.contains(&remedy)), "{event}");
     let uid = &objects[CLUSTER]["metadata"]["uid"];
     assert!(uid.is_string() && event["regarding"]["uid"] == *uid, "`kubectl describe` looks for it: {event}");
