@@ -12,7 +12,7 @@ use std::{
     thread,
 };
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, anyhow, ensure};
 
 use crate::{
     console::say,
@@ -20,6 +20,7 @@ use crate::{
 };
 
 const BINARIES_AT_ONCE: usize = 2;
+const PANIC_LINES: usize = 12;
 
 /// Tests, as cargo's test runners count them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -44,8 +45,12 @@ pub(crate) fn threads() -> usize {
 
 /// Runs the tests and counts them.
 pub(crate) fn count(tests: &mut Command) -> anyhow::Result<Counts> {
-    let mut counts = Counts::default();
-    run_reading(tests, |line| counts.add(line))?;
+    let (mut counts, mut stdout) = (Counts::default(), String::new());
+    let result = run_reading(tests, |line| {
+        counts.add(line);
+        stdout.extend([line, "\n"]);
+    });
+    result.map_err(|error| anyhow!("{error:#}{}", panics(&stdout)))?;
     counts.checked()
 }
 
@@ -71,11 +76,25 @@ pub(crate) fn unit_and_integration(top: &Path) -> anyhow::Result<Counts> {
             let [stdout, stderr] = [&result.stdout, &result.stderr].map(|bytes| String::from_utf8_lossy(bytes));
             say(format_args!("--- {name}{stdout}{stderr}"));
             stdout.lines().for_each(|line| counts.add(line));
-            failed.extend((!result.status.success()).then_some(name));
+            if !result.status.success() {
+                failed.push(format!("tests failed in {name} ({}){}", result.status, panics(&stdout)));
+            }
         }
-        ensure!(failed.is_empty(), "tests failed in {}", failed.join(", "));
+        ensure!(failed.is_empty(), "{}", failed.join("\n"));
         counts.checked()
     })
+}
+
+/// The start of each panic message in a test binary's output. The error repeats them, because the original can be
+/// thousands of lines above the end of the log.
+fn panics(stdout: &str) -> String {
+    let messages = stdout.split("\nthread '").skip(1).filter(|message| message.contains(" panicked at "));
+    let start = |message: &str| {
+        let lines = message.lines().take_while(|line| !line.is_empty() && *line != "stack backtrace:");
+        let lines: Vec<String> = lines.take(PANIC_LINES).map(|line| format!("{line:.500}")).collect();
+        format!("\n  '{}", lines.join("\n    "))
+    };
+    messages.map(start).collect()
 }
 
 /// The command that runs the test binary which a message of Cargo announces.
@@ -149,5 +168,16 @@ mod tests {
         counts.add("test a_result ... ok");
         counts.add("test result: FAILED. 2 passed; 1 failed; 3 ignored; 0 measured; 0 filtered out; finished in 0.1s");
         assert_eq!(counts, Counts { passed: 43, failed: 1, ignored: 3 });
+    }
+
+    #[test]
+    fn each_panic_is_repeated_without_its_backtrace() {
+        let stdout = "test a ... FAILED\ntest b ... FAILED\n\nfailures:\n\n---- a stdout ----\n\n\
+            thread 'a' (7) panicked at a.rs:1:5:\nno token\nstack backtrace:\n   0: unwind\n\n---- b stdout ----\n\n\
+            thread 'b' (8) panicked at b.rs:2:5:\nleft: 1\nright: 2\n\nfailures:\n    a\n    b\n";
+        let expected = "\n  'a' (7) panicked at a.rs:1:5:\n    no token\
+            \n  'b' (8) panicked at b.rs:2:5:\n    left: 1\n    right: 2";
+        assert_eq!(panics(stdout), expected);
+        assert_eq!(panics("test a ... ok\n"), "");
     }
 }
