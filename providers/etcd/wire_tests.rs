@@ -138,7 +138,7 @@ fn read_again(apex: &OwnerName, pairs: &[Pair]) -> Group {
 #[test]
 fn what_is_written_is_read_as_what_it_was() {
     let mut count = 0;
-    for seed in 0..40 {
+    for seed in (0..40).map(|round| support::random::seed().wrapping_add(round)) {
         for wanted in random_zone(&apex(), seed, 60, |_| true).0.into_values() {
             let Ok(group) = wire().translate(&wanted) else { continue };
             assert_eq!(read_again(&apex(), &wire().pairs(&apex(), &group, Place::ORDINARY)), group);

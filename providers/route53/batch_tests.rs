@@ -158,13 +158,10 @@ fn requests_are_filled_to_the_limits_and_no_part_is_split() {
 
 #[test]
 fn parts_of_all_sizes_need_hardly_more_than_the_least_number_of_requests() {
-    let mut seed = 7u64;
-    let mut chance = |below: u64| {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        usize::try_from((seed >> 33) % below).expect("small")
-    };
-    let parts: Vec<Part> =
-        (0..10_000).map(|index| sized(&format!("n{index}.example.com"), 2 + chance(40), 60 + chance(900))).collect();
+    let mut random = support::random::Numbers::from_env();
+    let parts: Vec<Part> = (0..10_000)
+        .map(|index| sized(&format!("n{index}.example.com"), 2 + random.below(40), 60 + random.below(900)))
+        .collect();
     let whole: Size = parts.iter().map(|part| part.size).sum();
     let least = whole.records.div_ceil(LIMITS.records).max(whole.characters.div_ceil(LIMITS.characters));
     let requests = pack(parts, LIMITS);

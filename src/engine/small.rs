@@ -201,15 +201,14 @@ fn search<K: Ord, V>(entries: &[(K, V)], key: &K) -> Result<usize, usize> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::{prelude::RngExt as _, test_runner::TestRunner};
+
     use super::*;
 
     #[test]
     fn a_small_map_behaves_like_a_b_tree_below_and_above_its_limit() {
-        let mut state = 1_u64;
-        let mut random = |below: u64| {
-            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            (state >> 33) % below
-        };
+        let mut rng = TestRunner::default().new_rng();
+        let mut random = |below: u64| rng.random_range(0..below);
         for keys in 1..50 {
             let (mut small, mut tree) = (SmallMap::default(), BTreeMap::new());
             for _ in 0..200 {

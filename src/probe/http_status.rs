@@ -69,15 +69,13 @@ mod tests {
     use std::future::ready;
 
     use futures::FutureExt as _;
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
     use tokio::io::{join, sink};
 
     use super::*;
     use crate::connection;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(25), ..ProptestConfig::default() })]
-
         #[test]
         fn a_response_in_two_parts_is_judged_as_by_hyper(
             text in "(HTTP/1\\.[01] (099|101|103|200|204|302|503) A\r?\n\

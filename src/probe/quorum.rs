@@ -25,13 +25,11 @@ pub(crate) fn decide(own: AddressVerdict, votes: &[Vote]) -> AddressVerdict {
 mod tests {
     use std::collections::BTreeSet;
 
-    use proptest::{collection::vec, prelude::*, test_runner::RngSeed};
+    use proptest::{collection::vec, prelude::*};
 
     use super::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(25), ..ProptestConfig::default() })]
-
         #[test]
         fn names_count_and_replicas_do_not(replicas in vec(("[a-e]", any::<bool>()), 0..12)) {
             let replicas: Vec<(Arc<str>, bool)> = replicas.into_iter().map(|(name, ok)| (name.into(), ok)).collect();

@@ -112,7 +112,7 @@ mod tests {
     use std::{cell::RefCell, collections::BTreeSet};
 
     use mcdns_model::traffic::{HealthCheck, ProbeKey, Protocol};
-    use proptest::{collection::btree_set, prelude::*, test_runner::RngSeed};
+    use proptest::{collection::btree_set, prelude::*};
     use rstest::rstest;
     use tokio::time::{sleep, timeout};
 
@@ -192,7 +192,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(25), cases: 32, ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
 
         #[test]
         fn a_batch_is_small_and_has_each_address_once(targets in btree_set((any::<u8>(), 1..9_u16), 0..300)) {

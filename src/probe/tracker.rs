@@ -119,7 +119,7 @@ impl Tracker {
 #[cfg(test)]
 mod tests {
     use mcdns_model::traffic::Protocol;
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
 
@@ -194,8 +194,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(25), ..ProptestConfig::default() })]
-
         #[test]
         fn any_history_obeys_the_thresholds(history in "(\\+{1,5}|-{1,5}|\\?{1,3}){0,60}", down in 1..5_u32, up in 1..5_u32) {
             let mut run = Run::new();

@@ -242,13 +242,14 @@ impl Service<'_> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::{prelude::RngExt as _, test_runner::TestRunner};
+
     use super::*;
     use crate::{key::Prefix, store::Host};
 
-    /// Deterministic numbers that look random (Knuth's multiplier).
     fn numbers() -> impl Iterator<Item = usize> {
-        let number = |index: u64| index.wrapping_mul(6_364_136_223_846_793_005).rotate_left(29) >> 8;
-        (1_u64..).map(move |index| usize::try_from(number(index) % (1 << 20)).expect("a small number"))
+        let mut rng = TestRunner::default().new_rng();
+        std::iter::repeat_with(move || rng.random_range(0..1_usize << 20))
     }
 
     fn name(text: &str) -> mcdns_dns::OwnerName {

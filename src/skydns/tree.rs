@@ -306,11 +306,12 @@ impl<K, V: Summed> fmt::Debug for Tree<K, V> {
 mod tests {
     use std::collections::BTreeMap;
 
+    use proptest::{prelude::RngExt as _, test_runner::TestRunner};
+
     use super::*;
 
-    /// Deterministic numbers that look random (Knuth's multiplier).
     fn numbers() -> impl Iterator<Item = u64> {
-        (1_u64..).map(|index| index.wrapping_mul(6_364_136_223_846_793_005).rotate_left(17))
+        TestRunner::default().new_rng().random_iter()
     }
 
     /// The kinds that are present, as a set of 64 bits.

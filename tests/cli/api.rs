@@ -251,7 +251,7 @@ fn after_any_changes_the_lists_equal_those_of_a_new_server() {
     let shape =
         Shape { clusters: 6, regions: 3, availability_zones: 2, records: 450, clusters_per_record: 2, endpoints: 900 };
     Federation::new(shape).unwrap().write(&directory).unwrap();
-    let (program, mut random) = (Program::run(&directory), Numbers::from_seed(27));
+    let (program, mut random) = (Program::run(&directory), Numbers::from_env());
     let clusters = column(&program.api("GET clusters"), "name");
     let mut cordoned = BTreeSet::new();
     for step in 0..12 {

@@ -94,7 +94,7 @@ fn follow(start: impl FnOnce(&Path, &Path, SocketAddr, &[SocketAddr]) -> Reload)
     for secondary in &mut secondaries {
         wait(secondary.address, &zone, Some(secondary));
     }
-    let mut chance = Chance(0x0123_4567_89ab_cdef);
+    let mut chance = Chance(support::random::Numbers::from_env());
     for round in 1..=CHANGES / AT_ONCE {
         for _ in 0..AT_ONCE {
             zone.change(&mut chance);
@@ -222,15 +222,11 @@ impl Zone {
     }
 }
 
-/// Numbers that look random and are the same in every run (xorshift, Marsaglia 2003).
-struct Chance(u64);
+struct Chance(support::random::Numbers);
 
 impl Chance {
     fn below(&mut self, limit: u32) -> u32 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        u32::try_from(self.0 >> 33).expect("31 bits") % limit
+        u32::try_from(self.0.below(limit as usize)).expect("below the limit")
     }
 }
 

@@ -19,7 +19,7 @@ use rand_xoshiro::{Xoroshiro128PlusPlus, rand_core::SeedableRng as _};
 #[doc(hidden)]
 pub use bolero;
 
-/// Calls `$test` with a reference to each of `$count` values of `$generator`: the same ones in every run.
+/// Calls `$test` with a reference to each of `$count` values of `$generator`: the same ones for the same seed.
 ///
 /// Under `cargo xtask fuzz` it is bolero that chooses the values, and their number.
 #[macro_export]
@@ -40,15 +40,16 @@ pub fn is_driven() -> bool {
     ["CARGO_BOLERO_SELECT", "BOLERO_RANDOM_ITERATIONS"].iter().any(|name| env::var_os(name).is_some())
 }
 
-/// Calls `test` with values that depend on their number alone. A value for which it panics is printed.
+/// Calls `test` with values that depend only on `PROPTEST_RNG_SEED`. A value for which it panics is printed.
 #[doc(hidden)]
 pub fn run_briefly<G>(count: u64, generator: &G, mut test: impl FnMut(&G::Output))
 where
     G: ValueGenerator,
     G::Output: Debug,
 {
+    let seed: u64 = env::var("PROPTEST_RNG_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(0);
     for number in 0..count {
-        let random = Xoroshiro128PlusPlus::seed_from_u64(number);
+        let random = Xoroshiro128PlusPlus::seed_from_u64(seed.rotate_left(32) ^ number);
         let Some(value) = generator.generate(&mut Rng::new(random, &Options::default())) else { continue };
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| test(&value))) {
             #[expect(clippy::print_stderr, reason = "tests are asked for what they say there")]

@@ -41,30 +41,6 @@ impl Drop for Process {
     }
 }
 
-/// Numbers that look like chance and are the same each time (`SplitMix64`).
-#[derive(Debug, Clone)]
-pub struct Numbers(u64);
-
-impl Numbers {
-    /// The sequence that starts from `seed`.
-    pub fn from_seed(seed: u64) -> Self {
-        Self(seed)
-    }
-
-    /// The next number below `end`, which must not be 0.
-    pub fn below(&mut self, end: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        usize::try_from((mixed ^ (mixed >> 31)) % end as u64).unwrap_or(0)
-    }
-
-    /// One of them.
-    pub fn choose<'a, T>(&mut self, from: &'a [T]) -> &'a T {
-        &from[self.below(from.len())]
-    }
-}
-
 /// How many questions a comparison asks: what `MCDNS_INTEROP_QUERIES` says, else so many.
 pub fn queries(few: usize) -> usize {
     env::var("MCDNS_INTEROP_QUERIES").ok().and_then(|text| text.parse().ok()).unwrap_or(few)

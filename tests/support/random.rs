@@ -1,4 +1,9 @@
-//! Numbers that look like chance and are the same each time.
+//! Repeatable pseudorandom numbers.
+
+/// The seed of this test run: `PROPTEST_RNG_SEED`, or 0 without it.
+pub fn seed() -> u64 {
+    std::env::var("PROPTEST_RNG_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(0)
+}
 
 /// `SplitMix64` (Steele, Lea, Flood: Fast Splittable Pseudorandom Number Generators, 2014): small, and good enough to
 /// mix questions.
@@ -6,7 +11,12 @@
 pub struct Numbers(u64);
 
 impl Numbers {
-    /// The sequence that starts from `seed`.
+    /// The sequence that starts from the [`seed`] of this test run.
+    pub fn from_env() -> Self {
+        Self(seed())
+    }
+
+    /// A fixed sequence, for the input of benchmarks.
     pub fn from_seed(seed: u64) -> Self {
         Self(seed)
     }
@@ -15,6 +25,11 @@ impl Numbers {
     pub fn below(&mut self, end: usize) -> usize {
         let end = end as u64;
         usize::try_from(self.next() % end).unwrap_or(0)
+    }
+
+    /// A random element of `from`, which must not be empty.
+    pub fn choose<'a, T>(&mut self, from: &'a [T]) -> &'a T {
+        &from[self.below(from.len())]
     }
 
     fn next(&mut self) -> u64 {

@@ -16,7 +16,6 @@ use mcdns_publish::{
 use proptest::{
     prelude::*,
     sample::{select, subsequence},
-    test_runner::RngSeed,
 };
 
 /// The existing and the wanted data of each type.
@@ -39,7 +38,7 @@ fn registry(manager: &str) -> TxtRegistry {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 600, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 600, ..ProptestConfig::default() })]
 
     #[test]
     fn publishing_converges_keeps_what_others_wrote_and_reports_what_is_missing(

@@ -159,10 +159,10 @@ async fn foreign_names_resolve_as_before_unless_the_plan_says_otherwise(
     #[values(&[][..], &["old"])] former: &[&str],
 ) {
     const LABELS: [&str; 9] = ["www", "shop", "mail", "apps", "one.apps", "api.team.apps", "sub", "db.sub", "eu"];
-    let apexes: Vec<_> = (0..4).map(|seed| format!("z{seed}.example")).collect();
+    let apexes: Vec<_> = (0..4).map(|index| format!("z{index}.example")).collect();
     let bind = Primary::start(Kind::Bind, &apexes.iter().map(|apex| (apex.as_str(), "")).collect::<Vec<_>>());
-    for (seed, apex) in (0..).zip(&apexes) {
-        let mut random = support::random::Numbers::from_seed(seed);
+    let mut random = support::random::Numbers::from_env();
+    for apex in &apexes {
         let mut pick = |among: &[&'static str]| among[random.below(among.len())];
         let open = || open_zone(&bind, apex, json!({"formerOwners": former, "prefix": ["us-", "de-"]}), adopt);
         let mut zone = open();
@@ -210,7 +210,7 @@ async fn foreign_names_resolve_as_before_unless_the_plan_says_otherwise(
             }
             let after = bind.records(apex);
             let context = format!(
-                "seed {seed}, round {round}: {before:#?} {after:#?} {}",
+                "{apex}, round {round}: {before:#?} {after:#?} {}",
                 mcdns_plan::to_text(std::slice::from_ref(&plan))
             );
             let cuts = after

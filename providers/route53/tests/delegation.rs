@@ -133,7 +133,7 @@ async fn a_zone_stays_published_while_its_delegation_is_blocked(
     #[values(&[][..], &[APEX][..])] zones: &[&str],
     #[values("foreign", "glue", "doubt", "refused")] obstacle: &str,
 ) {
-    let (place, mut random) = (Place::new(), Numbers::from_seed(7));
+    let (place, mut random) = (Place::new(), Numbers::from_env());
     let as_zone = async |line| Writer::new(place.publisher(&json!({})), name(ZONE)).converge(&wishes(&[line])).await;
     let published = || place.lines().into_iter().filter(|line| line.starts_with(['a', 'b'])).collect::<Vec<_>>();
     as_zone("a.gslb 60 A 192.0.2.9").await;
@@ -256,7 +256,7 @@ async fn a_lease_holder_with_an_older_report_changes_nothing() {
 #[tokio::test]
 async fn every_listed_server_has_glue_whatever_is_wanted_or_refused() {
     let choices = [NS1, NS2, "ns1.gslb 60 AAAA 2001:db8::1", "gslb 60 A 192.0.2.3", "gslb", "ns1.gslb", "ns2.gslb"];
-    let (place, mut random) = (Place::new(), Numbers::from_seed(42));
+    let (place, mut random) = (Place::new(), Numbers::from_env());
     let mut zone = start(&place, &[], false);
     publish(&mut zone, &servers(&[NS1])).await;
     for round in 0..80 {

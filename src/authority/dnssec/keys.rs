@@ -243,7 +243,7 @@ fn after(now: u64, ttl: Ttl, max_ttl: Ttl) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{collection::vec, option, prelude::*, test_runner::RngSeed};
+    use proptest::{collection::vec, option, prelude::*};
 
     use super::*;
     use crate::key_parts;
@@ -303,7 +303,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(6781), ..ProptestConfig::default() })]
         #[test]
         fn the_old_key_outlives_every_ds_that_was_seen_for_it(
             steps in vec((1..400_u64, option::of((prop::bool::weighted(0.8), 0..600_u32))), 0..40),

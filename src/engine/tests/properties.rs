@@ -290,7 +290,7 @@ fn annotated(objects: impl Strategy<Value = Observation>) -> impl Strategy<Value
 /// Guards the generators: a source whose objects never gave a name would pass every property.
 #[test]
 fn generated_objects_give_names_in_every_source() {
-    let mut runner = TestRunner::deterministic();
+    let mut runner = TestRunner::default();
     let mut objects = generators::base();
     objects.extend((0..300).map(|_| draw().new_tree(&mut runner).expect("a value").current().observation()));
     objects.retain(|one| {

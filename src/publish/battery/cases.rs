@@ -8,7 +8,7 @@ use mcdns_plan::{Change, Group, Ownership, PlanOptions, Policy, RecordSet, SkipR
 
 use super::{
     Subject, Trouble,
-    random::random_zone,
+    random::{random_zone, seed},
     sites::{
         a_successor_publishes_no_older_report, names_like_that_of_the_lease_are_published, only_one_site_publishes,
         the_lease_survives_faults_and_damage, unlinked_and_restored_writers_yield,
@@ -324,7 +324,7 @@ async fn two_managers_never_touch_each_other(subject: &dyn Subject) -> Verdict {
 async fn random_zones_converge(subject: &dyn Subject) -> Verdict {
     let (apex, mut writer) = (subject.apex(), Writer::new(subject, "battery")?);
     let types = writer.publisher().capabilities().types.clone();
-    for seed in 0..12 {
+    for seed in (0..12).map(seed) {
         let mut wishes = random_zone(&apex, seed, 40, |record_type| types.contains(&record_type));
         publishable(&writer, &mut wishes);
         writer.converge(&wishes).await.map_err(|why| format!("seed {seed}: {why}"))?;
@@ -339,7 +339,7 @@ async fn random_zones_converge(subject: &dyn Subject) -> Verdict {
 
 async fn a_restart_with_nothing_changed_writes_nothing(subject: &dyn Subject) -> Verdict {
     let apex = subject.apex();
-    let mut wishes = random_zone(&apex, 99, 60, |record_type| {
+    let mut wishes = random_zone(&apex, seed(99), 60, |record_type| {
         matches!(record_type, RecordType::A | RecordType::AAAA | RecordType::CNAME)
     });
     let mut writer = Writer::new(subject, "battery")?;

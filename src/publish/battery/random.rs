@@ -4,6 +4,11 @@ use mcdns_dns::{OwnerName, RecordType};
 
 use super::world::{Wishes, wish};
 
+/// The seed for one round of a test. It follows `PROPTEST_RNG_SEED`.
+pub(super) fn seed(round: u64) -> u64 {
+    round.wrapping_add(std::env::var("PROPTEST_RNG_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(0))
+}
+
 /// A generator that is the same everywhere (xorshift64*); good enough for test data.
 struct Chance(u64);
 

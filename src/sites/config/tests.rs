@@ -8,6 +8,7 @@ use mcdns_model::{
     DomainFact, DomainRules, IngressRecordFact, InvalidRule, Origin, RecordId, Restored, check::Reason,
     site::config::SiteCopy,
 };
+use proptest::{prelude::RngExt as _, test_runner::TestRunner};
 
 use super::*;
 
@@ -566,17 +567,14 @@ fn the_sole_copy_of_a_leaving_site_replaces_a_loser() {
 
 #[test]
 fn all_servers_agree_and_become_idle_after_any_history() {
-    for seed in 1..=120_u64 {
-        let mut state = seed;
-        let mut random = |limit: u8| {
-            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            state.to_be_bytes()[0] % limit
-        };
-        let is_drain = seed > 60;
+    let mut rng = TestRunner::default().new_rng();
+    let mut random = |limit: u8| rng.random_range(0..limit);
+    for round in 1..=120 {
+        let is_drain = round > 60;
         let mut servers = if is_drain { drains::sharing_a_drain() } else { linked() };
         let mut backups = ALL.map(|_| BTreeMap::new());
         // Without deletions and restores, some copy always applies.
-        let actions = if seed % 2 == 0 { 10 } else { 13 };
+        let actions = if round % 2 == 0 { 10 } else { 13 };
         servers[0].apply(1);
         for _ in 0..50 {
             let site = usize::from(random(3));
@@ -600,13 +598,13 @@ fn all_servers_agree_and_become_idle_after_any_history() {
             }
         }
         let ttl = agreed_ttl(&mut servers);
-        assert!(ttl.is_some() || actions > 10, "seed {seed}");
-        assert!(is_drain || ttl.is_some() == servers.iter().any(|server| !server.host.is_empty()), "seed {seed}");
+        assert!(ttl.is_some() || actions > 10, "round {round}");
+        assert!(is_drain || ttl.is_some() == servers.iter().any(|server| !server.host.is_empty()), "round {round}");
         for server in &mut servers {
             server.restart(false);
         }
-        assert_eq!(agreed_ttl(&mut servers), ttl, "seed {seed}");
+        assert_eq!(agreed_ttl(&mut servers), ttl, "round {round}");
         servers[usize::from(random(3))].apply(99);
-        assert_eq!(agreed_ttl(&mut servers), Some(99), "seed {seed}");
+        assert_eq!(agreed_ttl(&mut servers), Some(99), "round {round}");
     }
 }

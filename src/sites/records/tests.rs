@@ -2,7 +2,7 @@
 
 use mcdns_dns::Rrset;
 use mcdns_model::{Timestamp, site::records::Entry};
-use proptest::{collection::vec, prelude::*, sample::Index, test_runner::RngSeed};
+use proptest::{collection::vec, prelude::*, sample::Index};
 
 use super::{ledger::KEPT_DELETIONS, *};
 
@@ -435,7 +435,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 fn config() -> ProptestConfig {
-    ProptestConfig { rng_seed: RngSeed::Fixed(2136), failure_persistence: None, ..ProptestConfig::default() }
+    ProptestConfig { failure_persistence: None, ..ProptestConfig::default() }
 }
 
 proptest! {

@@ -4,7 +4,7 @@ use mcdns_core::model::{Fact, ObjectKey, Observation};
 use proptest::{
     prelude::*,
     sample::Index,
-    test_runner::{Config, RngAlgorithm, TestRng, TestRunner},
+    test_runner::{Config, TestRunner},
 };
 use serde_json::{Value, json};
 
@@ -170,7 +170,7 @@ fn nothing_is_dropped_silently() {
     let (correct_paths, correct) = scan(&Tree::new(), &vec![Change::None; count]);
     assert_eq!(correct.findings, []);
     let config = Config { cases: 200, failure_persistence: None, ..Config::default() };
-    let mut runner = TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
+    let mut runner = TestRunner::new(config);
     let result = runner.run(&prop::collection::vec(change(), count), |changes| {
         let (paths, batch) = scan(&Tree::new(), &changes);
         for ((change, path), correct_path) in changes.iter().zip(&paths).zip(&correct_paths) {

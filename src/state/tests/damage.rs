@@ -10,7 +10,7 @@ use mcdns_state::{Change, HistoryLimits, Recovered, StateDirectory, StateWarning
 use proptest::{
     prelude::*,
     sample::Index,
-    test_runner::{Config, RngSeed, TestRunner},
+    test_runner::{Config, TestRunner},
 };
 
 use crate::fuzz::directory;
@@ -72,7 +72,7 @@ impl Damage {
 #[test]
 fn any_damage_is_reported_and_costs_only_the_damaged_lines() {
     let (whole, served) = crashed_directory();
-    let config = Config { cases: 200, failure_persistence: None, rng_seed: RngSeed::Fixed(1), ..Config::default() };
+    let config = Config { cases: 200, failure_persistence: None, ..Config::default() };
     let damages = prop::collection::btree_map(prop::sample::select(&FILES[..]), Damage::any(), 1..4);
     let outcome = TestRunner::new(config).run(&damages, |damages| {
         let directory = directory();

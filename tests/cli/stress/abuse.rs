@@ -71,12 +71,10 @@ fn serve(settings: &str) -> Served {
     Served { _scratch: scratch, file, program }
 }
 
-/// Always the same chance (splitmix64).
+/// A random number that depends on `number` and the seed of the test run.
 fn chance(number: u64) -> u64 {
-    let mut state = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    state = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    state = (state ^ (state >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    state ^ (state >> 31)
+    static SEED: std::sync::LazyLock<u64> = std::sync::LazyLock::new(support::random::seed);
+    support::random::Numbers::from_seed(SEED.rotate_left(32) ^ number).below(usize::MAX) as u64
 }
 
 /// Waits until every query that was counted is counted as answered or dropped as well; says how many there were.

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use hickory_proto::rr::RecordType;
-use interop::{Answer, Asked, CoreDns, Etcd, Numbers, Served, ask, queries};
+use interop::{Answer, Asked, CoreDns, Etcd, Served, ask, queries};
+use support::random::Numbers;
 
 const ZONES: [&str; 3] = ["example.org", "sub.example.org", "in-addr.arpa"];
 /// Few, so that names meet.
@@ -131,7 +132,7 @@ async fn random_questions_to_random_keys_are_answered_as_coredns_answers_them() 
     let coredns = CoreDns::start(&etcd, &ZONES);
     let mcdns = Served::start(&etcd, &ZONES);
     let total = queries(300);
-    let mut numbers = Numbers::from_seed(20_260_101);
+    let mut numbers = Numbers::from_env();
     let mut outcomes: BTreeMap<String, usize> = BTreeMap::new();
     let mut asked = 0;
     while asked < total {

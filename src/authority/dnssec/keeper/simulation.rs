@@ -6,7 +6,7 @@
 use std::{cell::RefCell, collections::BTreeSet, rc::Rc};
 
 use futures::future::LocalBoxFuture;
-use proptest::{collection::vec, prelude::*, sample::Index, test_runner::RngSeed};
+use proptest::{collection::vec, prelude::*, sample::Index};
 
 use super::{
     super::keys::ParentView,
@@ -262,7 +262,7 @@ impl Simulation {
 
 pub(super) fn config() -> ProptestConfig {
     let cases = std::env::var("MCDNS_SEEDS").map_or(300, |seeds| seeds.parse().expect("MCDNS_SEEDS is a number"));
-    ProptestConfig { cases, rng_seed: RngSeed::Fixed(4641), failure_persistence: None, ..ProptestConfig::default() }
+    ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() }
 }
 
 proptest! {

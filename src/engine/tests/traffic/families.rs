@@ -9,7 +9,7 @@ use mcdns_model::{
     RecordKind, Timestamp,
     traffic::{AddressVerdict, Drain, DrainPhase, Failover, ProbeResult, TrafficPolicy},
 };
-use proptest::{collection::vec, option, prelude::*, sample::select, test_runner::RngSeed};
+use proptest::{collection::vec, option, prelude::*, sample::select};
 use rstest::rstest;
 
 use super::{checked, federation, file_policy, host_policy, level, nginx, record, tiers, weights, with_policy};
@@ -221,7 +221,7 @@ fn any_policy() -> impl Strategy<Value = TrafficPolicy> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(46), ..ProptestConfig::with_cases(128) })]
+    #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
     fn a_family_is_never_empty_while_a_pool_could_answer_it(

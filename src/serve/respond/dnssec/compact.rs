@@ -83,7 +83,7 @@ fn next_beside(name: &QueryName, apex: usize) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use mcdns_dns::{OwnerName, display_rdata};
-    use proptest::{collection::vec, prelude::*, test_runner::RngSeed};
+    use proptest::{collection::vec, prelude::*};
 
     use super::*;
 
@@ -105,7 +105,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(9824), ..ProptestConfig::default() })]
         #[test]
         fn the_next_name_is_valid_and_follows_the_name(
             labels in vec(vec(prop_oneof![Just(b'@'), Just(0xff), Just(b'z')], 59..=63), 1..5),

@@ -317,8 +317,6 @@ fn a_node_gives_its_networks() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(25), ..Default::default() })]
-
     /// Whatever is written, a check is either refused with a finding or safe to put in a request.
     #[test]
     fn an_accepted_check_is_safe(

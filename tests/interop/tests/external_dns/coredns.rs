@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hickory_proto::rr::RecordType;
-use interop::{Asked, CoreDns, Etcd, Numbers, Served, ask, queries};
+use interop::{Asked, CoreDns, Etcd, Served, ask, queries};
 use support::external_dns::{Connector, Endpoint, finish};
+use support::random::Numbers;
 
 const ZONES: [&str; 2] = ["example.org", "in-addr.arpa"];
 /// Few, so that names meet.
@@ -116,7 +117,7 @@ async fn keys_of_external_dns_are_answered_as_coredns_answers_them() {
     let coredns = CoreDns::start(&etcd, &ZONES);
     let mcdns = Served::start(&etcd, &ZONES);
     let total = queries(400);
-    let mut numbers = Numbers::from_seed(20_260_821);
+    let mut numbers = Numbers::from_env();
     let mut outcomes: BTreeMap<String, usize> = BTreeMap::new();
     let (mut asked, mut run, mut wanted) = (0, 0, Vec::new());
     while asked < total {

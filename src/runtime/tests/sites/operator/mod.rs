@@ -51,21 +51,21 @@ struct Case {
 }
 
 impl Case {
-    /// Seed 0 has copies at all sites, makes the mistake at the publishing site, and replaces every Pod.
-    fn new(mistake: Mistake, copies: CopyMode, seed: u32) -> Self {
+    /// Round 0 has copies at all sites, makes the mistake at the publishing site, and replaces every Pod.
+    fn new(mistake: Mistake, copies: CopyMode, round: u32) -> Self {
         let mut hasher = DefaultHasher::new();
         let mut one_in = |count: u64| {
-            (mistake, copies == CopyMode::Own, seed).hash(&mut hasher);
+            (mistake, copies == CopyMode::Own, round, support::random::seed()).hash(&mut hasher);
             hasher.finish().is_multiple_of(count)
         };
         Self {
             mistake,
             copies,
-            site: seed as usize % AGENT,
-            is_sole: seed > 0 && one_in(3),
+            site: round as usize % AGENT,
+            is_sole: round > 0 && one_in(3),
             has_views: one_in(5),
             has_state: [(); AGENT].map(|()| one_in(3)),
-            restarts: [(); AGENT].map(|()| seed == 0 || one_in(2)),
+            restarts: [(); AGENT].map(|()| round == 0 || one_in(2)),
         }
     }
 
@@ -285,9 +285,9 @@ fn run_all(cases: impl IntoIterator<Item = Case>) {
 }
 
 fn simulate(mistakes: &[Mistake]) {
-    let seeds = (0..seeds().div_ceil(300)).flat_map(|seed| (seed..).zip(mistakes).map(move |one| (seed, one)));
-    run_all(seeds.map(|(seed, (turn, mistake))| {
-        Case::new(*mistake, if turn.is_multiple_of(2) { CopyMode::Newest } else { CopyMode::Own }, seed)
+    let rounds = (0..seeds().div_ceil(300)).flat_map(|round| (round..).zip(mistakes).map(move |one| (round, one)));
+    run_all(rounds.map(|(round, (turn, mistake))| {
+        Case::new(*mistake, if turn.is_multiple_of(2) { CopyMode::Newest } else { CopyMode::Own }, round)
     }));
 }
 
