@@ -108,12 +108,12 @@ pub(crate) async fn connect(address: SocketAddr) -> Result<TcpStream, Failure> {
     }
 }
 
-#[cfg(target_os = "linux")]
+#[cfg(linux)]
 fn nonblocking_socket(domain: Domain) -> io::Result<Socket> {
     Socket::new(domain, Type::STREAM.nonblocking(), None)
 }
 
-#[cfg(not(target_os = "linux"))]
+#[cfg(not(linux))]
 fn nonblocking_socket(domain: Domain) -> io::Result<Socket> {
     let socket = Socket::new(domain, Type::STREAM, None)?;
     socket.set_nonblocking(true).map(|()| socket)

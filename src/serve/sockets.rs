@@ -162,15 +162,28 @@ fn open_quic(address: SocketAddr, threads: usize, alone: bool) -> Result<(Vec<Ud
     }
     let first = udp_socket(address, false).map_err(refused)?;
     let found = first.local_addr().map_err(refused)?;
-    Ok((share(first, found, threads)?, found))
+    // Only a second socket shows that a successor will be able to share the port.
+    let mut sockets = share(first, found, threads.max(2))?;
+    sockets.truncate(threads);
+    Ok((sockets, found))
 }
 
 /// Opens further sockets on the port that `first` has bound exclusively. Closing `first` instead would not free the port
 /// while another thread starts a child process, and would let others take it.
 fn share(first: UdpSocket, address: SocketAddr, workers: usize) -> Result<Vec<UdpSocket>, BindError> {
     sockopt::set_socket_reuseport(&first, true).map_err(|error| refused(address, "UDP", error.into()))?;
-    let others = shared_udp_sockets(address, workers.saturating_sub(1))?;
-    Ok([first].into_iter().chain(others).collect())
+    add_sockets(first, address, workers)
+}
+
+/// gVisor ignores `SO_REUSEPORT` on a socket that is already bound, so there `first` has to be replaced.
+fn add_sockets(first: UdpSocket, address: SocketAddr, workers: usize) -> Result<Vec<UdpSocket>, BindError> {
+    match shared_udp_sockets(address, workers.saturating_sub(1)) {
+        Err(BindError::Address { source, .. }) if source.kind() == io::ErrorKind::AddrInUse => {
+            drop(first);
+            shared_udp_sockets(address, workers)
+        }
+        others => Ok([first].into_iter().chain(others?).collect()),
+    }
 }
 
 fn shared_udp_sockets(address: SocketAddr, workers: usize) -> Result<Vec<UdpSocket>, BindError> {
@@ -232,7 +245,7 @@ fn prepare_udp(socket: &UdpSocket, address: SocketAddr) -> io::Result<()> {
     let _ = sockopt::set_socket_recv_buffer_size(socket, RECEIVE_BUFFER);
     // Answers normally fit every path. Forged ICMP messages about the path MTU must not make us send fragments, into
     // which others could slip theirs (RFC 9715); BIND, NSD and Knot do the same.
-    #[cfg(target_os = "linux")]
+    #[cfg(linux)]
     let _ = match address {
         SocketAddr::V4(_) => sockopt::set_ip_mtu_discover(socket, sockopt::Ipv4PathMtuDiscovery::OMIT),
         SocketAddr::V6(_) => sockopt::set_ipv6_mtu_discover(socket, sockopt::Ipv6PathMtuDiscovery::OMIT),
@@ -271,7 +284,7 @@ fn advice(error: &io::Error) -> &'static str {
     }
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(all(test, linux))]
 mod tests {
     use super::*;
 
@@ -280,6 +293,14 @@ mod tests {
         let (_tcp, address, first) = bind_both((Ipv4Addr::LOCALHOST, 0).into()).expect("a port");
         let _inherited = first.try_clone().expect("a copy");
         assert_eq!(share(first, address, 3).expect("sockets").len(), 3);
+    }
+
+    #[test]
+    fn a_first_socket_that_stays_exclusive_is_replaced() {
+        let (_tcp, address, first) = bind_both((Ipv4Addr::LOCALHOST, 0).into()).expect("a port");
+        let sockets = add_sockets(first, address, 3).expect("sockets");
+        assert_eq!(sockets.iter().flat_map(UdpSocket::local_addr).collect::<Vec<_>>(), [address; 3]);
+        assert!(udp_socket(address, false).is_err(), "a second server must not get the port");
     }
 
     #[test]

@@ -11,7 +11,7 @@
 
 mod batch;
 mod datagram;
-#[cfg(target_os = "linux")]
+#[cfg(linux)]
 mod mmsg;
 
 use std::{

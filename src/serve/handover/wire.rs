@@ -41,12 +41,12 @@ const LONGEST: usize = 16 * 1024;
 const WHOLE_WITHIN: Duration = Duration::from_secs(10);
 /// Where `MSG_NOSIGNAL` is missing, it is enough that Rust programs ignore `SIGPIPE`.
 const SEND_FLAGS: SendFlags = cfg_select! {
-    target_os = "linux" => SendFlags::NOSIGNAL,
+    linux => SendFlags::NOSIGNAL,
     _ => SendFlags::empty(),
 };
 /// Linux marks received descriptors close-on-exec atomically; elsewhere that takes a second call.
 const RECEIVE_FLAGS: RecvFlags = cfg_select! {
-    target_os = "linux" => RecvFlags::CMSG_CLOEXEC,
+    linux => RecvFlags::CMSG_CLOEXEC,
     _ => RecvFlags::empty(),
 };
 
@@ -216,6 +216,7 @@ impl Description {
 
 /// Returns the effective user of the process at the other end.
 fn peer_user(stream: &UnixStream) -> io::Result<Uid> {
+    // Not `cfg(linux)`, because Linux has no `getpeereid` to compile.
     cfg_select! {
         target_os = "linux" => Ok(Uid::from_raw(rustix::net::sockopt::socket_peercred(stream)?.uid.as_raw())),
         _ => Ok(nix::unistd::getpeereid(stream)?.0),

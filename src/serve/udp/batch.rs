@@ -1,11 +1,13 @@
-//! The buffers of one batch of requests, and of their answers. Outside Linux, a batch has one datagram.
+//! The buffers of one batch of requests, and of their answers.
+//!
+//! A batch has one datagram outside Linux, and where a sandbox such as gVisor refuses the system calls for several.
 
 use std::{net::UdpSocket, ops::Range};
 
 use nix::errno::Errno;
 
 use super::datagram::{self, Address, Route};
-#[cfg(target_os = "linux")]
+#[cfg(linux)]
 use super::mmsg::{Receiver, Sender};
 use crate::{packet_info, update::SendAnswer};
 
@@ -16,15 +18,15 @@ pub(super) const BATCH: usize = 32;
 const LONGEST: usize = 4096 + 128;
 /// Asking for a batch costs more than asking for one datagram. After this many requests have arrived alone, only one
 /// call in this many asks for a batch.
-#[cfg(target_os = "linux")]
+#[cfg(linux)]
 const SINGLES: usize = 8;
 
 /// The requests that one system call has delivered.
 pub(super) struct Requests<'s, A> {
     socket: &'s UdpSocket,
     is_wildcard: bool,
-    #[cfg(target_os = "linux")]
-    receiver: Receiver<'s, A>,
+    #[cfg(linux)]
+    receiver: Option<Receiver<'s, A>>,
     /// Calls since the last one that delivered several requests.
     singles: usize,
     buffers: Box<[u8]>,
@@ -35,8 +37,8 @@ pub(super) struct Requests<'s, A> {
 /// Answers that have not been sent yet.
 pub(super) struct Answers<'s, A> {
     socket: &'s UdpSocket,
-    #[cfg(target_os = "linux")]
-    sender: Sender<'s, A>,
+    #[cfg(linux)]
+    sender: Option<Sender<'s, A>>,
     octets: Vec<u8>,
     /// The position of each answer in `octets`.
     pending: Vec<(Range<usize>, Route<A>)>,
@@ -47,8 +49,8 @@ impl<'s, A: Address> Requests<'s, A> {
         Self {
             socket,
             is_wildcard: socket.local_addr().is_ok_and(packet_info::is_wildcard),
-            #[cfg(target_os = "linux")]
-            receiver: Receiver::new(socket),
+            #[cfg(linux)]
+            receiver: Some(Receiver::new(socket)),
             singles: 0,
             buffers: vec![0; BATCH * LONGEST].into(),
             received: Vec::with_capacity(BATCH),
@@ -60,11 +62,17 @@ impl<'s, A: Address> Requests<'s, A> {
     pub(super) fn receive(&mut self, wait: bool) -> Result<(), Errno> {
         self.singles = if self.received.len() > 1 { 0 } else { self.singles.wrapping_add(1) };
         self.received.clear();
-        #[cfg(target_os = "linux")]
-        if self.singles < SINGLES || self.singles.is_multiple_of(SINGLES) {
-            return self.receiver.receive(self.buffers.chunks_exact_mut(LONGEST), wait, |index, length, route| {
+        #[cfg(linux)]
+        if (self.singles < SINGLES || self.singles.is_multiple_of(SINGLES))
+            && let Some(receiver) = &mut self.receiver
+        {
+            let result = receiver.receive(self.buffers.chunks_exact_mut(LONGEST), wait, |index, length, route| {
                 self.received.push((index * LONGEST..index * LONGEST + length, route));
             });
+            match result {
+                Err(Errno::EINVAL | Errno::ENOSYS) => self.receiver = None,
+                _ => return result,
+            }
         }
         let (length, route) = datagram::receive(self.socket, self.is_wildcard, &mut self.buffers[..LONGEST], wait)?;
         self.received.extend(route.map(|route| (0..length, route)));
@@ -81,8 +89,8 @@ impl<'s, A: Address> Answers<'s, A> {
         let (octets, pending) = (Vec::with_capacity(BATCH * LONGEST), Vec::with_capacity(BATCH));
         Self {
             socket,
-            #[cfg(target_os = "linux")]
-            sender: Sender::new(socket),
+            #[cfg(linux)]
+            sender: Some(Sender::new(socket)),
             octets,
             pending,
         }
@@ -99,14 +107,24 @@ impl<'s, A: Address> Answers<'s, A> {
     #[inline]
     pub(super) fn send(&mut self) -> usize {
         let (mut rest, mut refused) = (&self.pending[..], 0);
-        while let [(range, route), others @ ..] = rest {
-            let sent = match (others, route.from) {
-                #[cfg(target_os = "linux")]
-                ([_, ..], _) => self.sender.send::<BATCH>(&self.octets, rest),
-                #[cfg(target_os = "linux")]
-                ([], Some(_)) => self.sender.send::<1>(&self.octets, rest),
-                _ => route.send(self.socket, &self.octets[range.clone()]).into(),
-            };
+        while let [(range, route), ..] = rest {
+            let send_one = || usize::from(route.send(self.socket, &self.octets[range.clone()]));
+            #[cfg(not(linux))]
+            let sent = send_one();
+            #[cfg(linux)]
+            let sent = match &mut self.sender {
+                Some(sender) if rest.len() > 1 => sender.send::<BATCH>(&self.octets, rest),
+                Some(sender) if route.from.is_some() => sender.send::<1>(&self.octets, rest),
+                _ => Ok(send_one()),
+            }
+            .unwrap_or_else(|error| {
+                // A client can cause EINVAL too, with port 0, but then the single call also fails.
+                let sent = if matches!(error, Errno::EINVAL | Errno::ENOSYS) { send_one() } else { 0 };
+                if sent > 0 {
+                    self.sender = None;
+                }
+                sent
+            });
             refused += usize::from(sent == 0);
             rest = &rest[sent.max(1)..];
         }
@@ -124,7 +142,7 @@ impl<'s, A: Address> Answers<'s, A> {
 }
 
 #[cfg(test)]
-#[cfg(target_os = "linux")]
+#[cfg(linux)]
 mod tests {
     use std::{net::SocketAddr, time::Duration};
 
@@ -132,7 +150,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::sockets::udp_socket;
+    use crate::{sockets::udp_socket, udp::mmsg::NEXT_ERROR};
 
     /// A server, and a client on loopback.
     fn sockets(listen: &str) -> (UdpSocket, UdpSocket) {
@@ -210,6 +228,36 @@ mod tests {
             }
             assert!((0..SINGLES).any(|_| requests.receive(true).is_ok() && requests.iter().len() > 1));
         }
+    }
+
+    #[test]
+    fn batching_stops_without_loss_when_the_system_refuses_it() {
+        for error in [Errno::EINVAL, Errno::ENOSYS] {
+            let (server, client) = sockets("0.0.0.0:0");
+            let queried = SocketAddr::from(([127, 0, 0, 7], server.local_addr().unwrap().port()));
+            let (mut requests, mut answers) = (Requests::<SockaddrIn>::new(&server), Answers::new(&server));
+            for is_first in [true, false] {
+                client.send_to(b"query", queried).unwrap();
+                NEXT_ERROR.set(Some(error));
+                requests.receive(true).unwrap();
+                assert_eq!(NEXT_ERROR.replace(Some(error)).is_none(), is_first, "a call of recvmmsg");
+                requests.iter().for_each(|(request, route)| answers.push(request, route));
+                assert_eq!(answers.send(), 0);
+                assert_eq!(NEXT_ERROR.take().is_none(), is_first, "a call of sendmmsg");
+                assert_eq!(client.recv_from(&mut [0; 8]).unwrap(), (5, queried));
+            }
+        }
+    }
+
+    #[test]
+    fn an_invalid_destination_does_not_stop_batching() {
+        let (server, _) = sockets("127.0.0.1:0");
+        let mut answers = Answers::new(&server);
+        for _ in 0..2 {
+            answers.push(b"answer", &Route { to: SockaddrIn::new(127, 0, 0, 1, 0), from: None });
+        }
+        assert_eq!(answers.send(), 2);
+        assert!(answers.sender.is_some());
     }
 
     #[test]

@@ -20,6 +20,12 @@ use super::{
 };
 use crate::packet_info::Source;
 
+#[cfg(test)]
+thread_local! {
+    /// Makes the next of these calls fail.
+    pub(super) static NEXT_ERROR: std::cell::Cell<Option<Errno>> = const { std::cell::Cell::new(None) };
+}
+
 pub(super) struct Receiver<'s, A> {
     socket: &'s UdpSocket,
     headers: MultiHeaders<A>,
@@ -46,6 +52,8 @@ impl<'s, A: Address> Receiver<'s, A> {
         wait: bool,
         mut received: impl FnMut(usize, usize, Route<A>),
     ) -> Result<(), Errno> {
+        #[cfg(test)]
+        NEXT_ERROR.take().map_or(Ok(()), Err)?;
         let flags = if wait { MsgFlags::MSG_WAITFORONE } else { MsgFlags::MSG_DONTWAIT };
         let mut slices: [_; BATCH] = std::array::from_fn(|_| [IoSliceMut::new(buffers.next().unwrap_or_default())]);
         let mut lacks_room = false;
@@ -73,9 +81,15 @@ impl<'s, A: Address> Sender<'s, A> {
     }
 
     /// Sends the first of these parts of `octets`, and those that follow it with the same source, because nix gives all
-    /// datagrams of a call one source. Returns how many were sent, which is 0 if the kernel refuses the first.
+    /// datagrams of a call one source. Returns how many were sent, or why the kernel refuses the first.
     #[inline]
-    pub(super) fn send<const MOST: usize>(&mut self, octets: &[u8], answers: &[(Range<usize>, Route<A>)]) -> usize {
+    pub(super) fn send<const MOST: usize>(
+        &mut self,
+        octets: &[u8],
+        answers: &[(Range<usize>, Route<A>)],
+    ) -> Result<usize, Errno> {
+        #[cfg(test)]
+        NEXT_ERROR.take().map_or(Ok(()), Err)?;
         let from = answers.first().and_then(|(_, route)| route.from);
         let (mut datagrams, mut clients, mut count) = ([[IoSlice::new(&[])]; MOST], [None; MOST], 0);
         for (range, route) in answers.iter().take(MOST).take_while(|(_, route)| route.from == from) {
@@ -96,6 +110,6 @@ impl<'s, A: Address> Sender<'s, A> {
             source.as_slice(),
             MsgFlags::empty(),
         )
-        .map_or(0, Iterator::count)
+        .map(Iterator::count)
     }
 }

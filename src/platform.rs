@@ -1,0 +1,14 @@
+//! The build script of crates that have separate code for Linux and for other systems.
+//!
+//! It defines `cfg(linux)`. The feature `portable` turns that off, so that Linux can compile the other code too.
+
+use std::env;
+
+fn main() {
+    println!("cargo::rerun-if-changed=../platform.rs");
+    println!("cargo::rustc-check-cfg=cfg(linux)");
+    if env::var("CARGO_CFG_TARGET_OS").is_ok_and(|os| os == "linux") && env::var_os("CARGO_FEATURE_PORTABLE").is_none()
+    {
+        println!("cargo::rustc-cfg=linux");
+    }
+}
