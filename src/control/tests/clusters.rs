@@ -2,10 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use crate::support::{
-    ApiServer, Fault,
-    stage::{Stage, endpoint_path, holder, holder_again, wall},
-};
 use mcdns_api::{
     Condition,
     token::{EXPIRES_ANNOTATION, SERVICE_ACCOUNT_ANNOTATION},
@@ -19,7 +15,10 @@ use mcdns_core::{
     model::{ClusterName, ConditionStatus, NamespacedName, Timestamp},
 };
 use serde_json::{Value, json};
+use support::api_server::{ApiServer, Fault};
 use tokio::sync::watch;
+
+use crate::stage::{Stage, api_server, endpoint_path, holder, holder_again, wall};
 
 const CLUSTER: &str = "/apis/core.kubefed.io/v1beta1/namespaces/fed/kubefedclusters/c1";
 const DOMAIN: &str = "/apis/multiclusterdns.kubefed.io/v1alpha1/namespaces/fed/domains/galactic";
@@ -54,7 +53,7 @@ fn cluster(stage: &Stage) -> Value {
 /// A stage with a cluster whose region a person has set.
 fn stage() -> Stage {
     let stage = Stage::new();
-    stage.server.put(
+    stage.server.put_at(
         CLUSTER,
         json!({"metadata": {"namespace": "fed"}, "spec": {"apiEndpoint": "https://c1"},
         "status": {"region": "us", "zones": ["us1"], "conditions": [
@@ -70,7 +69,7 @@ async fn a_cluster_gets_conditions_as_kubefed_has_them_and_keeps_what_a_person_s
     let stage = stage();
     stage.idle(Duration::from_secs(1)).await;
     stage.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5000)))]);
-    stage.server.until("written", |server| !server.writes("kubefedclusters").is_empty()).await;
+    stage.server.until("written", |server| !server.writes_to("kubefedclusters").is_empty()).await;
     let status = cluster(&stage);
     assert_eq!((&status["region"], &status["zones"]), (&json!("us"), &json!(["us1"])));
     assert_eq!(
@@ -117,7 +116,7 @@ async fn a_time_of_a_probe_is_written_once_a_period_and_a_flip_at_once() {
         stage.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5000 + second)))]);
         stage.idle(Duration::from_secs(1)).await;
     }
-    let writes = stage.server.writes("kubefedclusters").len();
+    let writes = stage.server.writes_to("kubefedclusters").len();
     assert!((10..=12).contains(&writes), "{writes} writes in a hundred seconds");
     stage.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5101)))]);
     stage.idle(Duration::from_millis(300)).await;
@@ -132,7 +131,7 @@ async fn a_time_of_a_probe_is_written_once_a_period_and_a_flip_at_once() {
 #[tokio::test(start_paused = true)]
 async fn what_others_act_on_does_not_wait_for_a_change_of_all_records() {
     let stage = stage();
-    stage.server.put(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
+    stage.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
     stage.idle(Duration::from_secs(1)).await;
     for number in 0..1000 {
         stage.want(&format!("r{number:04}"), "192.0.2.1", false);
@@ -156,12 +155,12 @@ async fn an_edit_that_the_watch_has_not_told_yet_is_not_undone() {
     stage.idle(Duration::from_secs(1)).await;
     // The write meets a newer version than it was made from.
     let conflict = json!({"kind": "Status", "code": 409, "reason": "Conflict"});
-    stage.server.fail("kubefedclusters/c1/status", Fault::Status(409, conflict, None), 1);
+    stage.server.fail_times("kubefedclusters/c1/status", Fault::Response(409, conflict), 1);
     stage.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5000)))]);
-    stage.server.until("written", |server| server.writes("kubefedclusters").len() == 2).await;
-    let reads = stage.server.requests().iter().filter(|one| one.method == "GET").count();
+    stage.server.until("written", |server| server.writes_to("kubefedclusters").len() == 2).await;
+    let reads = stage.server.log().iter().filter(|one| one.method == "GET").count();
     assert_eq!(reads, 1);
-    let writes = stage.server.writes("kubefedclusters");
+    let writes = stage.server.writes_to("kubefedclusters");
     assert!(writes.iter().all(|write| write.body["metadata"]["resourceVersion"].is_string()));
 }
 
@@ -170,9 +169,9 @@ async fn a_cluster_that_somebody_else_judges_from_now_on_is_left_to_them() {
     let stage = stage();
     stage.idle(Duration::from_secs(1)).await;
     stage.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5000)))]);
-    stage.server.until("written", |server| !server.writes("kubefedclusters").is_empty()).await;
+    stage.server.until("written", |server| !server.writes_to("kubefedclusters").is_empty()).await;
     stage.idle(Duration::from_secs(1)).await;
-    let before = stage.server.writes("kubefedclusters").len();
+    let before = stage.server.writes_to("kubefedclusters").len();
     stage.writer.verdicts(vec![("c1".into(), None)]);
     stage.server.edit(CLUSTER, |cluster| {
         cluster["status"]["conditions"] = json!([{"type": "Ready", "status": "True", "reason": "ClusterReady"}]);
@@ -180,7 +179,7 @@ async fn a_cluster_that_somebody_else_judges_from_now_on_is_left_to_them() {
     });
     stage.writer.members(vec![("c1".into(), Some(vec![condition("Held", "True", "ManyObjectsGone")]))]);
     stage.idle(Duration::from_hours(2)).await;
-    assert_eq!(stage.server.writes("kubefedclusters").len(), before);
+    assert_eq!(stage.server.writes_to("kubefedclusters").len(), before);
     stage.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5010)))]);
     stage.idle(Duration::from_secs(1)).await;
     assert_eq!(cluster(&stage)["conditions"][0]["reason"], "Unauthorized", "it is ours again");
@@ -190,18 +189,18 @@ async fn a_cluster_that_somebody_else_judges_from_now_on_is_left_to_them() {
 async fn a_cluster_that_is_gone_is_not_written() {
     let stage = stage();
     stage.idle(Duration::from_secs(1)).await;
-    stage.server.delete(CLUSTER);
+    stage.server.delete_at(CLUSTER);
     stage.idle(Duration::from_secs(1)).await;
     stage.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5000)))]);
     stage.idle(Duration::from_mins(1)).await;
-    assert!(stage.server.requests().is_empty());
+    assert!(stage.server.log().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_domain_says_what_was_published_at_most_once_a_second() {
     let stage = Stage::new();
     let annotations = json!({"owner": "dns-team"});
-    stage.server.put(DOMAIN, json!({"metadata": {"annotations": annotations}, "domain": "example.com"}));
+    stage.server.put_at(DOMAIN, json!({"metadata": {"annotations": annotations}, "domain": "example.com"}));
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
     for serial in 1..=100 {
         let zone = PublishedZone { domain: domain.clone(), serial, digest: format!("{serial:x}") };
@@ -212,20 +211,20 @@ async fn a_domain_says_what_was_published_at_most_once_a_second() {
     let annotations = stage.server.get(DOMAIN).expect("it")["metadata"]["annotations"].clone();
     assert_eq!(annotations["mcdns.io/published"], "{\"digest\":\"64\",\"serial\":100}");
     assert_eq!(annotations["owner"], "dns-team");
-    let writes = stage.server.writes("domains").len();
+    let writes = stage.server.writes_to("domains").len();
     assert!((4..=7).contains(&writes), "{writes} writes in five seconds");
     stage.idle(Duration::from_hours(3)).await;
-    assert_eq!(stage.server.writes("domains").len(), writes);
+    assert_eq!(stage.server.writes_to("domains").len(), writes);
     // Somebody removes it.
     stage.server.edit(DOMAIN, |domain| domain["metadata"]["annotations"] = json!({}));
     stage.idle(Duration::from_secs(2)).await;
-    assert_eq!(stage.server.writes("domains").len(), writes + 1);
+    assert_eq!(stage.server.writes_to("domains").len(), writes + 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_serial_never_goes_back_behind_what_another_replica_has_published() {
     let stage = Stage::new();
-    stage.server.put(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
+    stage.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
     let publish = |serial: u32, digest: &str| {
         stage.writer.publish(vec![PublishedZone { domain: domain.clone(), serial, digest: digest.to_owned() }]);
@@ -234,7 +233,7 @@ async fn a_serial_never_goes_back_behind_what_another_replica_has_published() {
         stage.server.edit(DOMAIN, |domain| {
             let text = json!({"serial": serial, "digest": "other"}).to_string();
             domain["metadata"]["annotations"] = json!({"mcdns.io/published": text});
-        })
+        });
     };
     let stands = || {
         let annotations = stage.server.get(DOMAIN).expect("it")["metadata"]["annotations"].clone();
@@ -262,20 +261,17 @@ async fn a_serial_never_goes_back_behind_what_another_replica_has_published() {
 #[tokio::test(start_paused = true)]
 async fn a_serial_that_comes_between_reading_and_writing_is_a_conflict() {
     let stage = Stage::new();
-    stage.server.put(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
+    stage.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
     stage.idle(Duration::from_secs(1)).await;
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
     let conflict = json!({"kind": "Status", "code": 409, "reason": "Conflict"});
-    stage.server.fail("/domains/galactic", Fault::Status(409, conflict, None), 1);
+    stage.server.fail_times("/domains/galactic", Fault::Response(409, conflict), 1);
     stage.writer.publish(vec![PublishedZone { domain, serial: 42, digest: "a".to_owned() }]);
     stage.idle(Duration::from_secs(2)).await;
-    let writes = stage.server.writes("domains");
+    let writes = stage.server.writes_to("domains");
     assert_eq!(writes.iter().map(|write| write.status).collect::<Vec<_>>(), [409, 200]);
     assert!(writes.iter().all(|write| write.body["metadata"]["resourceVersion"].is_string()));
-    assert!(
-        stage.server.requests().iter().any(|one| one.method == "GET"),
-        "what stands is read before it is tried again"
-    );
+    assert!(stage.server.log().iter().any(|one| one.method == "GET"), "what stands is read before it is tried again");
 }
 
 fn condition(kind: &str, status: &str, reason: &str) -> Condition {
@@ -300,7 +296,7 @@ fn conditions(stage: &Stage, path: &str) -> Vec<String> {
 #[tokio::test(start_paused = true)]
 async fn a_domain_says_that_it_is_served_what_is_held_and_that_nothing_is_any_more() {
     let stage = Stage::new();
-    stage.server.put(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
+    stage.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
     let ready = condition("Ready", "True", "Served");
     let held = condition("Held", "True", "ManyObjectsGone");
@@ -314,29 +310,29 @@ async fn a_domain_says_that_it_is_served_what_is_held_and_that_nothing_is_any_mo
     stage.writer.domains(vec![(domain.clone(), Some(vec![ready.clone()]))]);
     stage.idle(Duration::from_secs(2)).await;
     assert_eq!(conditions(&stage, DOMAIN), ["Ready=True (Served)", "Held=False (NothingHeld)"]);
-    let writes = stage.server.writes("domains").len();
+    let writes = stage.server.writes_to("domains").len();
     stage.writer.domains(vec![(domain, Some(vec![ready]))]);
     stage.idle(Duration::from_hours(3)).await;
-    assert_eq!(stage.server.writes("domains").len(), writes, "nothing changed");
+    assert_eq!(stage.server.writes_to("domains").len(), writes, "nothing changed");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_host_whose_domains_have_no_status_is_told_so_once_and_left_alone_until_they_have() {
     let stage = Stage::new();
-    stage.server.put(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
+    stage.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
     // As a CRD without the subresource answers: it names the object.
     let missing = json!({"kind": "Status", "code": 404, "reason": "NotFound",
         "details": {"name": "galactic", "kind": "domains"}});
-    stage.server.fail("domains/galactic/status", Fault::Status(404, missing, None), usize::MAX);
+    stage.server.fail("domains/galactic/status", Fault::Response(404, missing));
     for reason in ["Served", "DomainShared", "Served", "DomainShared"] {
         stage.writer.domains(vec![(domain.clone(), Some(vec![condition("Ready", "True", reason)]))]);
         stage.idle(Duration::from_mins(1)).await;
     }
     let event = stage.until_event("KindMissing").await;
     assert_eq!(event["regarding"]["kind"], "Lease");
-    assert_eq!(stage.server.writes("domains").len(), 1);
-    stage.server.repair();
+    assert_eq!(stage.server.writes_to("domains").len(), 1);
+    stage.server.mend();
     stage.idle(Duration::from_secs(15)).await;
     assert_eq!(conditions(&stage, DOMAIN), ["Ready=True (DomainShared)"]);
 }
@@ -349,7 +345,7 @@ async fn what_is_held_or_unreadable_of_a_member_stands_beside_its_health() {
     let unreadable = condition("ServiceUnreadable", "True", "Forbidden");
     stage.writer.members(vec![("c1".into(), Some(vec![held, unreadable.clone()]))]);
     stage.idle(Duration::from_secs(1)).await;
-    assert!(stage.server.writes("kubefedclusters").is_empty(), "its status may be somebody else's");
+    assert!(stage.server.writes_to("kubefedclusters").is_empty(), "its status may be somebody else's");
     stage.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5000)))]);
     stage.idle(Duration::from_secs(1)).await;
     let healthy = ["Ready=True (ClusterReady)", "Offline=False (ClusterReachable)"];
@@ -370,7 +366,7 @@ async fn where_a_webhook_refuses_other_conditions_health_is_written_alone() {
     stage.idle(Duration::from_secs(1)).await;
     let denied = json!({"kind": "Status", "code": 400, "reason": "BadRequest", "message":
         "admission webhook \"kubefedclusters.core.kubefed.io\" denied the request: Unsupported value: \"Held\""});
-    stage.server.fail("kubefedclusters/c1/status", Fault::Status(400, denied, None), 1);
+    stage.server.fail_times("kubefedclusters/c1/status", Fault::Response(400, denied), 1);
     stage.writer.members(vec![("c1".into(), Some(vec![condition("Held", "True", "ManyObjectsGone")]))]);
     stage.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5000)))]);
     stage.idle(Duration::from_secs(1)).await;
@@ -381,7 +377,7 @@ async fn where_a_webhook_refuses_other_conditions_health_is_written_alone() {
 }
 
 fn secret(server: &ApiServer, expires: &str) {
-    server.put(
+    server.put_at(
         SECRET,
         json!({
             "metadata": {"annotations": {SERVICE_ACCOUNT_ANNOTATION: "fed/c1-host", EXPIRES_ANNOTATION: expires}},
@@ -391,7 +387,8 @@ fn secret(server: &ApiServer, expires: &str) {
 }
 
 fn next_token(server: &ApiServer, expires: &str) {
-    server.put(ACCOUNT, json!({"metadata": {}, "next": {"token": "new", "expirationTimestamp": expires}}));
+    server.put_at(ACCOUNT, json!({}));
+    server.set_token("new", expires);
 }
 
 fn secret_ref() -> SecretRef {
@@ -400,7 +397,7 @@ fn secret_ref() -> SecretRef {
 
 #[tokio::test(start_paused = true)]
 async fn a_token_is_replaced_after_a_tenth_of_its_life_and_nothing_else_of_the_secret() {
-    let (host, member) = (ApiServer::new(), ApiServer::new());
+    let (host, member) = (api_server(), api_server());
     secret(&host, "2026-01-02T00:00:00Z");
     next_token(&member, "2026-01-03T00:00:00Z");
     let at = |text: &str| {
@@ -423,16 +420,16 @@ async fn a_token_is_replaced_after_a_tenth_of_its_life_and_nothing_else_of_the_s
 
 #[tokio::test(start_paused = true)]
 async fn a_token_that_ends_no_later_and_a_secret_that_is_not_ours_are_left_alone() {
-    let (host, member) = (ApiServer::new(), ApiServer::new());
+    let (host, member) = (api_server(), api_server());
     secret(&host, "2026-01-02T00:00:00Z");
     next_token(&member, "2026-01-02T00:00:00Z");
     let late = Timestamp(4_000_000_000_000);
     let outcome = renew(&host.client(), &member.client(), &secret_ref(), true, late).await;
     assert!(matches!(outcome, Err(TokenError::Unusable(_))), "{outcome:?}");
-    host.put(SECRET, json!({"metadata": {}, "data": {"token": "b2xk"}}));
+    host.put_at(SECRET, json!({"metadata": {}, "data": {"token": "b2xk"}}));
     let outcome = renew(&host.client(), &member.client(), &secret_ref(), true, late).await.expect("nothing to do");
     assert_eq!(outcome, Renewal::NotOurs);
-    assert!(host.writes("").is_empty());
+    assert!(host.writes_to("").is_empty());
 }
 
 struct OneMember(ApiServer);
@@ -449,17 +446,17 @@ impl Members for OneMember {
 
 #[tokio::test(start_paused = true)]
 async fn the_holder_keeps_tokens_renewed_and_tells_when_it_cannot() {
-    let (host, member) = (ApiServer::new(), ApiServer::new());
+    let (host, member) = (api_server(), api_server());
     let in_hours = |hours: i64| jiff::Timestamp::from_second(wall() + hours * 3600).expect("a time").to_string();
     let expires = in_hours(1);
     secret(&host, &expires);
-    host.put(CLUSTER, json!({"metadata": {"name": "c1", "namespace": "fed"}}));
+    host.put_at(CLUSTER, json!({"metadata": {"name": "c1", "namespace": "fed"}}));
     let (leadership, receiver) = watch::channel(Leadership::Follower { holder: None });
     let recorder = recorder(host.client(), "r", receiver.clone());
     let members: Arc<dyn Members> = Arc::new(OneMember(member.clone()));
     tokio::spawn(keep_renewed(host.client(), members, receiver, recorder));
     tokio::time::sleep(Duration::from_mins(10)).await;
-    assert!(host.writes("").is_empty() && member.requests().is_empty(), "a follower leaves it to the holder");
+    assert!(host.writes_to("").is_empty() && member.log().is_empty(), "a follower leaves it to the holder");
 
     leadership.send_replace(holder());
     let is_told = |one: &&Value| one["reason"] == "TokenRenewalFailed";
@@ -472,14 +469,14 @@ async fn the_holder_keeps_tokens_renewed_and_tells_when_it_cannot() {
     assert!(uid.is_string() && event["regarding"]["uid"] == *uid, "`kubectl describe` looks for it: {event}");
     next_token(&member, &in_hours(24));
     host.until("a new token", |server| server.get(SECRET).expect("it")["data"]["token"] == "bmV3").await;
-    let writes = host.writes("secrets").len();
+    let writes = host.writes_to("secrets").len();
     tokio::time::sleep(Duration::from_hours(2)).await;
-    assert_eq!(host.writes("secrets").len(), writes);
+    assert_eq!(host.writes_to("secrets").len(), writes);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_token_that_has_expired_is_replaced_by_whoever_can() {
-    let (host, member) = (ApiServer::new(), ApiServer::new());
+    let (host, member) = (api_server(), api_server());
     let in_hours = |hours: i64| jiff::Timestamp::from_second(wall() + hours * 3600).expect("a time").to_string();
     secret(&host, &in_hours(-1));
     next_token(&member, &in_hours(24));
@@ -491,7 +488,7 @@ async fn a_token_that_has_expired_is_replaced_by_whoever_can() {
 
 #[tokio::test(start_paused = true)]
 async fn an_event_that_is_repeated_becomes_a_series() {
-    let server = ApiServer::new();
+    let server = api_server();
     let (_leadership, receiver) = watch::channel(holder());
     let recorder = recorder(server.client(), "replica-1", receiver);
     let notice = Notice {
@@ -511,12 +508,12 @@ async fn an_event_that_is_repeated_becomes_a_series() {
         recorder.tell(notice.clone());
         tokio::time::sleep(Duration::from_mins(1)).await;
     }
-    let writes = server.writes("/events");
+    let writes = server.writes_to("/events");
     assert_eq!(writes.iter().map(|one| one.method.as_str()).collect::<Vec<_>>(), ["POST", "PATCH"]);
     assert_eq!(writes[0].body["note"].as_str().map(str::len), Some(1024));
     assert_eq!(writes[0].body["reportingInstance"], "replica-1");
     assert_eq!(writes[1].body["series"]["count"], 11);
-    server.fail("/events", Fault::Status(403, json!({"kind": "Status"}), None), usize::MAX);
+    server.fail("/events", Fault::Response(403, json!({"kind": "Status"})));
     recorder.tell(Notice { reason: "Other".to_owned(), ..notice });
     tokio::time::sleep(Duration::from_secs(10)).await;
     assert_eq!(recorder.counts().failed, 1);

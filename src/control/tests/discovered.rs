@@ -10,10 +10,7 @@ use mcdns_core::{
 };
 use serde_json::json;
 
-use crate::support::{
-    ApiServer,
-    stage::{ALL, Stage, Wanted, holder, key},
-};
+use crate::stage::{ALL, Stage, Wanted, api_server, holder, key};
 
 const OWN: &str = "multiclusterdns.kubefed.io";
 const OTHER: &str = "externaldns.k8s.io";
@@ -50,18 +47,18 @@ async fn a_workload_gets_a_dnsendpoint_and_nothing_else() {
     assert_eq!(target(DiscoveredEndpoints::Unknown).await, Some(json!("192.0.2.1")));
     assert_eq!(target(wanted("web", "192.0.2.2", false)).await, Some(json!("192.0.2.2")));
     assert_eq!(target(DiscoveredEndpoints::Unread).await, None, "this process saw it go");
-    assert!(stage.server.requests().iter().all(|request| request.path == path));
+    assert!(stage.server.log().iter().all(|request| request.path == path));
 }
 
 #[tokio::test(start_paused = true)]
 async fn leftovers_of_ours_are_deleted_once_every_member_is_read() {
-    let (server, desired) = (ApiServer::new(), Arc::<Wanted>::default());
+    let (server, desired) = (api_server(), Arc::<Wanted>::default());
     let others = [(path(OWN, "fed", "manual"), "kubectl"), (path(OWN, "other-installation", "web"), "mcdns")];
     let ours = [path(OWN, "fed", "web"), path(OTHER, "fed", "web")].map(|path| (path, "mcdns"));
     for (path, manager) in others.iter().chain(&ours) {
         let fields = json!([{"manager": manager, "fieldsV1": {"f:spec": {}}}]);
         let metadata = json!({"namespace": path.split('/').nth(5), "managedFields": fields});
-        server.put(path, json!({"metadata": metadata, "spec": {"endpoints": []}}));
+        server.put_at(path, json!({"metadata": metadata, "spec": {"endpoints": []}}));
     }
     set(&desired, "web", DiscoveredEndpoints::Unread);
     let options = WriterOptions { endpoint_groups: vec![OWN.to_owned()], ..WriterOptions::new("fed") };
@@ -81,10 +78,10 @@ async fn a_dnsendpoint_with_the_name_for_a_remote_record_is_ours_only_with_the_l
     const NAME: &str = "mcdns.servicednsrecord.shop.web";
     let path = format!("/apis/{OWN}/v1alpha1/namespaces/fed/dnsendpoints/{NAME}");
     for (labels, is_ours) in [(json!({}), false), (json!({"mcdns.io/remote-record": "true"}), true)] {
-        let (server, desired) = (ApiServer::new(), Arc::<Wanted>::default());
+        let (server, desired) = (api_server(), Arc::<Wanted>::default());
         let fields = json!([{"manager": "kubectl", "fieldsV1": {"f:spec": {}}}]);
         let metadata = json!({"namespace": "fed", "labels": labels, "managedFields": fields});
-        server.put(&path, json!({"metadata": metadata, "spec": {"endpoints": []}}));
+        server.put_at(&path, json!({"metadata": metadata, "spec": {"endpoints": []}}));
         let before = server.get(&path);
         let endpoints = vec![DnsEndpoint::new(Metadata::named("fed", NAME), vec![EndpointItem::default()])];
         let endpoints = DiscoveredEndpoints::Wanted { endpoints, unsettled: false };

@@ -1,16 +1,12 @@
 //! DNSEndpoints when the API groups that they are written in change.
 
-// Other tests of this crate use more of it.
-#![allow(dead_code, reason = "support is shared")]
-
 use std::time::Duration;
 
-use crate::support::{
-    ApiServer, Fault,
-    stage::{ALL, Stage, endpoint_path, holder},
-};
 use mcdns_control::WriterOptions;
 use serde_json::json;
+use support::api_server::{ApiServer, Fault};
+
+use crate::stage::{ALL, Stage, api_server, endpoint_path, holder};
 
 const OTHER: &str = "/apis/externaldns.k8s.io/v1alpha1/namespaces/shop/dnsendpoints";
 
@@ -20,7 +16,7 @@ fn put(server: &ApiServer, name: &str, manager: &str) {
         "uid": "record"});
     let metadata = json!({"namespace": "shop", "ownerReferences": [owner],
         "managedFields": [{"manager": manager, "fieldsV1": {"f:spec": {}}}]});
-    server.put(&format!("{OTHER}/service-{name}"), json!({"metadata": metadata, "spec": {"endpoints": []}}));
+    server.put_at(&format!("{OTHER}/service-{name}"), json!({"metadata": metadata, "spec": {"endpoints": []}}));
 }
 
 /// A holder that writes in the own group alone.
@@ -34,7 +30,7 @@ fn stage(server: ApiServer) -> Stage {
 
 #[tokio::test(start_paused = true)]
 async fn what_is_ours_in_a_group_that_is_not_wanted_any_more_goes_and_nothing_else() {
-    let server = ApiServer::new();
+    let server = api_server();
     for name in ["web", "api", "gone"] {
         put(&server, name, "mcdns");
     }
@@ -49,7 +45,7 @@ async fn what_is_ours_in_a_group_that_is_not_wanted_any_more_goes_and_nothing_el
     assert_eq!(left, [format!("{OTHER}/service-foreign")]);
     assert!(stage.server.get(&endpoint_path("web")).is_some() && stage.server.get(&endpoint_path("api")).is_some());
     let first = |path: &str| {
-        let writes = stage.server.writes("/dnsendpoints/service-web");
+        let writes = stage.server.writes_to("/dnsendpoints/service-web");
         writes.iter().position(|one| one.path == path).expect("a write")
     };
     assert!(first(&endpoint_path("web")) < first(&format!("{OTHER}/service-web")), "there before it goes here");
@@ -57,12 +53,12 @@ async fn what_is_ours_in_a_group_that_is_not_wanted_any_more_goes_and_nothing_el
 
 #[tokio::test(start_paused = true)]
 async fn what_cannot_be_written_in_its_new_group_stays_in_the_old_one() {
-    let server = ApiServer::new();
+    let server = api_server();
     put(&server, "web", "mcdns");
     let invalid = json!({"kind": "Status", "code": 422, "reason": "Invalid", "message": "not so"});
-    server.fail(
+    server.fail_times(
         "multiclusterdns.kubefed.io/v1alpha1/namespaces/shop/dnsendpoints/",
-        Fault::Status(422, invalid, None),
+        Fault::Response(422, invalid),
         5,
     );
     let stage = stage(server);
@@ -76,7 +72,7 @@ async fn what_cannot_be_written_in_its_new_group_stays_in_the_old_one() {
 
 #[tokio::test(start_paused = true)]
 async fn what_is_wanted_in_no_group_that_is_known_stays_where_it_is() {
-    let server = ApiServer::new();
+    let server = api_server();
     put(&server, "web", "mcdns");
     let stage = stage(server);
     stage.want_in("web", "externaldns.k8s.oi");
@@ -87,16 +83,16 @@ async fn what_is_wanted_in_no_group_that_is_known_stays_where_it_is() {
 #[tokio::test(start_paused = true)]
 async fn a_group_that_may_not_be_listed_or_is_not_there_holds_up_nothing() {
     for (code, details) in [(403, json!({"name": ""})), (404, json!({}))] {
-        let server = ApiServer::new();
+        let server = api_server();
         let message = "dnsendpoints.externaldns.k8s.io is forbidden: User \"x\" cannot list resource \"dnsendpoints\" in \
                        API group \"externaldns.k8s.io\" at the cluster scope";
         let refusal = json!({"kind": "Status", "code": code, "message": message, "details": details});
-        server.fail("/apis/externaldns.k8s.io", Fault::Status(code, refusal, None), usize::MAX);
+        server.fail("/apis/externaldns.k8s.io", Fault::Response(code, refusal));
         let stage = stage(server);
         stage.want("web", "192.0.2.1", false);
         stage.until_written("web", "192.0.2.1").await;
         stage.idle(Duration::from_mins(10)).await;
-        let asked = stage.server.requests().iter().filter(|one| one.path.contains("externaldns")).count();
+        let asked = stage.server.log().iter().filter(|one| one.path.contains("externaldns")).count();
         assert!((1..=3).contains(&asked), "{asked} requests");
     }
 }

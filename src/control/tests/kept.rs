@@ -1,13 +1,12 @@
 //! What comes in by webhook, kept as DNSEndpoints: written and taken away by the holder alone.
 
-// Other tests of this crate use more of it.
-#![allow(dead_code, reason = "support is shared")]
-
-use crate::support::{ApiServer, Fault, stage::holder};
 use mcdns_api::EndpointItem;
 use mcdns_control::{Leadership, writer::KeptEndpoints};
 use serde_json::json;
+use support::api_server::{ApiServer, Fault};
 use tokio::sync::watch;
+
+use crate::stage::{api_server, holder};
 
 const PATH: &str = "/apis/multiclusterdns.kubefed.io/v1alpha1/namespaces/fed/dnsendpoints";
 
@@ -28,7 +27,7 @@ fn kept(server: &ApiServer, leadership: Leadership) -> (watch::Sender<Leadership
 
 #[tokio::test]
 async fn objects_are_written_changed_and_taken_away() {
-    let server = ApiServer::new();
+    let server = api_server();
     let (_leads, kept) = kept(&server, holder());
     assert_eq!(kept.not_here(), None);
     let object = |target: &str| vec![("webhook-a".to_owned(), vec![item("a.example.net", target)])];
@@ -48,22 +47,22 @@ async fn objects_are_written_changed_and_taken_away() {
 
 #[tokio::test]
 async fn who_does_not_hold_the_lease_writes_nothing_and_says_who_does() {
-    let server = ApiServer::new();
+    let server = api_server();
     let (leads, kept) = kept(&server, Leadership::Follower { holder: Some("replica-2".to_owned()) });
     assert_eq!(kept.not_here().as_deref(), Some("this replica does not hold the lease; replica-2 does"));
     let object = vec![("webhook-a".to_owned(), vec![item("a.example.net", "192.0.2.1")])];
     let (done, wrong) = kept.reconcile(object.clone()).await;
     assert!(done.is_empty() && wrong.is_some_and(|why| why.contains("does not hold the lease")));
-    assert!(server.writes("").is_empty());
+    assert!(server.writes_to("").is_empty());
     let _ = leads.send(holder());
     assert_eq!(kept.reconcile(object).await.1, None);
 }
 
 #[tokio::test]
 async fn one_object_that_fails_leaves_the_others_written() {
-    let server = ApiServer::new();
+    let server = api_server();
     let (_leads, kept) = kept(&server, holder());
-    server.fail("webhook-b", Fault::Status(422, json!({"message": "no"}), None), 1);
+    server.fail_times("webhook-b", Fault::Response(422, json!({"message": "no"})), 1);
     let names = ["webhook-a", "webhook-b", "webhook-c"];
     let objects = names.map(|name| (name.to_owned(), vec![item("a.example.net", "192.0.2.1")])).to_vec();
     let (mut done, wrong) = kept.reconcile(objects.clone()).await;

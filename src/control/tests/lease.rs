@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use crate::support::{ApiServer, Fault};
 use mcdns_control::{Leadership, LeaseHandle, LeaseOptions, Stage, lease};
 use serde_json::{Value, json};
+use support::api_server::{ApiServer, Fault};
 use tokio::{
     sync::watch,
     time::{Instant, timeout},
 };
+
+use crate::stage::api_server;
 
 const PATH: &str = "/apis/coordination.k8s.io/v1/namespaces/fed/leases/mcdns";
 
@@ -37,7 +39,7 @@ fn spec(server: &ApiServer) -> Value {
 
 #[tokio::test(start_paused = true)]
 async fn the_first_makes_the_lease_and_the_second_follows() {
-    let server = ApiServer::new();
+    let server = api_server();
     let first = compete(&server, "a");
     let Leadership::Holder { transitions, .. } = until_holder(&first).await else { panic!("a holder") };
     assert_eq!(transitions, 0);
@@ -52,7 +54,7 @@ async fn the_first_makes_the_lease_and_the_second_follows() {
 
 #[tokio::test(start_paused = true)]
 async fn of_two_processes_with_one_host_name_the_second_follows() {
-    let server = ApiServer::new();
+    let server = api_server();
     let first = compete(&server, &lease::unique("mcdns-0"));
     until_holder(&first).await;
     let holder = spec(&server)["holderIdentity"].as_str().expect("a name").to_owned();
@@ -66,7 +68,7 @@ async fn of_two_processes_with_one_host_name_the_second_follows() {
 
 #[tokio::test(start_paused = true)]
 async fn a_lapse_that_was_over_before_anybody_looked_begins_another_term() {
-    let server = ApiServer::new();
+    let server = api_server();
     let handle = compete(&server, "a");
     let epoch = until_holder(&handle).await.epoch();
     tokio::time::sleep(Duration::from_mins(1)).await;
@@ -80,7 +82,7 @@ async fn a_lapse_that_was_over_before_anybody_looked_begins_another_term() {
 
 #[tokio::test(start_paused = true)]
 async fn a_graceful_end_moves_the_lease_at_the_next_round() {
-    let server = ApiServer::new();
+    let server = api_server();
     let first = compete(&server, "a");
     until_holder(&first).await;
     let second = compete(&server, "b");
@@ -94,23 +96,23 @@ async fn a_graceful_end_moves_the_lease_at_the_next_round() {
 
 #[tokio::test(start_paused = true)]
 async fn a_release_in_the_middle_of_a_renewal_gives_the_lease_up() {
-    let server = ApiServer::new();
+    let server = api_server();
     let handle = compete(&server, "a");
     until_holder(&handle).await;
-    let before = server.writes(PATH).len();
-    server.fail(PATH, Fault::HangAfter, 1);
-    server.until("a renewal hangs", |server| server.writes(PATH).len() > before).await;
+    let before = server.writes_to(PATH).len();
+    server.fail_times(PATH, Fault::HangAfter, 1);
+    server.until("a renewal hangs", |server| server.writes_to(PATH).len() > before).await;
     handle.release().await;
     assert_eq!(spec(&server)["holderIdentity"], "");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_dead_holder_is_followed_after_its_lease_by_our_clock() {
-    let server = ApiServer::new();
+    let server = api_server();
     // Its clock is a year ahead, which says nothing.
     let spec = json!({"holderIdentity": "dead", "leaseDurationSeconds": 15, "leaseTransitions": 4,
         "acquireTime": "2099-01-01T00:00:00.000000Z", "renewTime": "2099-01-01T00:00:00.000000Z"});
-    server.put(PATH, json!({"metadata": {"labels": {"team": "dns"}}, "spec": spec}));
+    server.put_at(PATH, json!({"metadata": {"labels": {"team": "dns"}}, "spec": spec}));
     let start = Instant::now();
     let handle = compete(&server, "a");
     until_follower(&handle, "dead").await;
@@ -123,22 +125,22 @@ async fn a_dead_holder_is_followed_after_its_lease_by_our_clock() {
 
 #[tokio::test(start_paused = true)]
 async fn a_holder_that_cannot_renew_stops_before_another_may_start() {
-    let server = ApiServer::new();
+    let server = api_server();
     let first = compete(&server, "a");
     let epoch = until_holder(&first).await.epoch();
     tokio::time::sleep(Duration::from_secs(7)).await;
-    server.fail(PATH, Fault::Hang, usize::MAX);
+    server.fail(PATH, Fault::Hang);
     let start = Instant::now();
     until(&first, "unknown", |now| matches!(now, Leadership::Unknown(_))).await;
     assert!(start.elapsed() <= Duration::from_secs(10), "{:?}", start.elapsed());
     assert!(first.leadership.borrow().may_write().is_none());
-    server.repair();
+    server.mend();
     assert!(until_holder(&first).await.epoch() > epoch, "it is another term");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_term_ends_by_itself_even_if_nobody_says_so() {
-    let server = ApiServer::new();
+    let server = api_server();
     let handle = compete(&server, "a");
     let held = until_holder(&handle).await;
     drop(handle);
@@ -149,7 +151,7 @@ async fn a_term_ends_by_itself_even_if_nobody_says_so() {
 
 #[tokio::test(start_paused = true)]
 async fn a_lease_that_somebody_takes_is_lost_at_the_next_renewal() {
-    let server = ApiServer::new();
+    let server = api_server();
     let handle = compete(&server, "a");
     until_holder(&handle).await;
     server.edit(PATH, |lease| {
@@ -162,8 +164,8 @@ async fn a_lease_that_somebody_takes_is_lost_at_the_next_renewal() {
 
 #[tokio::test(start_paused = true)]
 async fn of_two_that_take_over_at_once_one_is_refused() {
-    let server = ApiServer::new();
-    server.put(PATH, json!({"metadata": {}, "spec": {"holderIdentity": "dead", "leaseDurationSeconds": 15}}));
+    let server = api_server();
+    server.put_at(PATH, json!({"metadata": {}, "spec": {"holderIdentity": "dead", "leaseDurationSeconds": 15}}));
     let handles = ["a", "b", "c"].map(|identity| compete(&server, identity));
     tokio::time::sleep(Duration::from_mins(1)).await;
     let holders = handles.iter().filter(|handle| handle.leadership.borrow().may_write().is_some()).count();
@@ -172,10 +174,10 @@ async fn of_two_that_take_over_at_once_one_is_refused() {
 
 #[tokio::test(start_paused = true)]
 async fn a_renewal_whose_answer_is_lost_is_no_loss() {
-    let server = ApiServer::new();
+    let server = api_server();
     let handle = compete(&server, "a");
     let epoch = until_holder(&handle).await.epoch();
-    server.fail(PATH, Fault::HangAfter, 1);
+    server.fail_times(PATH, Fault::HangAfter, 1);
     let lost = timeout(Duration::from_secs(20), until(&handle, "", |now| !matches!(now, Leadership::Holder { .. })));
     assert!(lost.await.is_err(), "it writes all the time");
     assert_eq!(handle.leadership.borrow().epoch(), epoch, "and in one term");
@@ -185,9 +187,9 @@ async fn a_renewal_whose_answer_is_lost_is_no_loss() {
 #[tokio::test(start_paused = true)]
 async fn who_could_write_little_leaves_the_lease_to_others() {
     for given_up in [false, true] {
-        let server = ApiServer::new();
+        let server = api_server();
         if given_up {
-            server.put(PATH, json!({"metadata": {}, "spec": {"holderIdentity": "", "leaseDurationSeconds": 1}}));
+            server.put_at(PATH, json!({"metadata": {}, "spec": {"holderIdentity": "", "leaseDurationSeconds": 1}}));
         }
         let (stage, stages) = watch::channel(Stage::Shut);
         let options = LeaseOptions { stage: stages, ..LeaseOptions::new("fed", "new") };
@@ -215,24 +217,24 @@ async fn who_could_write_little_leaves_the_lease_to_others() {
 
 #[tokio::test(start_paused = true)]
 async fn a_deleted_lease_is_made_again() {
-    let server = ApiServer::new();
+    let server = api_server();
     let handle = compete(&server, "a");
     until_holder(&handle).await;
-    server.delete(PATH);
+    server.delete_at(PATH);
     server.until("a new lease", |server| server.get(PATH).is_some()).await;
     until_holder(&handle).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_missing_permission_is_named() {
-    let server = ApiServer::new();
+    let server = api_server();
     let refusal = json!({"kind": "Status", "code": 403, "reason": "Forbidden", "message": "leases.coordination.k8s.io \
         \"mcdns\" is forbidden: User \"x\" cannot get resource \"leases\" in API group \"coordination.k8s.io\" in the \
         namespace \"fed\""});
-    server.fail(PATH, Fault::Status(403, refusal, None), usize::MAX);
+    server.fail(PATH, Fault::Response(403, refusal));
     let handle = compete(&server, "a");
     let is_named = |now: &Leadership| matches!(now, Leadership::Unknown(reason) if reason.contains("leases\"], verbs"));
     until(&handle, "a reason", is_named).await;
-    server.repair();
+    server.mend();
     until_holder(&handle).await;
 }

@@ -9,5 +9,5 @@ mod kept;
 mod lease;
 mod records;
 mod refusals;
-mod support;
+mod stage;
 mod traffic;

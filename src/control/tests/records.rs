@@ -2,12 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use crate::support::{
-    ApiServer, Fault,
-    stage::{ALL, DNS, Stage, endpoint_path, holder, holder_again, key, record_path},
-};
 use mcdns_control::{Leadership, Notice, Regarding, Urgency, WriterOptions};
 use serde_json::json;
+use support::api_server::{ApiServer, Fault};
+
+use crate::stage::{ALL, DNS, Stage, api_server, endpoint_path, holder, holder_again, key, record_path};
 
 #[tokio::test(start_paused = true)]
 async fn a_record_is_written_once_its_dnsendpoint_first() {
@@ -15,7 +14,7 @@ async fn a_record_is_written_once_its_dnsendpoint_first() {
     stage.want("web", "192.0.2.1", false);
     stage.until_written("web", "192.0.2.1").await;
     stage.idle(Duration::from_hours(3)).await;
-    let writes = stage.server.writes("");
+    let writes = stage.server.writes_to("");
     let paths: Vec<&str> = writes.iter().map(|one| one.path.as_str()).collect();
     assert_eq!(paths, [endpoint_path("web"), record_path("web") + "/status"]);
     let endpoint = stage.server.get(&endpoint_path("web")).expect("it was written");
@@ -31,12 +30,12 @@ async fn a_new_holder_writes_nothing_that_stands_and_keeps_the_times() {
     first.server.edit(&record_path("web"), |record| {
         record["status"]["conditions"][1]["lastTransitionTime"] = json!("2020-01-01T00:00:00Z");
     });
-    let written = first.server.writes("").len();
+    let written = first.server.writes_to("").len();
 
     let second = Stage::on(first.server.clone(), WriterOptions::new("fed"), first.wanted.clone(), holder());
     second.writer.stands_complete(&ALL);
     second.idle(Duration::from_mins(5)).await;
-    assert_eq!(second.server.writes("").len(), written);
+    assert_eq!(second.server.writes_to("").len(), written);
 
     second.want("web", "192.0.2.2", true);
     second.until_written("web", "192.0.2.2").await;
@@ -59,7 +58,7 @@ async fn a_change_for_the_worse_is_told_once() {
     stage.want("web", "192.0.2.3", true);
     stage.until_written("web", "192.0.2.3").await;
     stage.idle(Duration::from_hours(1)).await;
-    assert_eq!(stage.server.writes("/events").len(), 1);
+    assert_eq!(stage.server.writes_to("/events").len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -75,7 +74,7 @@ async fn an_edited_and_a_deleted_dnsendpoint_are_written_again() {
     let event = stage.until_event("Restored").await;
     assert!(event["note"].as_str().expect("a note").starts_with("field manager kubectl-edit changed it"), "{event}");
     stage.idle(Duration::from_mins(2)).await;
-    stage.server.delete(&endpoint_path("web"));
+    stage.server.delete_at(&endpoint_path("web"));
     stage.until_written("web", "192.0.2.1").await;
 }
 
@@ -83,9 +82,9 @@ async fn an_edited_and_a_deleted_dnsendpoint_are_written_again() {
 async fn what_kubefed_wrote_goes_also_where_nothing_takes_its_place() {
     let stage = Stage::new();
     let targets = json!([{"dnsName": "web.shop.galactic.svc.example.com", "targets": ["203.0.113.1"]}]);
-    stage.server.put(&endpoint_path("web"), json!({"metadata": {}, "spec": {"endpoints": targets}}));
+    stage.server.put_at(&endpoint_path("web"), json!({"metadata": {}, "spec": {"endpoints": targets}}));
     let clusters = json!([{"cluster": "old", "loadBalancer": {"ingress": [{"ip": "203.0.113.1"}]}}]);
-    stage.server.put(&record_path("web"), json!({"metadata": {}, "spec": {}, "status": {"dns": clusters}}));
+    stage.server.put_at(&record_path("web"), json!({"metadata": {}, "spec": {}, "status": {"dns": clusters}}));
     stage.want_nothing_of("web");
     stage
         .server
@@ -96,7 +95,7 @@ async fn what_kubefed_wrote_goes_also_where_nothing_takes_its_place() {
         })
         .await;
     stage.idle(Duration::from_hours(2)).await;
-    assert_eq!(stage.server.writes("").len(), 2);
+    assert_eq!(stage.server.writes_to("").len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -110,7 +109,7 @@ async fn a_second_writer_ends_our_writing_of_that_object_alone_until_it_is_quiet
         stage.server.edit(&record_path("web"), |record| {
             record["status"] = json!({"dns": [{"cluster": format!("c{number}")}]});
             record["metadata"]["managedFields"] = json!([{"manager": "hyperfed", "fieldsV1": {"f:status": {}}}]);
-        })
+        });
     };
     for number in 0..10 {
         foreign(number);
@@ -120,9 +119,9 @@ async fn a_second_writer_ends_our_writing_of_that_object_alone_until_it_is_quiet
     let event = stage.until_event("ForeignWriter").await;
     assert!(event["note"].as_str().expect("a note").contains("hyperfed"), "{event}");
     foreign(10);
-    let before = stage.server.writes("servicednsrecords/web").len();
+    let before = stage.server.writes_to("servicednsrecords/web").len();
     stage.idle(Duration::from_mins(9)).await;
-    assert_eq!(stage.server.writes("servicednsrecords/web").len(), before, "it is left to the other");
+    assert_eq!(stage.server.writes_to("servicednsrecords/web").len(), before, "it is left to the other");
     let stopped = stage.writer.report().borrow().stopped.clone();
     assert_eq!(stopped.iter().map(|key| key.name.as_str()).collect::<Vec<_>>(), ["web"]);
     // The same record's DNSEndpoint, and others, go on.
@@ -168,7 +167,7 @@ async fn a_server_that_prunes_fields_is_not_written_to_for_ever() {
     stage.idle(Duration::from_hours(5)).await;
     stage.writer.touch([key("web")], Urgency::Status);
     stage.idle(Duration::from_mins(5)).await;
-    assert_eq!(stage.server.writes("").len(), 2);
+    assert_eq!(stage.server.writes_to("").len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -188,24 +187,24 @@ async fn what_a_crd_does_not_declare_is_left_out_until_it_does() {
             .map(|name| server.get(&record_path(name)).is_some_and(|it| it["status"]["conditions"].is_array()))
     };
     assert_eq!(conditions(&stage.server), [false, false]);
-    let refused = |server: &ApiServer| server.writes("").iter().filter(|one| one.status == 500).count();
+    let refused = |server: &ApiServer| server.writes_to("").iter().filter(|one| one.status == 500).count();
     assert_eq!(refused(&stage.server), 2, "one for each field");
-    assert_eq!(stage.server.writes("").len(), 2 + 4 + 2, "and two Events");
+    assert_eq!(stage.server.writes_to("").len(), 2 + 4 + 2, "and two Events");
 
     stage.server.declare("conditions", true);
     stage.idle(Duration::from_secs(15)).await;
     assert_eq!(conditions(&stage.server), [true, true]);
     stage.server.declare("ownerReferences", true);
     stage.idle(Duration::from_secs(15)).await;
-    let requests = stage.server.requests().len();
+    let requests = stage.server.log().len();
     stage.idle(Duration::from_mins(10)).await;
-    assert_eq!(stage.server.requests().len(), requests, "current CRDs are not probed");
+    assert_eq!(stage.server.log().len(), requests, "current CRDs are not probed");
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_is_deleted_before_its_write_is_answered_is_written_again() {
     let stage = Stage::new();
-    stage.server.fail("/dnsendpoints/", Fault::Overtaken, 1);
+    stage.server.fail_times("/dnsendpoints/", Fault::DeleteAfter, 1);
     stage.want("web", "192.0.2.1", false);
     stage.until_written("web", "192.0.2.1").await;
     stage.idle(Duration::from_mins(5)).await;
@@ -220,38 +219,38 @@ async fn a_hundred_changes_a_second_are_ten_writes_and_the_newest_wins() {
         stage.idle(Duration::from_millis(10)).await;
     }
     stage.until_written("web", "192.0.2.199").await;
-    let writes = stage.server.writes("/dnsendpoints/").len();
+    let writes = stage.server.writes_to("/dnsendpoints/").len();
     assert!((5..=22).contains(&writes), "{writes} writes in two seconds");
 }
 
 #[tokio::test(start_paused = true)]
 async fn answers_that_changed_go_before_statuses_that_wait() {
     let stage =
-        Stage::on(ApiServer::new(), WriterOptions::new("fed"), Arc::default(), Leadership::Follower { holder: None });
+        Stage::on(api_server(), WriterOptions::new("fed"), Arc::default(), Leadership::Follower { holder: None });
     for number in 0..100 {
         stage.want(&format!("r{number:03}"), "192.0.2.1", false);
     }
     stage.writer.stands_complete(&ALL);
     stage.idle(Duration::from_secs(1)).await;
-    assert!(stage.server.writes("").is_empty(), "a follower writes nothing");
+    assert!(stage.server.writes_to("").is_empty(), "a follower writes nothing");
     stage.leadership.send_replace(holder());
     stage.idle(Duration::from_secs(1)).await;
-    let before = stage.server.writes("").len();
+    let before = stage.server.writes_to("").len();
     assert!((30..=75).contains(&before), "at the rate, {before}");
     stage.want("urgent", "192.0.2.9", false);
     stage.until_written("urgent", "192.0.2.9").await;
-    let between = stage.server.writes("").len() - before;
+    let between = stage.server.writes_to("").len() - before;
     assert!(between <= 45, "{between} writes went before it");
     stage.until_written("r099", "192.0.2.1").await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_a_deleted_record_left_is_removed_when_everything_is_known() {
-    let server = ApiServer::new();
+    let server = api_server();
     let owner = |kind: &str| json!([{"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": kind, "name": "gone", "uid": "u"}]);
     let put = |name: &str, owners: serde_json::Value| {
         let metadata = json!({"namespace": "shop", "ownerReferences": owners});
-        server.put(&format!("{DNS}/dnsendpoints/{name}"), json!({"metadata": metadata, "spec": {}}));
+        server.put_at(&format!("{DNS}/dnsendpoints/{name}"), json!({"metadata": metadata, "spec": {}}));
     };
     put("service-gone", owner("ServiceDNSRecord"));
     put("service-other", json!([]));
@@ -285,7 +284,7 @@ async fn what_was_kept_for_a_held_loss_goes_when_the_loss_is_meant_and_stays_whe
     let held = |stage: &Stage| {
         stage.want("web", "192.0.2.1", false);
         stage.want_held("web", "192.0.2.1");
-        stage.server.delete(&record_path("web"));
+        stage.server.delete_at(&record_path("web"));
     };
     let is_kept = |server: &ApiServer| server.get(&endpoint_path("web")).is_some();
     let has_no_owner = |server: &ApiServer| {
@@ -325,7 +324,7 @@ async fn the_next_holder_cleans_up_after_a_loss_that_it_saw_as_a_follower() {
     for replica in [&stage, &next] {
         replica.want_held("web", "192.0.2.1");
     }
-    stage.server.delete(&record_path("web"));
+    stage.server.delete_at(&record_path("web"));
     stage.idle(Duration::from_mins(1)).await;
     // The loss is released just when the holder ends.
     stage.writer.stop().await;
@@ -338,7 +337,7 @@ async fn the_next_holder_cleans_up_after_a_loss_that_it_saw_as_a_follower() {
 async fn a_release_is_remembered_until_everything_in_the_host_was_read() {
     let mut options = WriterOptions::new("fed");
     options.patience = Duration::from_secs(1);
-    let stage = Stage::on(ApiServer::new(), options, Arc::default(), holder());
+    let stage = Stage::on(api_server(), options, Arc::default(), holder());
     stage.want("web", "192.0.2.1", false);
     stage.until_written("web", "192.0.2.1").await;
     stage.want_held("web", "192.0.2.1");
@@ -365,7 +364,7 @@ async fn a_record_that_the_server_still_has_keeps_its_dnsendpoint() {
     stage.forget("web");
     stage.idle(Duration::from_mins(10)).await;
     assert!(stage.server.get(&endpoint_path("web")).is_some());
-    assert!(stage.server.requests().iter().any(|one| one.method == "GET" && one.path == record_path("web")));
+    assert!(stage.server.log().iter().any(|one| one.method == "GET" && one.path == record_path("web")));
 }
 
 #[tokio::test(start_paused = true)]
@@ -399,12 +398,12 @@ async fn nothing_is_written_after_the_term() {
         stage.want(&format!("r{number}"), "192.0.2.1", false);
     }
     stage.idle(Duration::from_millis(500)).await;
-    let before = stage.server.writes("").len();
+    let before = stage.server.writes_to("").len();
     assert!(before > 0);
     stage.leadership.send_replace(Leadership::Unknown("lost".to_owned()));
     // What is under way has its turn already.
     stage.idle(Duration::from_mins(10)).await;
-    assert_eq!(stage.server.writes("").len(), before);
+    assert_eq!(stage.server.writes_to("").len(), before);
     stage.leadership.send_replace(holder());
     stage.until_written("r99", "192.0.2.1").await;
 }
@@ -419,25 +418,25 @@ async fn after_a_lapse_that_nobody_saw_everything_is_looked_at_again() {
     stage.change_silently("web", "192.0.2.2");
     stage.leadership.send_replace(holder_again(1));
     stage.idle(Duration::from_mins(5)).await;
-    assert_eq!(stage.server.writes("").len(), 2, "a renewal is no new term");
+    assert_eq!(stage.server.writes_to("").len(), 2, "a renewal is no new term");
     stage.leadership.send_replace(holder_again(2));
     stage.idle(Duration::from_secs(5)).await;
     stage.until_written("web", "192.0.2.2").await;
-    assert_eq!(stage.server.writes("").len(), 4);
+    assert_eq!(stage.server.writes_to("").len(), 4);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_outage_delays_and_loses_nothing() {
     let stage = Stage::new();
     let down = json!({"kind": "Status", "code": 503, "message": "shutting down"});
-    stage.server.fail(DNS, Fault::Status(503, down, None), usize::MAX);
+    stage.server.fail(DNS, Fault::Response(503, down));
     for number in 0..50 {
         stage.want(&format!("r{number}"), "192.0.2.1", false);
     }
     stage.idle(Duration::from_mins(2)).await;
-    let asked = stage.server.requests().len();
+    let asked = stage.server.log().len();
     assert!((10..=80).contains(&asked), "{asked} requests to a server that is down");
-    stage.server.repair();
+    stage.server.mend();
     let start = tokio::time::Instant::now();
     for number in 0..50 {
         stage.until_written(&format!("r{number}"), "192.0.2.1").await;
@@ -448,18 +447,18 @@ async fn an_outage_delays_and_loses_nothing() {
 #[tokio::test(start_paused = true)]
 async fn a_server_that_asks_for_patience_gets_it() {
     let stage = Stage::new();
-    stage.server.fail(DNS, Fault::Status(429, json!({"kind": "Status"}), Some(20)), 1);
+    stage.server.fail_times(DNS, Fault::RetryAfter(20), 1);
     let start = tokio::time::Instant::now();
     stage.want("web", "192.0.2.1", false);
     stage.until_written("web", "192.0.2.1").await;
     assert!(start.elapsed() >= Duration::from_secs(20));
-    assert_eq!(stage.server.requests().len(), 3);
+    assert_eq!(stage.server.log().len(), 3);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_hanging_server_holds_up_nobody_for_longer_than_the_limit() {
     let stage = Stage::new();
-    stage.server.fail("service-web", Fault::Hang, 1);
+    stage.server.fail_times("service-web", Fault::Hang, 1);
     stage.want("web", "192.0.2.1", false);
     stage.until_written("web", "192.0.2.1").await;
     let timed_out = stage.writer.report();
@@ -472,10 +471,10 @@ async fn a_dnsendpoint_stays_while_host_names_have_no_answer() {
     let stage = Stage::new();
     stage.want("web", "192.0.2.1", false);
     stage.until_written("web", "192.0.2.1").await;
-    let written = stage.server.writes("dnsendpoints").len();
+    let written = stage.server.writes_to("dnsendpoints").len();
     stage.want_unsettled("web", "192.0.2.2");
     stage.idle(Duration::from_hours(1)).await;
-    assert_eq!(stage.server.writes("dnsendpoints").len(), written);
+    assert_eq!(stage.server.writes_to("dnsendpoints").len(), written);
     let record = stage.server.get(&record_path("web")).expect("it stands");
     assert!(record["status"].to_string().contains("192.0.2.2"), "the status tells what is known");
     stage.want("web", "192.0.2.3", false);
@@ -487,9 +486,9 @@ async fn an_event_is_told_when_the_server_has_come_back() {
     let stage = Stage::new();
     stage.want("web", "192.0.2.1", false);
     stage.until_written("web", "192.0.2.1").await;
-    stage.server.fail("/events", Fault::Hang, 1);
+    stage.server.fail_times("/events", Fault::Hang, 1);
     let unavailable = json!({"kind": "Status", "code": 503, "reason": "ServiceUnavailable", "message": "later"});
-    stage.server.fail("/events", Fault::Status(503, unavailable, None), 2);
+    stage.server.fail_times("/events", Fault::Response(503, unavailable), 2);
     stage.want("web", "192.0.2.2", true);
     stage.until_event("ClusterUnready").await;
 }
@@ -513,7 +512,7 @@ async fn an_event_waits_for_the_next_term_and_is_not_told_where_another_replica_
     stage.leadership.send_replace(Leadership::Unknown("not renewed in time".to_owned()));
     stage.writer.tell(notice("First"));
     stage.idle(Duration::from_secs(5)).await;
-    assert!(stage.server.writes("/events").is_empty());
+    assert!(stage.server.writes_to("/events").is_empty());
     stage.leadership.send_replace(holder_again(2));
     stage.until_event("First").await;
     stage.leadership.send_replace(Leadership::Follower { holder: Some("other".to_owned()) });
@@ -521,7 +520,7 @@ async fn an_event_waits_for_the_next_term_and_is_not_told_where_another_replica_
     stage.idle(Duration::from_secs(5)).await;
     stage.leadership.send_replace(holder_again(3));
     stage.idle(Duration::from_mins(5)).await;
-    assert_eq!(stage.server.writes("/events").len(), 1);
+    assert_eq!(stage.server.writes_to("/events").len(), 1);
     stage.writer.tell(notice("Second"));
     stage.until_event("Second").await;
 }
@@ -532,7 +531,7 @@ async fn a_missing_permission_stops_its_kind_alone_and_is_told_with_the_rule() {
     let refusal = json!({"kind": "Status", "code": 403, "reason": "Forbidden", "message": "dnsendpoints is forbidden: \
         User \"x\" cannot create resource \"dnsendpoints\" in API group \"multiclusterdns.kubefed.io\" in the \
         namespace \"shop\""});
-    stage.server.fail("/dnsendpoints/", Fault::Status(403, refusal, None), usize::MAX);
+    stage.server.fail("/dnsendpoints/", Fault::Response(403, refusal));
     for number in 0..30 {
         stage.want(&format!("r{number}"), "192.0.2.1", false);
     }
@@ -542,10 +541,10 @@ async fn a_missing_permission_stops_its_kind_alone_and_is_told_with_the_rule() {
     assert_eq!(event["regarding"]["kind"], "Lease");
     stage.idle(Duration::from_secs(20)).await;
     assert!(stage.writer.report().borrow().problems["dnsendpoint"].contains(rule));
-    let written = |part: &str| stage.server.writes(part).len();
+    let written = |part: &str| stage.server.writes_to(part).len();
     assert_eq!(written("/status"), 30, "statuses go on");
     assert!(written("/dnsendpoints/") <= 10, "{}", written("/dnsendpoints/"));
-    stage.server.repair();
+    stage.server.mend();
     for number in 0..30 {
         stage.until_written(&format!("r{number}"), "192.0.2.1").await;
     }
@@ -559,15 +558,15 @@ async fn without_a_word_about_what_stands_it_is_read_first() {
     first.want("web", "192.0.2.1", false);
     first.until_written("web", "192.0.2.1").await;
     first.writer.stop().await;
-    let written = first.server.writes("").len();
+    let written = first.server.writes_to("").len();
     // Nobody watches: the kinds never become complete, and nothing is handed in.
     let (leadership, receiver) = tokio::sync::watch::channel(holder());
     let recorder = mcdns_control::recorder(first.server.client(), "r", receiver.clone());
     let options = WriterOptions::new("fed");
     let client = first.server.client();
     let writer = mcdns_control::writer::spawn(client, options, first.wanted.clone(), receiver, recorder);
-    first.server.until("it reads", |server| server.requests().iter().any(|one| one.method == "GET")).await;
+    first.server.until("it reads", |server| server.log().iter().any(|one| one.method == "GET")).await;
     first.idle(Duration::from_mins(1)).await;
-    assert_eq!(first.server.writes("").len(), written);
+    assert_eq!(first.server.writes_to("").len(), written);
     drop((leadership, writer));
 }

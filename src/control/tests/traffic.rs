@@ -21,12 +21,10 @@ use mcdns_core::{
 };
 use mcdns_model::view::View;
 use serde_json::{Value, json};
+use support::api_server::{ApiServer, Fault};
 use tokio::{sync::watch, time::sleep};
 
-use crate::support::{
-    ApiServer, Fault,
-    stage::{ALL, holder, holder_again, key, record_path},
-};
+use crate::stage::{ALL, api_server, holder, holder_again, key, record_path};
 
 const POLICY: &str = "/apis/mcdns.io/v1alpha1/namespaces/shop/trafficpolicies/web";
 const DRAIN: &str = "/apis/mcdns.io/v1alpha1/namespaces/fed/drains/c1";
@@ -89,7 +87,7 @@ impl Host {
         let engine = Engine::new(Options { system_namespace: "fed".into(), ..Options::default() })
             .with_views(&addresses.iter().map(view).collect::<Vec<_>>());
         let known = Known { engine, findings: Vec::new(), limitations: Vec::new(), now: Timestamp(1_800_000_000_123) };
-        let (server, leader) = (ApiServer::new(), Arc::new(Leader(Mutex::new(known))));
+        let (server, leader) = (api_server(), Arc::new(Leader(Mutex::new(known))));
         let (leadership, receiver) = watch::channel(holder());
         let recorder = recorder(server.client(), "replica-1", receiver.clone());
         let writer = writer::spawn(server.client(), WriterOptions::new("fed"), leader.clone(), receiver, recorder);
@@ -107,7 +105,7 @@ impl Host {
     }
 
     fn add_record(&self, name: &str) {
-        self.server.put(&record_path(name), json!({"metadata": {"namespace": "shop"}}));
+        self.server.put_at(&record_path(name), json!({"metadata": {"namespace": "shop"}}));
         let item = |ip: &str| vec![LoadBalancerItem { ip: Some(ip.into()), hostname: None }];
         let record =
             ServiceRecordFact { domain_ref: "galactic".into(), allow_without_endpoints: true, ..Default::default() };
@@ -148,7 +146,7 @@ impl Host {
     }
 
     fn create(&self, path: &str) {
-        self.server.put(path, json!({"metadata": {"generation": 1}}));
+        self.server.put_at(path, json!({}));
     }
 
     fn watch_policy(&self) {
@@ -191,7 +189,7 @@ impl Host {
     }
 
     fn event_reasons(&self, kind: &str) -> Vec<Value> {
-        let events = self.server.writes("/events").into_iter().filter(|seen| seen.body["regarding"]["kind"] == kind);
+        let events = self.server.writes_to("/events").into_iter().filter(|seen| seen.body["regarding"]["kind"] == kind);
         events.map(|seen| seen.body["reason"].clone()).collect()
     }
 }
@@ -203,7 +201,7 @@ fn condition<'a>(status: &'a Value, kind: &str) -> &'a Value {
 
 fn forbidden(verb: &str, resource: &str) -> Fault {
     let message = format!("User \"x\" cannot {verb} resource \"{resource}\" in API group \"mcdns.io\"");
-    Fault::Status(403, json!({"kind": "Status", "code": 403, "message": message}), None)
+    Fault::Response(403, json!({"kind": "Status", "code": 403, "message": message}))
 }
 
 #[tokio::test(start_paused = true)]
@@ -218,13 +216,13 @@ async fn a_policy_status_is_written_once_and_keeps_its_transition_times() {
         (&json!(1), &json!("True"))
     );
 
-    let requests = || host.server.requests().iter().filter(|seen| seen.path.starts_with(POLICY)).count();
+    let requests = || host.server.log().iter().filter(|seen| seen.path.starts_with(POLICY)).count();
     let before = requests();
     host.watch_verdicts();
     assert_eq!((host.status(POLICY).await, requests()), (status, before), "its own write causes no request");
     host.leadership.send_replace(holder_again(2));
     sleep(QUIET).await;
-    assert_eq!((requests(), host.server.writes(POLICY).len()), (before + 1, 1), "a new term only reads it");
+    assert_eq!((requests(), host.server.writes_to(POLICY).len()), (before + 1, 1), "a new term only reads it");
 
     let old = "2020-01-01T00:00:00Z";
     host.server.edit(POLICY, |policy| {
@@ -251,8 +249,8 @@ async fn verdicts_and_drains_do_not_wait_for_records() {
     host.create(DRAIN);
     host.watch_policy();
     host.watch_drain();
-    host.server.until("both are written", |server| server.writes("/apis/mcdns.io").len() == 2).await;
-    assert!(host.server.writes("/servicednsrecords/other").len() < 30);
+    host.server.until("both are written", |server| server.writes_to("/apis/mcdns.io").len() == 2).await;
+    assert!(host.server.writes_to("/servicednsrecords/other").len() < 30);
 }
 
 #[tokio::test(start_paused = true)]
@@ -271,11 +269,11 @@ async fn a_status_is_not_written_to_a_recreated_or_edited_object() {
     let host = Host::new();
     host.create(POLICY);
     host.watch_policy();
-    host.server.delete(POLICY);
+    host.server.delete_at(POLICY);
     host.create(POLICY);
     assert_eq!(host.status(POLICY).await, Value::Null);
     host.watch_policy();
-    host.server.edit(POLICY, |policy| policy["metadata"]["generation"] = json!(2));
+    host.server.edit(POLICY, |policy| policy["spec"] = json!({"edited": true}));
     assert_eq!(host.status(POLICY).await, Value::Null);
     host.watch_policy();
     assert_eq!(host.status(POLICY).await["observedGeneration"], 2);
@@ -291,7 +289,7 @@ async fn a_refused_spec_names_its_field_and_keeps_the_verdicts_of_the_last_valid
     assert_eq!(status["records"], Value::Null);
 
     host.watch_policy();
-    host.server.edit(POLICY, |policy| policy["metadata"]["generation"] = json!(2));
+    host.server.edit(POLICY, |policy| policy["spec"] = json!({"edited": true}));
     let status = host.status(POLICY).await;
     let accepted = condition(&status, "Accepted");
     assert_eq!(accepted["status"], "False");
@@ -349,8 +347,8 @@ async fn drains_from_the_admin_port_are_not_written() {
 #[tokio::test(start_paused = true)]
 async fn a_missing_permission_is_reported_and_stops_nothing_else() {
     let host = Host::new();
-    host.server.fail("/trafficpolicies/", forbidden("get", "trafficpolicies/status"), usize::MAX);
-    host.server.fail("/drains/", Fault::Status(500, Value::Null, None), 4);
+    host.server.fail("/trafficpolicies/", forbidden("get", "trafficpolicies/status"));
+    host.server.fail_times("/drains/", Fault::Response(500, Value::Null), 4);
     host.create(POLICY);
     host.create(DRAIN);
     host.watch_policy();
@@ -361,7 +359,7 @@ async fn a_missing_permission_is_reported_and_stops_nothing_else() {
     assert!(problems()["trafficpolicy_status"].contains("trafficpolicies/status"), "{:?}", problems());
     assert_eq!(host.event_reasons("Lease"), ["PermissionMissing"]);
 
-    host.server.repair();
+    host.server.mend();
     assert_eq!(condition(&host.status(POLICY).await, "Accepted")["status"], "True");
     assert!(problems().is_empty());
 }
@@ -375,10 +373,10 @@ async fn pools_come_and_go_with_the_policy_and_wait_for_their_crd() {
     host.watch_policy();
     let status = host.status(&record).await;
     assert_eq!((&status["pools"], &status["domain"]), (&Value::Null, &json!("example.com")));
-    let writes = host.server.writes(&record).len();
+    let writes = host.server.writes_to(&record).len();
     host.writer.touch([key("web")], Urgency::Answers);
     sleep(QUIET).await;
-    assert_eq!(host.server.writes(&record).len(), writes);
+    assert_eq!(host.server.writes_to(&record).len(), writes);
     assert!(host.writer.report().borrow().problems.is_empty());
 
     host.server.declare("pools", true);
@@ -390,12 +388,12 @@ async fn pools_come_and_go_with_the_policy_and_wait_for_their_crd() {
 
 #[tokio::test]
 async fn drains_are_created_changed_listed_and_deleted() {
-    let server = ApiServer::new();
+    let server = api_server();
     let client = server.client();
     let first = Drain { to: Some("c2".into()), ..Drain::new("c1".into()) };
     assert_eq!(drain::apply(&client, "fed", "c1", &first).await.expect("created").spec, Ok(first));
     server.edit(DRAIN, |drain| drain["status"] = json!({"percent": 30}));
-    server.fail(DRAIN, Fault::Status(409, Value::Null, None), 2);
+    server.fail_times(DRAIN, Fault::Response(409, Value::Null), 2);
     let second = Drain { over: Duration::from_secs(90), ..Drain::new("c1".into()) };
     drain::apply(&client, "fed", "c1", &second).await.expect("changed");
     let stored = server.get(DRAIN).expect("a Drain");
@@ -409,11 +407,11 @@ async fn drains_are_created_changed_listed_and_deleted() {
 
 #[tokio::test]
 async fn a_missing_crd_or_permission_is_not_a_missing_drain() {
-    let server = ApiServer::new();
-    server.fail("/drains", Fault::Status(404, json!({"kind": "Status", "details": {}}), None), 1);
+    let server = api_server();
+    server.fail_times("/drains", Fault::Response(404, json!({"kind": "Status", "details": {}})), 1);
     let error = drain::delete(&server.client(), "fed", "c1").await.expect_err("no CRD");
     assert!(error.is_not_installed() && error.to_string().ends_with("--filename deploy/crds"), "{error}");
-    server.fail("/drains", forbidden("list", "drains"), 1);
+    server.fail_times("/drains", forbidden("list", "drains"), 1);
     let error = drain::list(&server.client(), "fed").await.expect_err("no permission");
     assert!(!error.is_transient() && error.to_string().contains("verbs: [\"list\"]"), "{error}");
 }

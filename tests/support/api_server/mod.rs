@@ -6,35 +6,48 @@
 //!                        └── tests ──────┘ put, delete, compact, cut
 //! ```
 //!
-//! It speaks what watching and writing need: lists with pages and limits, watches with resource versions, bookmarks and
-//! `sendInitialEvents`, label and field selectors, metadata alone, create, replace (409 on a stale version), merge patch,
-//! server-side apply as a merge with one manager per part, `status` as a part of its own, delete. As with the real one a
-//! write that changes nothing gets no new version. There is no schema, no admission, no finalizer, and no RBAC.
+//! It supports discovery, paged lists, watches with bookmarks and `sendInitialEvents`, label and field selectors,
+//! metadata-only responses, create, update, merge patch, server-side apply with field ownership, delete with
+//! preconditions, and the `status` and `token` subresources. A write that changes nothing gets no new resource version.
+//! There is no validation, admission, finalization or authorization.
 
-mod answer;
+#![allow(clippy::missing_panics_doc, reason = "a test fails by a panic")]
+
+mod discovery;
+mod handler;
+mod patch;
 mod store;
 
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
 };
 
-use axum::Router;
+use axum::{Router, http::Method};
 use kube::Client;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use self::store::Store;
-pub use self::store::{Resource, host_resources, member_resources};
+pub use self::store::{Resource, account_resources, host_resources, member_resources};
 
 /// What goes wrong with a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
     /// No answer, ever.
     Hang,
+    /// The request takes effect, but gets no response.
+    HangAfter,
+    /// The request takes effect, and the object is deleted a second before the response arrives.
+    DeleteAfter,
+    /// This status and body.
+    Response(u16, Value),
+    /// 429 with these seconds in the `Retry-After` header.
+    RetryAfter(u32),
     /// This status, with a `Status` object.
     Status(u16),
-    /// 429 that asks to come back after so many seconds.
+    /// 429 with these seconds in the `Status` object.
     Busy(u32),
     /// 200 with something that is no JSON.
     Garbage,
@@ -44,6 +57,21 @@ pub enum Fault {
     Event(u16),
     /// A list that ends in the middle, as if that were all.
     Half,
+}
+
+/// A request that the server received.
+#[derive(Debug, Clone)]
+pub struct LoggedRequest {
+    /// The method.
+    pub method: Method,
+    /// The path, without the query.
+    pub path: String,
+    /// The body, or null.
+    pub body: Value,
+    /// The status of the response, even if a fault withheld it.
+    pub status: u16,
+    /// Method, path and decoded query.
+    line: String,
 }
 
 /// An API server; clones are the same one.
@@ -59,28 +87,37 @@ struct Inner {
     cut: watch::Sender<u64>,
     /// Moves when running watches get a bookmark.
     bookmarks: watch::Sender<u64>,
+    activity: watch::Sender<()>,
 }
 
 struct Control {
-    /// The first whose text is part of the path and query counts.
-    faults: Vec<(String, Fault)>,
+    /// The text that a request must contain, its fault, and how many more requests fail. The first match applies.
+    faults: Vec<(String, Fault, usize)>,
     streaming: bool,
     readyz: Option<(u16, String)>,
-    healthz: (u16, String),
-    requests: BTreeMap<String, u64>,
-    log: Vec<String>,
+    page_size: usize,
+    token: Value,
+    log: Vec<LoggedRequest>,
+}
+
+impl Control {
+    fn take_fault(&mut self, line: &str) -> Option<Fault> {
+        let (_, fault, left) =
+            self.faults.iter_mut().find(|(part, _, left)| *left > 0 && line.contains(part.as_str()))?;
+        *left -= 1;
+        Some(fault.clone())
+    }
 }
 
 impl ApiServer {
     /// A server that has these resources, and streams lists.
     pub fn new(resources: Vec<Resource>) -> Self {
-        let ok = (200, "ok".to_owned());
         let control = Control {
             faults: Vec::new(),
             streaming: true,
-            readyz: Some(ok.clone()),
-            healthz: ok,
-            requests: BTreeMap::new(),
+            readyz: Some((200, "ok".to_owned())),
+            page_size: usize::MAX,
+            token: Value::Null,
             log: Vec::new(),
         };
         let inner = Inner {
@@ -88,6 +125,7 @@ impl ApiServer {
             control: Mutex::new(control),
             cut: watch::Sender::new(0),
             bookmarks: watch::Sender::new(0),
+            activity: watch::Sender::new(()),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -109,7 +147,7 @@ impl ApiServer {
 
     /// The server as a service, for instance behind a listener.
     pub fn router(&self) -> Router {
-        answer::router(Arc::clone(&self.inner))
+        handler::router(Arc::clone(&self.inner))
     }
 
     /// Creates or replaces objects, each told to watches. Name, namespace and version come from the object.
@@ -119,6 +157,7 @@ impl ApiServer {
     /// If the server does not have that kind, or the object has no name.
     pub fn put(&self, object: Value) {
         self.store().put(object).expect("a test puts what the server has");
+        self.inner.activity.send_replace(());
     }
 
     /// Like [`ApiServer::put`], for an object in YAML.
@@ -132,12 +171,70 @@ impl ApiServer {
 
     /// Deletes an object; false if it was not there. `resource` is the plural.
     pub fn delete(&self, resource: &str, namespace: &str, name: &str) -> bool {
-        self.store().delete(resource, namespace, name)
+        let existed = self.store().delete(resource, namespace, name);
+        self.inner.activity.send_replace(());
+        existed
     }
 
     /// An object as it stands.
     pub fn object(&self, resource: &str, namespace: &str, name: &str) -> Option<Value> {
         self.store().object(resource, namespace, name)
+    }
+
+    /// The object at a URL path.
+    pub fn get(&self, path: &str) -> Option<Value> {
+        let (collection, name) = handler::locate(&self.inner, path);
+        self.store().get(&collection, &name)
+    }
+
+    /// Creates or replaces the object at a URL path, which determines its kind, namespace and name.
+    pub fn put_at(&self, path: &str, object: Value) {
+        let (collection, name) = handler::locate(&self.inner, path);
+        self.store().store(&collection, &name, object).expect("a valid object");
+        self.inner.activity.send_replace(());
+    }
+
+    /// Changes the object at a URL path, which must exist.
+    pub fn edit(&self, path: &str, edit: impl FnOnce(&mut Value)) {
+        let mut object = self.get(path).expect("an object to edit");
+        edit(&mut object);
+        self.put_at(path, object);
+    }
+
+    /// Deletes the object at a URL path, which must exist.
+    pub fn delete_at(&self, path: &str) {
+        let (collection, name) = handler::locate(&self.inner, path);
+        self.store().remove(&collection, &name, &Value::Null).expect("an object to delete");
+        self.inner.activity.send_replace(());
+    }
+
+    /// Every object by its URL path.
+    pub fn objects(&self) -> BTreeMap<String, Value> {
+        self.store().objects()
+    }
+
+    /// Drops fields of this name from every later write, as a CRD's schema does.
+    pub fn prune(&self, field: &str) {
+        self.store().pruned.insert(field.to_owned());
+    }
+
+    /// Sets whether server-side apply accepts fields of this name.
+    pub fn declare(&self, field: &str, is_declared: bool) {
+        if is_declared {
+            self.store().undeclared.remove(field);
+        } else {
+            self.store().undeclared.insert(field.to_owned());
+        }
+    }
+
+    /// Sets the token that every existing service account is issued.
+    pub fn set_token(&self, token: &str, expires: &str) {
+        self.control().token = json!({"token": token, "expirationTimestamp": expires});
+    }
+
+    /// Caps the `limit` of paged lists.
+    pub fn set_page_size(&self, size: usize) {
+        self.control().page_size = size;
     }
 
     /// How many objects of a resource there are.
@@ -162,13 +259,18 @@ impl ApiServer {
     }
 
     /// Counts versions from the beginning again, as after a restore from a backup: who goes on from before hears nothing.
-    pub fn set_back(&self) {
-        self.store().set_back();
+    pub fn reset_versions(&self) {
+        self.store().reset_versions();
     }
 
     /// From now on, requests whose path and query hold `part` go wrong, those that match an earlier call so.
     pub fn fail(&self, part: &str, fault: Fault) {
-        self.control().faults.push((part.to_owned(), fault));
+        self.fail_times(part, fault, usize::MAX);
+    }
+
+    /// Like [`ApiServer::fail`], for a number of requests.
+    pub fn fail_times(&self, part: &str, fault: Fault, times: usize) {
+        self.control().faults.push((part.to_owned(), fault, times));
     }
 
     /// Nothing goes wrong any more.
@@ -204,12 +306,47 @@ impl ApiServer {
 
     /// How many requests there were whose method, path and query hold `part`.
     pub fn requests(&self, part: &str) -> u64 {
-        self.control().requests.iter().filter(|(request, _)| request.contains(part)).map(|(_, count)| *count).sum()
+        // The timeout of a watch is random, so the comparison ends there.
+        let matches = |line: &str| line.split("&timeoutSeconds=").next().is_some_and(|line| line.contains(part));
+        self.control().log.iter().filter(|one| matches(&one.line)).count() as u64
     }
 
     /// Method, path and query of the requests that changed something or tried, in their order.
     pub fn writes(&self) -> Vec<String> {
+        self.control().log.iter().filter(|one| one.method != Method::GET).map(|one| one.line.clone()).collect()
+    }
+
+    /// The attempted writes whose path contains `part`, except dry runs.
+    pub fn writes_to(&self, part: &str) -> Vec<LoggedRequest> {
+        let is_write = |one: &LoggedRequest| one.method != Method::GET && !one.line.contains("dryRun=All");
+        self.control().log.iter().filter(|one| is_write(one) && one.path.contains(part)).cloned().collect()
+    }
+
+    /// Every request so far.
+    pub fn log(&self) -> Vec<LoggedRequest> {
         self.control().log.clone()
+    }
+
+    /// Returns the requests so far, and forgets them.
+    pub fn take_log(&self) -> Vec<LoggedRequest> {
+        std::mem::take(&mut self.control().log)
+    }
+
+    /// Signals each request, and each change of an object.
+    pub fn changes(&self) -> watch::Receiver<()> {
+        self.inner.activity.subscribe()
+    }
+
+    /// Waits until a condition holds. The limit is two hours, so use it only with paused time.
+    pub async fn until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
+        let mut changes = self.changes();
+        let wait = async {
+            while !condition(self) {
+                changes.changed().await.expect("the server exists");
+            }
+        };
+        let outcome = tokio::time::timeout(Duration::from_hours(2), wait).await;
+        assert!(outcome.is_ok(), "never happened: {what}; requests: {:#?}", self.log());
     }
 
     fn store(&self) -> MutexGuard<'_, Store> {

@@ -1,9 +1,14 @@
 //! Objects, their versions, and what happened to them.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use tokio::sync::watch;
+
+use super::patch::{Owners, PatchOptions, find_field, merge, prune, record_manager, release_fields};
 
 /// A kind of object that a server has.
 #[derive(Debug, Clone)]
@@ -14,6 +19,18 @@ pub struct Resource {
     pub kind: &'static str,
     /// Plural, as in paths.
     pub plural: &'static str,
+}
+
+impl Resource {
+    /// The path of its group and version.
+    pub(super) fn prefix(&self) -> String {
+        format!("/{}/{}", if self.api_version.contains('/') { "apis" } else { "api" }, self.api_version)
+    }
+
+    /// The path of its collection in all namespaces.
+    pub(super) fn path(&self) -> String {
+        format!("{}/{}", self.prefix(), self.plural)
+    }
 }
 
 const fn resource(api_version: &'static str, kind: &'static str, plural: &'static str) -> Resource {
@@ -55,21 +72,27 @@ pub fn member_resources() -> Vec<Resource> {
     ]
 }
 
+/// Namespaces, service accounts and the RBAC kinds.
+pub fn account_resources() -> Vec<Resource> {
+    const RBAC: &str = "rbac.authorization.k8s.io/v1";
+    vec![
+        resource("v1", "Namespace", "namespaces"),
+        resource("v1", "ServiceAccount", "serviceaccounts"),
+        resource(RBAC, "Role", "roles"),
+        resource(RBAC, "RoleBinding", "rolebindings"),
+        resource(RBAC, "ClusterRole", "clusterroles"),
+        resource(RBAC, "ClusterRoleBinding", "clusterrolebindings"),
+    ]
+}
+
 /// Namespace and name.
 pub(super) type Name = (String, String);
 
-/// An object as text, and what selectors look at.
-#[derive(Debug)]
-pub(super) struct Stored {
-    pub(super) value: Value,
-    pub(super) version: u64,
-}
-
-/// Something that happened: an object before and after.
+/// An object before and after a write.
 #[derive(Debug, Clone)]
-pub(super) struct Happening {
-    pub(super) before: Option<Arc<Stored>>,
-    pub(super) after: Option<Arc<Stored>>,
+pub(super) struct Change {
+    pub(super) before: Option<Arc<Value>>,
+    pub(super) after: Option<Arc<Value>>,
     /// The version that it got; of a deletion its own.
     pub(super) version: u64,
 }
@@ -77,34 +100,38 @@ pub(super) struct Happening {
 #[derive(Debug)]
 pub(super) struct Collection {
     pub(super) resource: Resource,
-    pub(super) objects: BTreeMap<Name, Arc<Stored>>,
+    pub(super) objects: BTreeMap<Name, Arc<Value>>,
+    owners: BTreeMap<Name, Owners>,
     /// By version.
-    pub(super) history: BTreeMap<u64, Happening>,
-    /// Versions up to here are forgotten.
-    pub(super) forgotten: u64,
-    pub(super) moved: watch::Sender<u64>,
+    pub(super) history: BTreeMap<u64, Change>,
+    /// Versions up to here are compacted.
+    pub(super) compacted: u64,
+    pub(super) changed: watch::Sender<u64>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Store {
     /// By path without a namespace, as `/apis/group/version/plural`.
     pub(super) collections: BTreeMap<String, Collection>,
     pub(super) version: u64,
     uid: u64,
+    pub(super) pruned: BTreeSet<String>,
+    pub(super) undeclared: BTreeSet<String>,
 }
 
 /// Why a write is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Refusal {
+pub(super) enum WriteError {
     NotFound,
     Exists,
     Conflict,
     Invalid(&'static str),
+    Undeclared(String),
 }
 
 impl Store {
     pub(super) fn new(resources: Vec<Resource>) -> Self {
-        let mut store = Self { collections: BTreeMap::new(), version: 1, uid: 0 };
+        let mut store = Self { version: 1, ..Self::default() };
         for resource in resources {
             store.add(resource);
         }
@@ -112,14 +139,14 @@ impl Store {
     }
 
     pub(super) fn add(&mut self, resource: Resource) {
-        let prefix = if resource.api_version.contains('/') { "/apis" } else { "/api" };
-        let path = format!("{prefix}/{}/{}", resource.api_version, resource.plural);
+        let path = resource.path();
         let collection = Collection {
             resource,
             objects: BTreeMap::new(),
+            owners: BTreeMap::new(),
             history: BTreeMap::new(),
-            forgotten: 0,
-            moved: watch::Sender::new(0),
+            compacted: 0,
+            changed: watch::Sender::new(0),
         };
         self.collections.entry(path).or_insert(collection);
     }
@@ -137,7 +164,25 @@ impl Store {
 
     pub(super) fn object(&self, plural: &str, namespace: &str, name: &str) -> Option<Value> {
         let name = (namespace.to_owned(), name.to_owned());
-        self.by_plural(plural).find_map(|collection| collection.objects.get(&name)).map(|stored| stored.value.clone())
+        self.by_plural(plural).find_map(|collection| collection.objects.get(&name)).map(|stored| Value::clone(stored))
+    }
+
+    pub(super) fn get(&self, path: &str, name: &Name) -> Option<Value> {
+        Some(Value::clone(self.collections.get(path)?.objects.get(name)?))
+    }
+
+    pub(super) fn objects(&self) -> BTreeMap<String, Value> {
+        let mut all = BTreeMap::new();
+        for Collection { resource, objects, .. } in self.collections.values() {
+            for ((namespace, name), stored) in objects {
+                let scope = if namespace.is_empty() { "" } else { "/namespaces/" };
+                all.insert(
+                    format!("{}{scope}{namespace}/{}/{name}", resource.prefix(), resource.plural),
+                    Value::clone(stored),
+                );
+            }
+        }
+        all
     }
 
     pub(super) fn count(&self, plural: &str) -> usize {
@@ -150,90 +195,93 @@ impl Store {
         let version = self.version;
         for collection in self.collections.values_mut() {
             collection.history.clear();
-            collection.forgotten = version;
+            collection.compacted = version;
         }
     }
 
-    pub(super) fn set_back(&mut self) {
+    pub(super) fn reset_versions(&mut self) {
         self.version = 1;
         for collection in self.collections.values_mut() {
             collection.history.clear();
-            collection.forgotten = 0;
+            collection.compacted = 0;
         }
     }
 
     /// Creates or replaces, whatever version the object has.
-    pub(super) fn put(&mut self, object: Value) -> Result<Value, Refusal> {
-        let path = self.path_of(&object).ok_or(Refusal::NotFound)?;
-        let name = name_of(&object).ok_or(Refusal::Invalid("no name"))?;
+    pub(super) fn put(&mut self, object: Value) -> Result<Value, WriteError> {
+        let path = self.path_of(&object).ok_or(WriteError::NotFound)?;
+        let name = name_of(&object).ok_or(WriteError::Invalid("no name"))?;
         self.store(&path, &name, object)
     }
 
-    pub(super) fn create(&mut self, path: &str, namespace: &str, mut object: Value) -> Result<Value, Refusal> {
+    pub(super) fn create(&mut self, path: &str, namespace: &str, mut object: Value) -> Result<Value, WriteError> {
         if object["metadata"]["name"].as_str().is_none_or(str::is_empty) {
-            let prefix = object["metadata"]["generateName"].as_str().ok_or(Refusal::Invalid("no name"))?.to_owned();
+            let prefix = object["metadata"]["generateName"].as_str().ok_or(WriteError::Invalid("no name"))?.to_owned();
             object["metadata"]["name"] = json!(format!("{prefix}{:05}", self.uid));
         }
         if !namespace.is_empty() {
             object["metadata"]["namespace"] = json!(namespace);
         }
-        let name = name_of(&object).ok_or(Refusal::Invalid("no name"))?;
-        let collection = self.collections.get(path).ok_or(Refusal::NotFound)?;
+        let name = name_of(&object).ok_or(WriteError::Invalid("no name"))?;
+        let collection = self.collections.get(path).ok_or(WriteError::NotFound)?;
         if collection.objects.contains_key(&name) {
-            return Err(Refusal::Exists);
+            return Err(WriteError::Exists);
         }
         self.store(path, &name, object)
     }
 
     /// Replaces an object, or its status alone.
-    pub(super) fn replace(&mut self, path: &str, name: &Name, object: Value, status: bool) -> Result<Value, Refusal> {
-        let collection = self.collections.get(path).ok_or(Refusal::NotFound)?;
-        let before = collection.objects.get(name).ok_or(Refusal::NotFound)?;
-        let wanted = object["metadata"]["resourceVersion"].as_str().filter(|version| !version.is_empty());
-        if wanted.is_some_and(|wanted| wanted != before.version.to_string()) {
-            return Err(Refusal::Conflict);
+    pub(super) fn replace(
+        &mut self,
+        path: &str,
+        name: &Name,
+        object: Value,
+        status: bool,
+    ) -> Result<Value, WriteError> {
+        let collection = self.collections.get(path).ok_or(WriteError::NotFound)?;
+        let before = collection.objects.get(name).ok_or(WriteError::NotFound)?;
+        if object["metadata"]["resourceVersion"] != before["metadata"]["resourceVersion"] {
+            return Err(WriteError::Conflict);
         }
-        let mut object = if status { with_status(&before.value, object.get("status")) } else { object };
-        if !name.0.is_empty() {
-            object["metadata"]["namespace"] = json!(name.0);
-        }
+        let object = if status { with_status(before, object.get("status")) } else { object };
         self.store(path, name, object)
     }
 
-    /// Merges a patch (RFC 7386) into an object or its status. `manager` is who applies, which also creates.
+    /// Patches an object or its status. Server-side apply is always forced, and creates a missing object.
     pub(super) fn patch(
         &mut self,
         path: &str,
         name: &Name,
-        patch: &Value,
-        status: bool,
-        manager: &str,
-        applies: bool,
-    ) -> Result<Value, Refusal> {
-        let collection = self.collections.get(path).ok_or(Refusal::NotFound)?;
-        let before = collection.objects.get(name);
-        if before.is_none() && (!applies || status) {
-            return Err(Refusal::NotFound);
+        mut patch: Value,
+        options: PatchOptions<'_>,
+    ) -> Result<Value, WriteError> {
+        let PatchOptions { manager, is_status, is_apply, is_dry_run } = options;
+        let collection = self.collections.get_mut(path).ok_or(WriteError::NotFound)?;
+        let before = collection.objects.get(name).map(Arc::as_ref);
+        if before.is_none() && (!is_apply || is_status) {
+            return Err(WriteError::NotFound);
         }
-        let wanted = patch["metadata"]["resourceVersion"].as_str();
-        if wanted.is_some_and(|wanted| before.is_none_or(|before| wanted != before.version.to_string())) {
-            return Err(Refusal::Conflict);
+        if is_apply && let Some(field) = find_field(&patch, &self.undeclared) {
+            return Err(WriteError::Undeclared(field));
         }
-        let mut object = before.map_or_else(|| json!({}), |before| before.value.clone());
-        let unmanaged = object.clone();
-        if status {
-            let mut inner = object["status"].take();
-            merge(&mut inner, patch.get("status").unwrap_or(&Value::Null));
-            object["status"] = inner;
-        } else {
-            merge(&mut object, patch);
-            object["metadata"]["name"] = json!(name.1);
-            if !name.0.is_empty() {
-                object["metadata"]["namespace"] = json!(name.0);
-            }
+        let mut object = before.cloned().unwrap_or_else(|| json!({}));
+        check_preconditions(&object, &patch["metadata"])?;
+        if is_dry_run {
+            return Ok(patch);
         }
-        if object != unmanaged && !manager.is_empty() {
-            note_manager(&mut object, patch, manager, status);
+        if is_status || is_apply {
+            let fields = patch.as_object_mut().ok_or(WriteError::Invalid("no object"))?;
+            fields.retain(|field, _| (field == "status") == is_status);
+        }
+        if let Some(metadata) = patch.get_mut("metadata").and_then(Value::as_object_mut) {
+            metadata.retain(|field, _| !PRECONDITIONS.contains(&field.as_str()));
+        }
+        if is_apply {
+            release_fields(&mut object, collection.owners.entry(name.clone()).or_default(), &patch, options);
+        }
+        merge(&mut object, &patch);
+        if before != Some(&object) && !manager.is_empty() {
+            record_manager(&mut object, &patch, manager, is_status);
         }
         self.store(path, name, object)
     }
@@ -243,53 +291,70 @@ impl Store {
         // Two groups may have the same plural.
         let mut paths = self.collections.iter().filter(|(_, collection)| collection.resource.plural == plural);
         let path = paths.find(|(_, collection)| collection.objects.contains_key(&name)).map(|(path, _)| path.clone());
-        path.is_some_and(|path| self.remove(&path, &name).is_ok())
+        path.is_some_and(|path| self.remove(&path, &name, &Value::Null).is_ok())
     }
 
-    pub(super) fn remove(&mut self, path: &str, name: &Name) -> Result<Value, Refusal> {
-        let collection = self.collections.get_mut(path).ok_or(Refusal::NotFound)?;
-        let before = collection.objects.remove(name).ok_or(Refusal::NotFound)?;
+    pub(super) fn remove(&mut self, path: &str, name: &Name, preconditions: &Value) -> Result<Value, WriteError> {
+        let collection = self.collections.get_mut(path).ok_or(WriteError::NotFound)?;
+        let before = collection.objects.get(name).cloned().ok_or(WriteError::NotFound)?;
+        check_preconditions(&before, preconditions)?;
+        collection.objects.remove(name);
+        collection.owners.remove(name);
         self.version += 1;
         let version = self.version;
-        let value = before.value.clone();
-        collection.history.insert(version, Happening { before: Some(before), after: None, version });
-        collection.moved.send_replace(version);
+        let value = Value::clone(&before);
+        collection.history.insert(version, Change { before: Some(before), after: None, version });
+        collection.changed.send_replace(version);
         Ok(value)
     }
 
-    fn store(&mut self, path: &str, name: &Name, mut object: Value) -> Result<Value, Refusal> {
-        let collection = self.collections.get_mut(path).ok_or(Refusal::NotFound)?;
+    pub(super) fn store(&mut self, path: &str, name: &Name, mut object: Value) -> Result<Value, WriteError> {
+        let collection = self.collections.get_mut(path).ok_or(WriteError::NotFound)?;
         let before = collection.objects.get(name).cloned();
+        for field in &self.pruned {
+            prune(&mut object, field);
+        }
+        object["metadata"]["name"] = json!(name.1);
+        if !name.0.is_empty() {
+            object["metadata"]["namespace"] = json!(name.0);
+        }
         object["apiVersion"] = json!(collection.resource.api_version);
         object["kind"] = json!(collection.resource.kind);
-        let meta = object["metadata"].as_object_mut().ok_or(Refusal::Invalid("no metadata"))?;
+        let meta = object["metadata"].as_object_mut().ok_or(WriteError::Invalid("no metadata"))?;
         for kept in ["uid", "creationTimestamp", "generation", "resourceVersion"] {
-            match before.as_ref().and_then(|before| before.value["metadata"].get(kept)) {
+            match before.as_ref().and_then(|before| before["metadata"].get(kept)) {
                 Some(value) => drop(meta.insert(kept.to_owned(), value.clone())),
                 None if kept == "uid" && meta.contains_key(kept) => {}
                 None if kept == "creationTimestamp" && meta.contains_key(kept) => {}
                 None => drop(meta.remove(kept)),
             }
         }
-        if before.as_ref().is_some_and(|before| before.value == object) {
+        if before.as_ref().is_some_and(|before| **before == object) {
             return Ok(object);
         }
         self.version += 1;
         self.uid += 1;
         let (version, uid) = (self.version, self.uid);
-        let same_spec = before.as_ref().is_some_and(|before| before.value.get("spec") == object.get("spec"));
-        let meta = object["metadata"].as_object_mut().ok_or(Refusal::Invalid("no metadata"))?;
+        let same_spec = before.as_ref().is_some_and(|before| before.get("spec") == object.get("spec"));
+        let meta = object["metadata"].as_object_mut().ok_or(WriteError::Invalid("no metadata"))?;
         meta.entry("uid").or_insert_with(|| json!(format!("00000000-0000-0000-0000-{uid:012}")));
         meta.entry("creationTimestamp").or_insert_with(|| json!("2026-01-01T00:00:00Z"));
         let generation = meta.get("generation").and_then(Value::as_i64).unwrap_or(0);
         meta.insert("generation".to_owned(), json!(if same_spec { generation } else { generation + 1 }));
         meta.insert("resourceVersion".to_owned(), json!(version.to_string()));
-        let after = Arc::new(Stored { value: object.clone(), version });
+        let after = Arc::new(object.clone());
         collection.objects.insert(name.clone(), Arc::clone(&after));
-        collection.history.insert(version, Happening { before, after: Some(after), version });
-        collection.moved.send_replace(version);
+        collection.history.insert(version, Change { before, after: Some(after), version });
+        collection.changed.send_replace(version);
         Ok(object)
     }
+}
+
+const PRECONDITIONS: [&str; 2] = ["uid", "resourceVersion"];
+
+fn check_preconditions(object: &Value, wanted: &Value) -> Result<(), WriteError> {
+    let holds = |field: &str| wanted[field].is_null() || wanted[field] == object["metadata"][field];
+    if PRECONDITIONS.into_iter().all(holds) { Ok(()) } else { Err(WriteError::Conflict) }
 }
 
 fn name_of(object: &Value) -> Option<Name> {
@@ -305,49 +370,4 @@ fn with_status(before: &Value, status: Option<&Value>) -> Value {
         None => drop(object.as_object_mut().map(|object| object.remove("status"))),
     }
     object
-}
-
-/// RFC 7386.
-fn merge(target: &mut Value, patch: &Value) {
-    let Value::Object(fields) = patch else {
-        *target = patch.clone();
-        return;
-    };
-    if !target.is_object() {
-        *target = Value::Object(Map::new());
-    }
-    let Some(target) = target.as_object_mut() else { return };
-    for (name, value) in fields {
-        if value.is_null() {
-            target.remove(name);
-        } else {
-            merge(target.entry(name.clone()).or_insert(Value::Null), value);
-        }
-    }
-}
-
-/// Notes who wrote which part, as far as somebody looks at that: top-level fields, and annotations by name.
-fn note_manager(object: &mut Value, patch: &Value, manager: &str, status: bool) {
-    let fields = if status {
-        json!({"f:status": {}})
-    } else {
-        let mut fields = Map::new();
-        for name in patch.as_object().into_iter().flat_map(Map::keys) {
-            fields.insert(format!("f:{name}"), json!({}));
-        }
-        let annotations = patch["metadata"]["annotations"].as_object();
-        for name in annotations.into_iter().flat_map(Map::keys) {
-            fields["f:metadata"][format!("f:{name}")] = json!({});
-        }
-        Value::Object(fields)
-    };
-    let mut entries = object["metadata"]["managedFields"].as_array().cloned().unwrap_or_default();
-    entries.retain(|entry| entry["manager"] != manager || (entry["subresource"] == "status") != status);
-    let mut entry = json!({"manager": manager, "operation": "Update", "time": "2026-01-01T00:00:00Z",
-        "fieldsType": "FieldsV1", "fieldsV1": fields});
-    if status {
-        entry["subresource"] = json!("status");
-    }
-    entries.push(entry);
-    object["metadata"]["managedFields"] = Value::Array(entries);
 }

@@ -18,9 +18,8 @@ use mcdns_control::{
 };
 use mcdns_core::model::{NamespacedName, RecordKey, RecordKind, Timestamp};
 use serde_json::{Value, json};
+use support::api_server::{ApiServer, account_resources, host_resources};
 use tokio::{sync::watch, time::Instant};
-
-use super::ApiServer;
 
 pub(crate) const DNS: &str = "/apis/multiclusterdns.kubefed.io/v1alpha1/namespaces/shop";
 const GROUP: &str = "/apis/multiclusterdns.kubefed.io/v1alpha1/namespaces";
@@ -32,6 +31,13 @@ pub(crate) const ALL: [StandingKind; 6] = [
     StandingKind::ClusterStatus,
     StandingKind::DomainAnnotations,
 ];
+
+/// A server with small pages, so that a few objects exercise paging.
+pub(crate) fn api_server() -> ApiServer {
+    let server = ApiServer::new([host_resources(), account_resources()].concat());
+    server.set_page_size(2);
+    server
+}
 
 /// What is wanted, as an engine would say it.
 #[derive(Default)]
@@ -108,7 +114,7 @@ pub(crate) fn holder_again(epoch: u64) -> Leadership {
 impl Stage {
     /// A holder that knows everything that stands.
     pub(crate) fn new() -> Self {
-        let stage = Self::on(ApiServer::new(), WriterOptions::new("fed"), Arc::default(), holder());
+        let stage = Self::on(api_server(), WriterOptions::new("fed"), Arc::default(), holder());
         stage.writer.stands_complete(&ALL);
         stage
     }
@@ -129,7 +135,7 @@ impl Stage {
         let path = record_path(name);
         if self.server.get(&path).is_none() {
             self.server
-                .put(&path, json!({"metadata": {"namespace": placed(name).0}, "spec": {"domainRef": "galactic"}}));
+                .put_at(&path, json!({"metadata": {"namespace": placed(name).0}, "spec": {"domainRef": "galactic"}}));
         }
         let objects = objects(name, target, is_degraded);
         self.wanted.records.lock().expect("no panic").insert(key(name), objects);
@@ -176,7 +182,7 @@ impl Stage {
 
     /// The record is deleted.
     pub(crate) fn unwant(&self, name: &str) {
-        self.server.delete(&record_path(name));
+        self.server.delete_at(&record_path(name));
         self.forget(name);
     }
 

@@ -1,8 +1,7 @@
-//! Requests and their answers.
+//! Handles HTTP requests.
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    convert::Infallible,
     io,
     sync::Arc,
     time::Duration,
@@ -12,7 +11,7 @@ use axum::{
     Router,
     body::{Body, Bytes, to_bytes},
     extract::{Request, State},
-    http::{Method, StatusCode, header},
+    http::{Method, StatusCode, header, request::Parts},
     response::Response,
 };
 use futures::StreamExt as _;
@@ -20,15 +19,16 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use super::{
-    Fault, Inner,
-    store::{Collection, Happening, Name, Refusal, Resource, Stored},
+    Fault, Inner, LoggedRequest, discovery,
+    patch::PatchOptions,
+    store::{Change, Collection, Name, Resource, WriteError},
 };
 
 /// Larger than any object or list of objects that a test writes.
 const MAX_BODY: usize = 16 << 20;
 
 pub(super) fn router(inner: Arc<Inner>) -> Router {
-    Router::new().fallback(answer).with_state(inner)
+    Router::new().fallback(handle).with_state(inner)
 }
 
 /// What a request is about.
@@ -37,68 +37,75 @@ struct Target {
     path: String,
     namespace: String,
     name: Option<String>,
-    status: bool,
+    subresource: String,
 }
 
 type Query = BTreeMap<String, String>;
 
-async fn answer(State(inner): State<Arc<Inner>>, request: Request) -> Result<Response, Infallible> {
+async fn handle(State(inner): State<Arc<Inner>>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
-    let uri = unescape(&parts.uri.to_string());
-    let fault = {
-        let mut control = inner.control();
-        let line = format!("{} {uri}", parts.method);
-        if parts.method != Method::GET {
-            control.log.push(line.clone());
+    let Ok(body) = to_bytes(body, MAX_BODY).await else { return status(413, "too large", None) };
+    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let line = format!("{} {}", parts.method, unescape(&parts.uri.to_string()));
+    let fault = inner.control().take_fault(&line);
+    let response = match &fault {
+        Some(Fault::Hang) => plain(504, ""),
+        Some(Fault::Status(code)) => status(*code, "a fault on demand", None),
+        Some(Fault::Response(code, body)) => json_response(*code, body),
+        Some(Fault::Busy(seconds)) => status(429, "too many requests", Some(*seconds)),
+        Some(Fault::RetryAfter(seconds)) => {
+            let mut response = status(429, "too many requests", None);
+            response.headers_mut().insert(header::RETRY_AFTER, (*seconds).into());
+            response
         }
-        // Watches ask for different times, which makes them no different requests.
-        let counted = line.split("&timeoutSeconds=").next().unwrap_or_default().to_owned();
-        *control.requests.entry(counted).or_default() += 1;
-        control.faults.iter().find(|(part, _)| line.contains(part.as_str())).map(|(_, fault)| fault.clone())
-    };
-    let text = match fault {
-        None => None,
-        Some(Fault::Hang) => std::future::pending().await,
-        Some(Fault::Status(code)) => return Ok(status(code, "a fault on demand", None)),
-        Some(Fault::Busy(seconds)) => return Ok(status(429, "too many requests", Some(seconds))),
-        Some(Fault::Garbage) => return Ok(plain(200, "<html>this is not the server you are looking for</html>\n")),
+        Some(Fault::Garbage) => plain(200, "<html>this is not the server you are looking for</html>\n"),
         Some(Fault::Event(code)) => {
             let object =
                 json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": code, "message": "a fault"});
-            return Ok(stream(futures::stream::iter([Ok(event("ERROR", &object))])));
+            stream(futures::stream::iter([Ok(event("ERROR", &object))]))
         }
-        Some(broken @ (Fault::Cut | Fault::Half)) => Some(broken),
+        None | Some(Fault::Cut | Fault::Half | Fault::HangAfter | Fault::DeleteAfter) => route(&inner, &parts, &body),
     };
-    let response = match parts.uri.path() {
-        "/readyz" => {
-            let readyz = inner.control().readyz.clone();
-            readyz.map_or_else(|| plain(404, "404 page not found"), |(code, text)| plain(code, &text))
+    let (path, status) = (parts.uri.path().to_owned(), response.status().as_u16());
+    inner.control().log.push(LoggedRequest { method: parts.method, path, body, status, line });
+    inner.activity.send_replace(());
+    match fault {
+        Some(Fault::Hang | Fault::HangAfter) => std::future::pending().await,
+        Some(fault @ (Fault::Cut | Fault::Half)) => half(response, fault == Fault::Cut).await,
+        Some(Fault::DeleteAfter) => {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            super::ApiServer { inner }.delete_at(parts.uri.path());
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            response
         }
-        "/healthz" => {
-            let (code, text) = inner.control().healthz.clone();
-            plain(code, &text)
-        }
-        path => match target(&inner, path) {
-            None => plain(404, "404 page not found"),
-            Some(target) => {
-                let query = query(parts.uri.query().unwrap_or_default());
-                let header = |name: header::HeaderName| {
-                    parts.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
-                };
-                let trimmed = header(header::ACCEPT).contains("as=PartialObjectMetadata");
-                if parts.method == Method::GET {
-                    read(&inner, &target, &query, trimmed)
-                } else {
-                    let Ok(body) = to_bytes(body, MAX_BODY).await else { return Ok(status(413, "too large", None)) };
-                    write(&inner, &parts.method, &target, &query, &header(header::CONTENT_TYPE), &body)
-                }
-            }
-        },
+        _ => response,
+    }
+}
+
+fn route(inner: &Arc<Inner>, parts: &Parts, body: &Value) -> Response {
+    let not_found = || plain(404, "404 page not found");
+    let path = parts.uri.path().trim_end_matches('/');
+    let Some(target) = target(inner, path) else {
+        return match path {
+            "/readyz" => inner.control().readyz.as_ref().map_or_else(not_found, |(code, text)| plain(*code, text)),
+            "/healthz" => plain(200, "ok"),
+            _ => discovery::document(&inner.store(), path).map_or_else(not_found, |found| json_response(200, &found)),
+        };
     };
-    Ok(match text {
-        None => response,
-        Some(broken) => half(response, broken == Fault::Cut).await,
-    })
+    let query = query(parts.uri.query().unwrap_or_default());
+    let header =
+        |name: header::HeaderName| parts.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    if parts.method == Method::GET {
+        read(inner, &target, &query, header(header::ACCEPT).contains("as=PartialObjectMetadata"))
+    } else {
+        write(inner, &parts.method, &target, &query, header(header::CONTENT_TYPE), body.clone())
+    }
+}
+
+/// The collection and the name of the object at `path`.
+pub(super) fn locate(inner: &Inner, path: &str) -> (String, Name) {
+    let target = target(inner, path).expect("the path of a resource that the server has");
+    (target.path, (target.namespace, target.name.expect("the path of an object")))
 }
 
 /// The first half of an answer, then an error or nothing.
@@ -129,18 +136,18 @@ fn target(inner: &Inner, path: &str) -> Option<Target> {
         path,
         namespace,
         name: rest.first().map(|name| (*name).to_owned()),
-        status: rest.get(1) == Some(&"status"),
+        subresource: rest.get(1).copied().unwrap_or_default().to_owned(),
     })
 }
 
-fn read(inner: &Arc<Inner>, target: &Target, query: &Query, trimmed: bool) -> Response {
+fn read(inner: &Arc<Inner>, target: &Target, query: &Query, metadata_only: bool) -> Response {
     let store = inner.store();
     let Some(collection) = store.collections.get(&target.path) else { return plain(404, "404 page not found") };
     if let Some(name) = &target.name {
         let found = collection.objects.get(&(target.namespace.clone(), name.clone()));
-        return found.map_or_else(|| missing(collection, name), |stored| json_response(200, &stored.value));
+        return found.map_or_else(|| missing(collection, name), |stored| json_response(200, stored));
     }
-    let selection = Selection::new(target, query, trimmed);
+    let selection = Selection::new(target, query, metadata_only);
     if query.get("watch").is_some_and(|watch| watch == "true" || watch == "1") {
         let version = store.version;
         return watch(inner, collection, selection, query, version);
@@ -148,23 +155,23 @@ fn read(inner: &Arc<Inner>, target: &Target, query: &Query, trimmed: bool) -> Re
     let after: Option<(u64, Name)> =
         match query.get("continue").filter(|token| !token.is_empty()).map(|token| parse_token(token)) {
             None => None,
-            Some(Some((version, name))) if version > collection.forgotten => Some((version, name)),
+            Some(Some((version, name))) if version > collection.compacted => Some((version, name)),
             Some(_) => return status(410, "the token is too old", None),
         };
-    let limit =
-        query.get("limit").and_then(|limit| limit.parse().ok()).filter(|limit| *limit > 0).unwrap_or(usize::MAX);
+    let limit = query.get("limit").and_then(|limit| limit.parse::<usize>().ok()).filter(|limit| *limit > 0);
+    let limit = limit.map_or(usize::MAX, |limit| limit.min(inner.control().page_size));
     let version = after.as_ref().map_or(store.version, |(version, _)| *version);
     let objects = collection.objects.iter();
     let mut selected = objects
         .filter(|(name, _)| after.as_ref().is_none_or(|(_, after)| *name > after))
-        .filter(|(_, stored)| selection.takes(stored));
-    let page: Vec<(&Name, &Arc<Stored>)> = selected.by_ref().take(limit).collect();
+        .filter(|(_, stored)| selection.matches(stored));
+    let page: Vec<(&Name, &Arc<Value>)> = selected.by_ref().take(limit).collect();
     let last = page.last().map(|(name, _)| (*name).clone());
     let mut metadata = json!({"resourceVersion": version.to_string()});
     if let (Some((namespace, name)), true) = (last, selected.next().is_some()) {
-        metadata["continue"] = json!(format!("{version}/{namespace}/{name}"));
+        metadata["continue"] = json!(format!("{version}:{namespace}:{name}"));
     }
-    let items: Vec<Value> = page.into_iter().map(|(_, stored)| selection.show(&stored.value)).collect();
+    let items: Vec<Value> = page.into_iter().map(|(_, stored)| selection.show(stored)).collect();
     let (kind, api_version) = (collection.resource.kind, collection.resource.api_version);
     json_response(
         200,
@@ -173,20 +180,20 @@ fn read(inner: &Arc<Inner>, target: &Target, query: &Query, trimmed: bool) -> Re
 }
 
 fn parse_token(token: &str) -> Option<(u64, Name)> {
-    let mut parts = token.splitn(3, '/');
+    let mut parts = token.splitn(3, ':');
     let version = parts.next()?.parse().ok()?;
     Some((version, (parts.next()?.to_owned(), parts.next()?.to_owned())))
 }
 
 /// A watch that runs.
-struct Running {
+struct Watch {
     inner: Arc<Inner>,
     path: String,
     selection: Selection,
     /// Seen up to here.
     version: u64,
     waiting: VecDeque<Bytes>,
-    moved: watch::Receiver<u64>,
+    changed: watch::Receiver<u64>,
     cut: watch::Receiver<u64>,
     bookmarks: watch::Receiver<u64>,
     ends: tokio::time::Instant,
@@ -202,24 +209,24 @@ fn watch(inner: &Arc<Inner>, collection: &Collection, selection: Selection, quer
     let mut version = wanted;
     if initial || wanted == 0 {
         version = now;
-        let selected = collection.objects.values().filter(|stored| selection.takes(stored));
-        waiting.extend(selected.map(|stored| event("ADDED", &selection.show(&stored.value))));
+        let selected = collection.objects.values().filter(|stored| selection.matches(stored));
+        waiting.extend(selected.map(|stored| event("ADDED", &selection.show(stored))));
         if initial {
             waiting.push_back(bookmark(collection, now, true));
         }
-    } else if wanted < collection.forgotten {
+    } else if wanted < collection.compacted {
         let gone = json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": 410, "reason": "Expired",
             "message": format!("too old resource version: {wanted}")});
         return stream(futures::stream::iter([Ok(event("ERROR", &gone))]));
     }
     let seconds = query.get("timeoutSeconds").and_then(|seconds| seconds.parse().ok()).unwrap_or(300);
-    let running = Running {
+    let running = Watch {
         inner: Arc::clone(inner),
-        path: path_of(collection),
+        path: collection.resource.path(),
         selection,
         version,
         waiting,
-        moved: collection.moved.subscribe(),
+        changed: collection.changed.subscribe(),
         cut: inner.cut.subscribe(),
         bookmarks: inner.bookmarks.subscribe(),
         ends: tokio::time::Instant::now() + Duration::from_secs(seconds),
@@ -228,7 +235,7 @@ fn watch(inner: &Arc<Inner>, collection: &Collection, selection: Selection, quer
 }
 
 /// The next piece of a running watch.
-async fn step(running: Option<Running>) -> Option<(io::Result<Bytes>, Option<Running>)> {
+async fn step(running: Option<Watch>) -> Option<(io::Result<Bytes>, Option<Watch>)> {
     let mut running = running?;
     loop {
         // What waits goes out together, as a real server's buffers would have it.
@@ -236,12 +243,12 @@ async fn step(running: Option<Running>) -> Option<(io::Result<Bytes>, Option<Run
             let piece: Vec<u8> = running.waiting.drain(..).flatten().collect();
             return Some((Ok(piece.into()), Some(running)));
         }
-        running.moved.borrow_and_update();
+        running.changed.borrow_and_update();
         if running.catch_up() {
             continue;
         }
         tokio::select! {
-            moved = running.moved.changed() => moved.ok()?,
+            changed = running.changed.changed() => changed.ok()?,
             _ = running.cut.changed() => {
                 let error = io::Error::new(io::ErrorKind::ConnectionReset, "the connection is cut");
                 return Some((Err(error), None));
@@ -256,23 +263,17 @@ async fn step(running: Option<Running>) -> Option<(io::Result<Bytes>, Option<Run
     }
 }
 
-impl Running {
+impl Watch {
     /// Takes what happened since; true if that is something.
     fn catch_up(&mut self) -> bool {
         let store = self.inner.store();
         let Some(collection) = store.collections.get(&self.path) else { return false };
-        for happening in collection.history.range(self.version + 1..).map(|(_, happening)| happening) {
-            self.version = happening.version;
-            self.waiting.extend(self.selection.event(happening));
+        for change in collection.history.range(self.version + 1..).map(|(_, change)| change) {
+            self.version = change.version;
+            self.waiting.extend(self.selection.event(change));
         }
         !self.waiting.is_empty()
     }
-}
-
-fn path_of(collection: &Collection) -> String {
-    let resource = &collection.resource;
-    let prefix = if resource.api_version.contains('/') { "/apis" } else { "/api" };
-    format!("{prefix}/{}/{}", resource.api_version, resource.plural)
 }
 
 /// Which objects are asked for, and how much of them.
@@ -280,22 +281,21 @@ struct Selection {
     namespace: String,
     labels: Vec<String>,
     fields: Vec<String>,
-    trimmed: bool,
+    metadata_only: bool,
 }
 
 impl Selection {
-    fn new(target: &Target, query: &Query, trimmed: bool) -> Self {
+    fn new(target: &Target, query: &Query, metadata_only: bool) -> Self {
         let field = |name: &str| query.get(name).cloned().unwrap_or_default();
         Self {
             namespace: target.namespace.clone(),
             labels: split(&field("labelSelector")),
             fields: split(&field("fieldSelector")),
-            trimmed,
+            metadata_only,
         }
     }
 
-    fn takes(&self, stored: &Stored) -> bool {
-        let object = &stored.value;
+    fn matches(&self, object: &Value) -> bool {
         let namespace = object["metadata"]["namespace"].as_str().unwrap_or_default();
         (self.namespace.is_empty() || namespace == self.namespace)
             && self.labels.iter().all(|one| holds(one, |key| object["metadata"]["labels"][key].as_str()))
@@ -305,22 +305,22 @@ impl Selection {
     }
 
     fn show(&self, object: &Value) -> Value {
-        if !self.trimmed {
+        if !self.metadata_only {
             return object.clone();
         }
         json!({"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": object["metadata"]})
     }
 
     /// What a watch is told: an object that is selected no more is deleted to it.
-    fn event(&self, happening: &Happening) -> Option<Bytes> {
-        let before = happening.before.as_ref().filter(|stored| self.takes(stored));
-        let after = happening.after.as_ref().filter(|stored| self.takes(stored));
+    fn event(&self, change: &Change) -> Option<Bytes> {
+        let before = change.before.as_ref().filter(|stored| self.matches(stored));
+        let after = change.after.as_ref().filter(|stored| self.matches(stored));
         match (before, after) {
-            (None, Some(after)) => Some(event("ADDED", &self.show(&after.value))),
-            (Some(_), Some(after)) => Some(event("MODIFIED", &self.show(&after.value))),
+            (None, Some(after)) => Some(event("ADDED", &self.show(after))),
+            (Some(_), Some(after)) => Some(event("MODIFIED", &self.show(after))),
             (Some(before), None) => {
-                let mut last = self.show(&before.value);
-                last["metadata"]["resourceVersion"] = json!(happening.version.to_string());
+                let mut last = self.show(before);
+                last["metadata"]["resourceVersion"] = json!(change.version.to_string());
                 Some(event("DELETED", &last))
             }
             (None, None) => None,
@@ -364,42 +364,46 @@ fn holds<'a>(requirement: &str, value: impl Fn(&str) -> Option<&'a str>) -> bool
     }
 }
 
-fn write(inner: &Inner, method: &Method, target: &Target, query: &Query, content_type: &str, body: &[u8]) -> Response {
+fn write(inner: &Inner, method: &Method, target: &Target, query: &Query, content_type: &str, body: Value) -> Response {
     let name = target.name.clone().map(|name| (target.namespace.clone(), name));
-    let object = || serde_json::from_slice::<Value>(body);
+    let is_status = target.subresource == "status";
     let mut store = inner.store();
     let result = match (method.as_str(), name) {
-        ("POST", None) => match object() {
-            Ok(object) => store.create(&target.path, &target.namespace, object),
-            Err(_) => Err(Refusal::Invalid("no JSON")),
-        },
-        ("PUT", Some(name)) => match object() {
-            Ok(object) => store.replace(&target.path, &name, object, target.status),
-            Err(_) => Err(Refusal::Invalid("no JSON")),
-        },
+        ("DELETE", Some(name)) => store.remove(&target.path, &name, &body["preconditions"]),
+        _ if !body.is_object() => Err(WriteError::Invalid("the body is not a JSON object")),
+        ("POST", None) => store.create(&target.path, &target.namespace, body),
+        ("POST", Some(name)) if target.subresource == "token" => {
+            let token = json!({"kind": "TokenRequest", "status": inner.control().token});
+            store.get(&target.path, &name).and(Some(token)).ok_or(WriteError::NotFound)
+        }
+        ("PUT", Some(name)) => store.replace(&target.path, &name, body, is_status),
         ("PATCH", Some(name)) => {
             let manager = query.get("fieldManager").map_or("", String::as_str);
-            let applies = content_type.contains("apply-patch");
-            if applies && manager.is_empty() {
+            let (is_apply, is_dry_run) = (content_type == "application/apply-patch+yaml", query.contains_key("dryRun"));
+            if !is_apply && content_type != "application/merge-patch+json" {
+                return status(415, "unsupported media type", None);
+            }
+            if is_apply && manager.is_empty() {
                 return status(400, "PatchOptions.meta.k8s.io is invalid: fieldManager: Required value", None);
             }
-            match object() {
-                Ok(patch) => store.patch(&target.path, &name, &patch, target.status, manager, applies),
-                Err(_) => Err(Refusal::Invalid("only patches in JSON are understood")),
-            }
+            store.patch(&target.path, &name, body, PatchOptions { manager, is_status, is_apply, is_dry_run })
         }
-        ("DELETE", Some(name)) => store.remove(&target.path, &name),
         _ => return status(405, "method not allowed", None),
     };
     match result {
         Ok(object) => json_response(if *method == Method::POST { 201 } else { 200 }, &object),
-        Err(Refusal::NotFound) => match (store.collections.get(&target.path), &target.name) {
+        Err(WriteError::NotFound) => match (store.collections.get(&target.path), &target.name) {
             (Some(collection), Some(name)) => missing(collection, name),
             _ => plain(404, "404 page not found"),
         },
-        Err(Refusal::Exists) => status(409, "already exists", None),
-        Err(Refusal::Conflict) => status(409, "the object has been modified", None),
-        Err(Refusal::Invalid(why)) => status(422, why, None),
+        Err(WriteError::Exists) => status(409, "already exists", None),
+        Err(WriteError::Conflict) => status(409, "the object has been modified", None),
+        Err(WriteError::Invalid(why)) => status(422, why, None),
+        Err(WriteError::Undeclared(field)) => status(
+            500,
+            &format!("failed to create typed patch object (x): {field}: field not declared in schema"),
+            None,
+        ),
     }
 }
 
