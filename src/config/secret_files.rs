@@ -83,7 +83,7 @@ fn is_special_file(path: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::{process::Command, sync::mpsc, thread, time::Duration};
+    use std::{sync::mpsc, thread, time::Duration};
 
     use mcdns_serve::Algorithm;
     use tempfile::TempDir;
@@ -128,7 +128,9 @@ mod tests {
         let (changed, findings) = settings.reread_secrets();
         assert_eq!((changed, findings.len()), (false, 2));
 
-        assert!(Command::new("mkfifo").args(&files).status().unwrap().success());
+        for file in &files {
+            nix::unistd::mkfifo(file, nix::sys::stat::Mode::S_IRWXU).expect("a named pipe");
+        }
         let (sender, result) = mpsc::channel();
         thread::spawn(move || sender.send(settings.reread_secrets()));
         assert_eq!(result.recv_timeout(Duration::from_mins(1)), Ok((false, Vec::new())));

@@ -369,7 +369,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let (cut, pipe) = (folder.path().join("cut"), folder.path().join("pipe"));
         fs::write(&cut, &wide[..wide.len() - 1]).expect("a file");
-        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().expect("mkfifo").success());
+        nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).expect("a named pipe");
         let error = |path: &Path| HostsFile::open(path).expect_err("unreadable").to_string();
         assert_eq!([error(&cut), error(&pipe)], ["the text is not valid UTF-16", "it is not a regular file"]);
         assert!(HostsFile::open("/dev/null").is_ok());

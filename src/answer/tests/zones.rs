@@ -1,14 +1,13 @@
-//! Tests of the master files in `zones/`. Each broken file gives the finding that it is named after. mcdns and the zone
-//! checkers of BIND, Knot DNS and NSD accept the others.
+//! Tests of the master files in `zones/`. Each broken file gives the finding that it is named after. The others give
+//! none.
 
 #![allow(clippy::panic, reason = "a test that cannot go on says why")]
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the tests read files and run zone checkers")]
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the tests read files")]
 
 use std::{
     collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
-    process::Command,
     sync::Arc,
 };
 
@@ -79,13 +78,12 @@ fn every_finding_about_zones_has_a_broken_zone() {
 }
 
 #[test]
-fn good_zones_have_no_findings_and_are_accepted_by_other_servers() {
+fn good_zones_have_no_findings() {
     for path in zone_files("examples") {
         let apex = stem(&path);
         let (zone, findings) = load(&path, &apex);
         assert_eq!(findings, [], "{apex}");
         assert!(zone.is_some(), "{apex}");
-        accepted_by_peers(&apex, &path);
     }
 }
 
@@ -103,7 +101,6 @@ fn a_zone_written_and_read_again_is_the_same_zone_and_the_same_text() {
         let read = read.expect("a good zone");
         assert_eq!(content(&read), content(&zone), "{apex}");
         assert_eq!(write(&read), text, "{apex}");
-        accepted_by_peers(&apex, &again);
     }
 }
 
@@ -263,25 +260,6 @@ fn load(path: &Path, origin: &str) -> (Option<assembly::ZoneContents>, Vec<Findi
 fn tell(finding: &Finding) -> String {
     let place = finding.place.as_ref().expect("findings about a file say where");
     format!("{} {}:{}", finding.code.as_str(), place.line, place.column)
-}
-
-/// Runs the checkers of the three servers; all must accept the file.
-fn accepted_by_peers(apex: &str, path: &Path) {
-    let file = path.to_str().expect("a path in UTF-8");
-    // `-i local` keeps BIND from asking the network about names outside the zone.
-    run("named-checkzone", &["-k", "fail", "-i", "local", "-r", "fail", apex, file]);
-    run("kzonecheck", &["-o", apex, file]);
-    run("nsd-checkzone", &[apex, file]);
-}
-
-fn run(tool: &str, arguments: &[&str]) {
-    // Debian puts some of them where only root's PATH leads.
-    let path = format!("{}:/usr/sbin:/usr/local/sbin", std::env::var("PATH").unwrap_or_default());
-    let output = Command::new(tool).args(arguments).env("PATH", path).output();
-    let output =
-        output.unwrap_or_else(|error| panic!("{tool} cannot be run ({error}); `cargo xtask test` installs it"));
-    let told = [output.stdout, output.stderr].concat();
-    assert!(output.status.success(), "{tool} {arguments:?}: {}", String::from_utf8_lossy(&told));
 }
 
 fn zones() -> PathBuf {

@@ -1,3 +1,4 @@
 //! Integration tests of record data.
 
 mod record_types;
+mod samples;

@@ -15,8 +15,10 @@ use mcdns_serve::{
 use rstest::rstest;
 use tempfile::TempDir;
 
-use crate::support::{query, show, snapshot};
-use crate::traffic::Traffic;
+use crate::{
+    handover_processes::SPAWNING,
+    support::{query, show, snapshot, traffic::Traffic},
+};
 
 /// The calls to the old process, in order.
 #[derive(Clone, Default)]
@@ -99,6 +101,7 @@ fn answers(address: SocketAddr, data: &str) -> bool {
 #[case::fewer_workers(1)]
 #[case::more_workers(3)]
 fn no_query_is_lost_while_a_server_takes_over(#[case] workers: usize) {
+    let _no_children = SPAWNING.read();
     let diary = Diary::default();
     let (_folder, path, old, hand_over) = waiting(diary.clone(), PATIENCE);
     let address = old.addresses()[0];
@@ -135,6 +138,7 @@ fn no_query_is_lost_while_a_server_takes_over(#[case] workers: usize) {
 
 #[test]
 fn a_successor_that_dies_leaves_the_old_server_as_it_was() {
+    let _no_children = SPAWNING.read();
     let diary = Diary::default();
     let (_folder, path, old, _hand_over) = waiting(diary.clone(), PATIENCE);
     let address = old.addresses()[0];
@@ -163,6 +167,7 @@ fn a_successor_that_dies_leaves_the_old_server_as_it_was() {
 
 #[test]
 fn a_successor_that_hangs_is_given_up_and_told_so() {
+    let _no_children = SPAWNING.read();
     let diary = Diary::default();
     let (_folder, path, old, hand_over) = waiting(diary.clone(), Duration::from_secs(2));
     let mut inherited = receive(&path);
@@ -179,6 +184,7 @@ fn a_successor_that_hangs_is_given_up_and_told_so() {
 
 #[test]
 fn an_old_server_that_cannot_release_its_state_refuses_and_goes_on() {
+    let _no_children = SPAWNING.read();
     let diary = Diary::default();
     let (_folder, path, old, _hand_over) = waiting(Stuck(diary.clone()), PATIENCE);
     let error = receive(&path).take().expect_err("refused");
@@ -190,6 +196,7 @@ fn an_old_server_that_cannot_release_its_state_refuses_and_goes_on() {
 
 #[test]
 fn an_old_server_that_stops_meanwhile_refuses() {
+    let _no_children = SPAWNING.read();
     let diary = Diary::default();
     let (_folder, path, old, hand_over) = waiting(diary.clone(), PATIENCE);
     let mut inherited = receive(&path);
@@ -204,6 +211,7 @@ fn an_old_server_that_stops_meanwhile_refuses() {
 
 #[test]
 fn addresses_come_and_go_with_the_settings_of_the_new_server() {
+    let _no_children = SPAWNING.read();
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("hand-over.sock");
     let old = serve(&[any_port(), any_port()], 1, "192.0.2.1", &mut Inherited::default());
@@ -226,6 +234,7 @@ fn addresses_come_and_go_with_the_settings_of_the_new_server() {
 
 #[test]
 fn the_socket_is_for_its_user_alone_and_for_one_server() {
+    let _no_children = SPAWNING.read();
     let (folder, path, old, hand_over) = waiting((), PATIENCE);
     assert_eq!(fs::metadata(&path).expect("a socket").permissions().mode() & 0o777, 0o600);
     let again = HandOver::listen(&path, &old, (), PATIENCE);

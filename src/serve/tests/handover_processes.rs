@@ -1,23 +1,18 @@
 //! Hand-over between two processes: this program starts itself again to run the servers.
 
-#[path = "support/mod.rs"]
-mod support;
-#[path = "support/traffic.rs"]
-mod traffic;
-
 use std::{
     env,
-    io::{BufRead as _, BufReader, Read as _, Write as _},
+    io::{Read as _, Write as _},
     net::{Ipv4Addr, SocketAddr},
     path::Path,
-    process::{Child, Command, ExitCode, Stdio},
-    sync::Arc,
+    process::{Command, Stdio},
+    sync::{Arc, RwLock},
 };
 
 use mcdns_serve::{HandOver, Inherited, Listener, PATIENCE, PolicyStore, Server, SnapshotStore};
+use support::process::Process;
 
-use support::{query, snapshot};
-use traffic::Traffic;
+use crate::support::{query, snapshot, traffic::Traffic};
 
 /// Tells a child process that it is a server, and where it hands over.
 const PATH: &str = "MCDNS_TEST_HAND_OVER";
@@ -25,18 +20,14 @@ const PATH: &str = "MCDNS_TEST_HAND_OVER";
 const LISTEN: &str = "MCDNS_TEST_LISTEN";
 
 /// Exit code of a server that was taken over.
-const TAKEN: u8 = 7;
+const TAKEN: i32 = 7;
 
-fn main() -> ExitCode {
-    if let Some(path) = env::var_os(PATH) {
-        return serve(path.as_ref());
-    }
-    no_query_is_lost_from_process_to_process();
-    ExitCode::SUCCESS
-}
+/// A starting child process briefly holds a copy of every descriptor. A test that expects a closed socket to be gone at
+/// once takes this lock for reading.
+pub(crate) static SPAWNING: RwLock<()> = RwLock::new(());
 
 /// Serves until it is taken over, or its input ends.
-fn serve(path: &Path) -> ExitCode {
+fn serve(path: &Path) -> i32 {
     let listen: SocketAddr = env::var(LISTEN).expect("an address").parse().expect("an address");
     let mut inherited = Inherited::receive(path).expect("no error").unwrap_or_default();
     inherited.take().expect("released");
@@ -46,8 +37,8 @@ fn serve(path: &Path) -> ExitCode {
     let server = server.expect("a port");
     inherited.ready().expect("the old one stops");
     let hand_over = HandOver::listen(path, &server, (), PATIENCE).expect("a socket");
-    let mut out = std::io::stdout();
-    writeln!(out, "{}", server.addresses()[0]).and_then(|()| out.flush()).expect("written");
+    // The test harness writes to standard output.
+    writeln!(std::io::stderr(), "{}", server.addresses()[0]).expect("written");
 
     let mut taken = hand_over.taken();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().expect("a runtime");
@@ -62,13 +53,18 @@ fn serve(path: &Path) -> ExitCode {
     drop(hand_over);
     if *taken.borrow() {
         server.retire();
-        return ExitCode::from(TAKEN);
+        return TAKEN;
     }
     server.stop();
-    ExitCode::SUCCESS
+    0
 }
 
+#[test]
 fn no_query_is_lost_from_process_to_process() {
+    if let Some(path) = env::var_os(PATH) {
+        std::process::exit(serve(path.as_ref()));
+    }
+    let _exclusive = SPAWNING.write();
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("hand-over.sock");
     let (mut old, address) = start(&path, (Ipv4Addr::LOCALHOST, 0).into());
@@ -78,27 +74,24 @@ fn no_query_is_lost_from_process_to_process() {
     for _ in 0..3 {
         let (new, same) = start(&path, address);
         assert_eq!(same, address);
-        assert_eq!(old.wait().expect("ended").code(), Some(TAKEN.into()), "it was taken over");
+        assert_eq!(old.wait().code(), Some(TAKEN), "it was taken over");
         traffic.wait_for(200);
         old = new;
     }
     let [udp, tcp] = traffic.finish();
     assert_eq!((udp.0, tcp.0), (udp.1, tcp.1), "as many answers as queries");
-    drop(old.stdin.take());
-    assert_eq!(old.wait().expect("ended").code(), Some(0));
+    drop(old.child().stdin.take());
+    assert_eq!(old.wait().code(), Some(0));
     assert!(!path.exists());
 }
 
 /// A server process that answers.
-fn start(path: &Path, listen: SocketAddr) -> (Child, SocketAddr) {
-    let mut child = Command::new(env::current_exe().expect("a path"))
-        .env(PATH, path)
-        .env(LISTEN, listen.to_string())
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("a process");
-    let mut line = String::new();
-    BufReader::new(child.stdout.take().expect("piped")).read_line(&mut line).expect("its address");
-    (child, line.trim().parse().expect("an address"))
+fn start(path: &Path, listen: SocketAddr) -> (Process, SocketAddr) {
+    let mut command = Command::new(env::current_exe().expect("a path"));
+    command.args(["--exact", "handover_processes::no_query_is_lost_from_process_to_process"]);
+    let mut server = Process::start(command.env(PATH, path).env(LISTEN, listen.to_string()).stdin(Stdio::piped()));
+    let address = server.wait_until("the server prints its address", |server| {
+        server.stderr().strip_suffix('\n').unwrap_or_default().parse::<SocketAddr>()
+    });
+    (server, address)
 }

@@ -1,22 +1,14 @@
-//! Signed requests (RFC 8945) as clients see them: our own, dig and kdig.
+//! Signed requests (RFC 8945).
 
 use std::{
-    io::{Read as _, Write},
-    net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
-    process::Command,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
-    thread,
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    io::Write,
+    sync::{Arc, Mutex},
 };
 
 use hickory_proto::op::Message;
-use mcdns_core::answer::Snapshot;
 use mcdns_serve::{
-    Algorithm, AnswerCheck, AnswerError, Clock, Key, KeyRing, Listener, ListenerOptions, Policy, PolicyStore,
-    Responder, Server, SnapshotStore, Transport, TsigError, TsigFailures,
+    Algorithm, AnswerCheck, AnswerError, Clock, Key, KeyRing, ListenerOptions, Policy, Responder, Transport, TsigError,
+    TsigFailures,
 };
 use proptest::{
     collection::vec,
@@ -25,32 +17,13 @@ use proptest::{
 };
 use rstest::rstest;
 
-use crate::support::{client, name, query, reply, respond, show, snapshot, with_edns};
-
-/// 2023-11-14.
-const NOW: u64 = 1_700_000_000;
-const SECRET: &[u8] = b"0123456789abcdef0123456789abcdef";
-/// The same in base 64.
-const SECRET_TEXT: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
-const ANY_PORT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
+use crate::{
+    fixtures::signatures::{NOW, SECRET, policy, zone},
+    support::{client, name, query, reply, respond, show, with_edns},
+};
 
 fn key(text: &str, algorithm: Algorithm) -> Arc<Key> {
     Arc::new(Key::new(name(text), algorithm, SECRET))
-}
-
-/// A policy with one key for each algorithm, named after it, and one whose MACs may be truncated.
-fn policy() -> Policy {
-    let keys = Algorithm::ALL.map(|algorithm| Key::new(name(algorithm.name()), algorithm, SECRET));
-    let cut = Key::new(name("cut"), Algorithm::HmacSha256, SECRET).with_mac_length(20).expect("a good length");
-    Policy { keys: KeyRing::new(keys.into_iter().chain([cut])), ..Policy::default() }
-}
-
-fn zone() -> Snapshot {
-    let texts: String = (0..100).map(|n| format!("big TXT text-number-{n:03}\n")).collect::<Vec<_>>().concat();
-    let middle = ["s", "t"].map(|letter| format!("middle TXT {}\n", letter.repeat(200))).concat();
-    let labels = ["a", "b", "c"].map(|letter| letter.repeat(63)).join(".");
-    let zone = format!("www A 192.0.2.1\nalias CNAME big\n{middle}{labels} A 192.0.2.9\n{texts}");
-    snapshot(&[("example.com", &zone)])
 }
 
 /// The answer at NOW.
@@ -265,166 +238,4 @@ fn a_refused_signature_is_logged_with_client_and_key_a_few_times_a_second_and_wi
 fn an_unsigned_request_is_answered_as_before_where_there_are_keys() {
     let request = query("www.example.com", "A");
     assert_eq!(at_now(&request, Transport::Udp), respond(&zone(), &request, Transport::Udp).expect("an answer"));
-}
-
-/// A server at the time of the system with all keys.
-fn server() -> Server {
-    let store = Arc::new(SnapshotStore::new(zone()));
-    Server::bind(&[Listener::plain(ANY_PORT)], 1, &store, &PolicyStore::new(policy())).expect("a free port")
-}
-
-/// The output of a program, which must succeed.
-fn run(program: &str, arguments: &[&str]) -> String {
-    let output = Command::new(program).args(arguments).output().expect(program);
-    String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
-}
-
-fn ask(program: &str, address: SocketAddr, key: &str, more: &[&str]) -> String {
-    let (server, port) = (format!("@{}", address.ip()), address.port().to_string());
-    run(program, &[&["-y", key, &server, "-p", &port, "+norec"][..], more].concat())
-}
-
-/// dig truncates MACs if bits follow the name of the algorithm, but sends the name of the full one.
-#[rstest]
-#[case("dig", &["hmac-sha1", "hmac-sha224", "hmac-sha256", "hmac-sha256-128", "hmac-sha384", "hmac-sha384-192", "hmac-sha512", "hmac-sha512-256"])]
-#[case("kdig", &["hmac-sha1", "hmac-sha224", "hmac-sha256", "hmac-sha384", "hmac-sha512"])]
-fn other_programs_are_believed_and_believe(#[case] program: &str, #[case] algorithms: &[&str]) {
-    let server = server();
-    let address = server.addresses()[0];
-    let doubt = |text: &str| text.contains("verif") || text.contains("failed");
-    for algorithm in algorithms {
-        for transport in [&[][..], &["+tcp"]] {
-            let key = format!("{algorithm}:{algorithm}:{SECRET_TEXT}");
-            let text = ask(program, address, &key, &[transport, &["www.example.com", "A"]].concat());
-            assert!(text.contains("192.0.2.1") && text.contains("NOERROR") && !doubt(&text), "{text}");
-            assert!(text.contains("TSIG"), "{text}");
-            // First truncated over UDP, with a signature that must also be valid.
-            let text = ask(program, address, &key, &[transport, &["big.example.com", "TXT"]].concat());
-            assert!(text.contains("text-number-099") && !doubt(&text), "{text}");
-        }
-    }
-    assert_eq!(TsigError::ALL.map(|error| server.vitals().tsig_failures().totals().of(error)), [0; 5]);
-
-    let wrong = "d3Jvbmcgd3Jvbmcgd3Jvbmc=";
-    let text = ask(program, address, &format!("hmac-sha256:hmac-sha256:{wrong}"), &["www.example.com", "A"]);
-    assert!(text.contains("BADSIG") && !text.contains("192.0.2.1"), "{text}");
-    let text = ask(program, address, &format!("hmac-sha256:nobody:{SECRET_TEXT}"), &["www.example.com", "A"]);
-    assert!(text.contains("BADKEY") && !text.contains("192.0.2.1"), "{text}");
-    let totals = server.vitals().tsig_failures().totals();
-    // A program may ask again.
-    assert!(totals.of(TsigError::BadSignature) >= 1 && totals.of(TsigError::BadKey) >= 1);
-}
-
-#[test]
-fn dig_is_told_when_it_cuts_too_much() {
-    let server = server();
-    let address = server.addresses()[0];
-    let asked = ["www.example.com", "A"];
-    let text = ask("dig", address, &format!("hmac-sha256-160:cut:{SECRET_TEXT}"), &asked);
-    assert!(text.contains("192.0.2.1") && !text.contains("WARNING"), "{text}");
-    for key in ["hmac-sha256-152:cut", "hmac-sha256-248:hmac-sha256"] {
-        let text = ask("dig", address, &format!("{key}:{SECRET_TEXT}"), &asked);
-        assert!(text.contains("NOTAUTH") && text.contains("BADTRUNC"), "{text}");
-    }
-}
-
-/// Answers over UDP with another clock, until it is dropped.
-struct Late(SocketAddr, Arc<AtomicBool>, Option<thread::JoinHandle<()>>);
-
-impl Late {
-    fn start() -> Self {
-        let socket = UdpSocket::bind(ANY_PORT).expect("a socket");
-        socket.set_read_timeout(Some(Duration::from_millis(100))).expect("a timeout");
-        let (address, stop) = (socket.local_addr().expect("an address"), Arc::<AtomicBool>::default());
-        let stopped = Arc::clone(&stop);
-        let thread = thread::spawn(move || {
-            let (zone, policy) = (zone(), policy());
-            let mut responder = Responder::with_clock(ListenerOptions::default(), Clock::new(|| NOW));
-            let mut request = [0; 4096];
-            while !stopped.load(Ordering::Relaxed) {
-                let Ok((length, from)) = socket.recv_from(&mut request) else { continue };
-                let answer = responder.respond(&zone, &policy, &request[..length], &client(Transport::Udp));
-                socket.send_to(reply(answer).expect("an answer").octets, from).expect("sent");
-            }
-        });
-        Self(address, stop, Some(thread))
-    }
-}
-
-impl Drop for Late {
-    fn drop(&mut self) {
-        self.1.store(true, Ordering::Relaxed);
-        self.2.take().map(thread::JoinHandle::join);
-    }
-}
-
-#[rstest]
-#[case("dig")]
-#[case("kdig")]
-fn other_programs_are_told_that_clocks_differ(#[case] program: &str) {
-    let late = Late::start();
-    let key = format!("hmac-sha256:hmac-sha256:{SECRET_TEXT}");
-    let text = ask(program, late.0, &key, &["+notcp", "www.example.com", "A"]);
-    // dig prints RCODE and error, kdig the error.
-    assert!(text.contains("NOTAUTH") || program == "kdig", "{text}");
-    assert!(text.contains("BADTIME") && !text.contains("BADSIG") && !text.contains("192.0.2.1"), "{text}");
-}
-
-/// A transfer of three messages, each signed: RFC 8945 section 5.3.1.
-#[rstest]
-#[case("dig")]
-#[case("kdig")]
-fn other_programs_believe_a_signed_stream(#[case] program: &str) {
-    for algorithm in [Algorithm::HmacSha1, Algorithm::HmacSha256, Algorithm::HmacSha512] {
-        let listener = TcpListener::bind(ANY_PORT).expect("a port");
-        let address = listener.local_addr().expect("an address");
-        let thread = thread::spawn(move || {
-            let (mut stream, _) = listener.accept().expect("a client");
-            let mut length = [0; 2];
-            stream.read_exact(&mut length).expect("a length");
-            let mut request = vec![0; usize::from(u16::from_be_bytes(length))];
-            stream.read_exact(&mut request).expect("a request");
-            let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
-            let mut signer = policy().keys.verify(&request, now).expect("good").expect("signed");
-            for record_type in ["SOA", "A", "SOA"] {
-                let asked = if record_type == "A" { "www.example.com" } else { "example.com" };
-                let mut message = respond(&zone(), &query(asked, record_type), Transport::Tcp).expect("an answer");
-                message[..2].copy_from_slice(&request[..2]);
-                // The question is that of the transfer.
-                let question_end = 12 + asked.len() + 2 + 4;
-                message.splice(question_end - 4..question_end - 2, [0, 252]);
-                if record_type == "A" {
-                    message.drain(12..question_end);
-                    message[5] = 0;
-                    message.splice(12..14, *b"\x03www\x07example\x03com\x00");
-                }
-                signer.sign(&mut message, now);
-                let length = u16::try_from(message.len()).expect("short").to_be_bytes();
-                stream.write_all(&[&length, &message[..]].concat()).expect("sent");
-            }
-        });
-        let key = format!("{algorithm}:{algorithm}:{SECRET_TEXT}");
-        let text = ask(program, address, &key, &["example.com", "AXFR"]);
-        thread.join().expect("no panic");
-        assert!(text.contains("192.0.2.1") && text.matches("SOA").count() >= 2, "{text}");
-        assert!(!text.contains("verif") && !text.contains("failed"), "{text}");
-    }
-}
-
-#[test]
-fn the_other_program_does_look_at_signatures() {
-    // A control for the tests above: an unsigned answer is not accepted.
-    let listener = UdpSocket::bind(ANY_PORT).expect("a socket");
-    let address = listener.local_addr().expect("an address");
-    let thread = thread::spawn(move || {
-        let mut request = [0; 512];
-        let (_, from) = listener.recv_from(&mut request).expect("a request");
-        let mut answer = respond(&zone(), &query("www.example.com", "A"), Transport::Udp).expect("an answer");
-        answer[..2].copy_from_slice(&request[..2]);
-        listener.send_to(&answer, from).expect("sent");
-    });
-    let key = format!("hmac-sha256:hmac-sha256:{SECRET_TEXT}");
-    let text = ask("dig", address, &key, &["+notcp", "+tries=1", "+time=5", "www.example.com", "A"]);
-    thread.join().expect("no panic");
-    assert!(text.contains("Couldn't verify signature"), "{text}");
 }

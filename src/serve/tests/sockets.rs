@@ -9,7 +9,10 @@ use std::{
 
 use mcdns_serve::{BindError, Listener, PolicyStore, Server, SnapshotStore};
 
-use crate::support::{query, show, snapshot};
+use crate::{
+    handover_processes::SPAWNING,
+    support::{query, show, snapshot},
+};
 
 const ANY_PORT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 const WAIT: Duration = Duration::from_secs(5);
@@ -164,6 +167,7 @@ fn udp_alone() -> UdpSocket {
 
 #[test]
 fn a_port_in_use_is_an_error_that_says_what_to_do() {
+    let _no_children = SPAWNING.read();
     let (server, store) = server();
     let address = server.addresses()[0];
     let Err(error) = bind(&[address], 1, &store) else { unreachable!("the port is taken") };
@@ -180,10 +184,11 @@ fn a_port_in_use_is_an_error_that_says_what_to_do() {
 
 #[test]
 fn a_stopped_server_gives_its_port_back() {
+    let _no_children = SPAWNING.read();
     let (server, store) = server();
     let address = server.addresses()[0];
     let _open = connect(address);
-    server.stop();
+    server.stop_within(Duration::from_millis(100));
     drop(TcpListener::bind(address).expect("free"));
     let again = bind(&[address], 1, &store).expect("free");
     assert!(show(&udp_ask(address, &query("www.example.com", "A"))).starts_with("NOERROR aa"));

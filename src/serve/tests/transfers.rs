@@ -1,62 +1,30 @@
-//! Zone transfers as secondaries get them (RFC 5936, RFC 1995), read by foreign parsers and programs.
+//! Zone transfers as secondaries get them (RFC 5936, RFC 1995), read by another parser.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     io::{Read as _, Write as _},
     net::{Ipv4Addr, SocketAddr, TcpStream},
-    process::Command,
     sync::Arc,
     time::Duration,
 };
 
 use hickory_proto::op::Message;
 use mcdns_core::{
-    answer::{AuthoritativeZone, Entry, Patch, Snapshot, Soa, Zone, ZoneDifference, ZonePatch},
-    dns::{OwnerName, RecordType, Rrset, Serial},
+    answer::Entry,
+    dns::{RecordType, Rrset, Serial},
 };
 use mcdns_serve::{
-    AccessList, AccessRule, Algorithm, Answer, Client, Key, KeyRing, Listener, Policy, PolicyStore, Responder, Server,
-    SnapshotStore, Transport, ZonePolicy,
+    AccessList, Answer, Client, Listener, Policy, PolicyStore, Responder, Server, SnapshotStore, Transport, ZonePolicy,
 };
 use proptest::{collection::vec, prelude::*};
 
-use crate::support::{client, lines, name, query, show, snapshot, with_edns, zone};
-
-const APEX: &str = "example.com";
+use crate::{
+    fixtures::transfers::{APEX, large, of, open_policy, publish, publish_text, store},
+    support::{client, lines, name, query, show, snapshot, with_edns},
+};
 
 /// Owner, type, TTL and RDATA of one record, as a foreign parser reads it.
 type Line = String;
-
-/// Lets everybody in.
-pub(crate) fn open_policy() -> Policy {
-    let transfer = AccessList { rules: vec![AccessRule { networks: Vec::new(), keys: Vec::new() }] };
-    Policy { other_zones: ZonePolicy { transfer, notify: Vec::new() }, ..Policy::default() }
-}
-
-fn of<'s>(snapshot: &'s Snapshot, apex: &str) -> &'s Arc<AuthoritativeZone> {
-    let Some(Zone::Authoritative(zone)) = snapshot.zone(&name(apex)) else { unreachable!("no zone {apex}") };
-    zone
-}
-
-/// Publishes a change, as the program does.
-pub(crate) fn publish(store: &SnapshotStore, names: BTreeMap<OwnerName, Option<Entry>>) {
-    let before = Arc::clone(&store.load());
-    let old = of(&before, APEX);
-    let soa = Some(Soa { serial: old.soa().serial.next(), ..old.soa().clone() });
-    let patch = ZonePatch { soa, levels: None, names };
-    let after =
-        before.apply(&Patch { zones: [(name(APEX), patch.clone())].into(), ..Patch::default() }).expect("a good patch");
-    let difference = ZoneDifference::of_patch(old, of(&after, APEX), &patch);
-    store.transfers().record(Arc::new(difference), of(&after, APEX));
-    store.store(after);
-}
-
-/// The same from lines.
-fn publish_text(store: &SnapshotStore, text: &str, gone: &[&str]) {
-    let mut names = zone(APEX, text).1.names;
-    names.extend(gone.iter().map(|gone| (name(gone), None)));
-    publish(store, names);
-}
 
 fn ixfr_request(serial: u32) -> Vec<u8> {
     let mut request = query(APEX, "IXFR");
@@ -132,21 +100,6 @@ fn apply(held: &BTreeSet<Line>, answer: &[Line]) -> BTreeSet<Line> {
         }
     }
     held
-}
-
-fn store(text: &str) -> Arc<SnapshotStore> {
-    Arc::new(SnapshotStore::new(snapshot(&[(APEX, text)])))
-}
-
-/// A store with a zone of `count` names.
-fn large(count: u32) -> Arc<SnapshotStore> {
-    let names = (0..count).map(|number| {
-        let owner = name(&format!("svc{number}.ns{}.svc.{APEX}", number % 50));
-        (owner, Some(Entry::fixed(vec![Rrset::new(RecordType::A, 60, vec![number.to_be_bytes().into()])])))
-    });
-    let store = store("@ NS ns1\nns1 A 192.0.2.1");
-    publish(&store, names.collect());
-    store
 }
 
 #[test]
@@ -367,40 +320,6 @@ fn a_transfer_is_of_one_generation_whatever_is_published_meanwhile() {
     assert!(held.upgrade().is_some(), "the generation is kept for the transfer");
     drop(transfer);
     assert!(held.upgrade().is_none(), "and given back after it");
-}
-
-#[test]
-fn dig_and_kdig_take_whole_zones_and_differences_signed_and_not() {
-    let store = large(3_000);
-    let key = Key::new(name("transfer-key"), Algorithm::HmacSha256, *b"0123456789abcdef0123456789abcdef");
-    let rules = vec![AccessRule { networks: Vec::new(), keys: vec![name("transfer-key")] }];
-    let signed = ZonePolicy { transfer: AccessList { rules }, notify: Vec::new() };
-    let by_key = Policy { other_zones: signed, keys: KeyRing::new([key]), ..Policy::default() };
-    let listener = [Listener::plain(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))];
-    let policies = PolicyStore::new(open_policy());
-    let server = Server::bind(&listener, 1, &store, &policies).expect("a free port");
-    let port = server.addresses()[0].port().to_string();
-    publish_text(&store, "new A 192.0.2.9", &[]);
-    let run = |program: &str, arguments: &[&str]| {
-        let output = Command::new(program).args(["@127.0.0.1", "-p", &port]).args(arguments).output().expect(program);
-        let text = String::from_utf8(output.stdout).expect("text");
-        assert!(!text.contains("failed") && !text.contains("WARNING"), "{program} {arguments:?}: {text}");
-        text.lines().filter(|line| !line.is_empty() && !line.starts_with(';')).count()
-    };
-    let secret = "hmac-sha256:transfer-key:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
-    let whole = 3_000 + 2 + 1 + 2;
-    assert_eq!(run("dig", &[APEX, "AXFR"]), whole);
-    assert_eq!(run("kdig", &[APEX, "AXFR"]), whole);
-    assert_eq!(run("dig", &[APEX, "IXFR=2"]), 5);
-    assert_eq!(run("kdig", &["+tcp", APEX, "IXFR=2"]), 5);
-    assert_eq!(run("dig", &["+notcp", APEX, "IXFR=2"]), 5);
-    policies.store(by_key);
-    // Each of the many messages is signed over the one before; dig and kdig verify them all.
-    assert!(run("dig", &["-y", secret, APEX, "AXFR"]) > whole + 2, "and a TSIG record for each message");
-    assert!(run("kdig", &["-y", secret, APEX, "AXFR"]) >= whole);
-    assert!(run("dig", &["-y", secret, APEX, "IXFR=2"]) >= 5);
-    let refused = Command::new("dig").args(["@127.0.0.1", "-p", &port, APEX, "AXFR"]).output().expect("dig");
-    assert!(String::from_utf8_lossy(&refused.stdout).contains("Transfer failed"));
 }
 
 #[test]

@@ -2,24 +2,13 @@
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
-    process::Command,
-    sync::Arc,
     time::Duration,
 };
 
-use mcdns_serve::{KeyRing, Listener, Policy, PolicyStore, Server, SnapshotStore};
-
-use crate::support::{query, show, snapshot, update};
-
-fn server(address: IpAddr) -> (Server, u16) {
-    let store = Arc::new(SnapshotStore::new(snapshot(&[("example.com", "www A 192.0.2.1")])));
-    let listeners = [Listener::plain((address, 0).into())];
-    update::accept(&store);
-    let policy = PolicyStore::new(Policy { keys: KeyRing::new([update::key()]), ..Policy::default() });
-    let server = Server::bind(&listeners, 2, &store, &policy).expect("a free port");
-    let port = server.addresses()[0].port();
-    (server, port)
-}
+use crate::{
+    fixtures::wildcard::server,
+    support::{query, show, update},
+};
 
 /// Asks from an address chosen by the system; a connected socket accepts answers only from its peer.
 fn exchange(asked: SocketAddr, from: IpAddr, request: &[u8]) -> Vec<u8> {
@@ -71,18 +60,4 @@ fn every_ipv6_address_answers_for_itself() {
     }
     assert_eq!(server.counters().sum().udp.queries, (ours.len() * ours.len()) as u64);
     assert_eq!(server.counters().sum().udp.unsent, 0);
-}
-
-/// Otherwise dig complains of a "reply from unexpected source".
-#[test]
-fn dig_takes_the_answers() {
-    let (_server, port) = server(Ipv4Addr::UNSPECIFIED.into());
-    for address in ["127.0.0.2", "127.0.0.3"] {
-        let server = format!("@{address}");
-        let port = port.to_string();
-        let arguments = [&server, "-p", &port, "+short", "+time=20", "+tries=1", "www.example.com", "A"];
-        let output = Command::new("dig").args(arguments).output().expect("dig");
-        let text = String::from_utf8_lossy(&output.stdout);
-        assert!(output.status.success() && text == "192.0.2.1\n", "{text}");
-    }
 }

@@ -254,8 +254,7 @@ fn what_cannot_be_read_keeps_its_objects() {
 #[test]
 fn a_named_pipe_is_left_out_and_a_file_beside_the_members_is_misplaced() {
     let tree = Tree::new();
-    let made = std::process::Command::new("mkfifo").arg(tree.path("host/pipe.yaml")).status();
-    assert!(made.expect("mkfifo").success());
+    nix::unistd::mkfifo(&tree.path("host/pipe.yaml"), nix::sys::stat::Mode::S_IRWXU).expect("a named pipe");
     tree.write("members/c1.yaml", &service("web", "192.0.2.1"));
     let (_, batch) = tree.open();
     assert_eq!(

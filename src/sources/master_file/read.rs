@@ -236,7 +236,7 @@ mod tests {
     fn pipes_devices_and_huge_files_are_refused_unread() {
         let folder = tempfile::tempdir().expect("a folder");
         let (pipe, huge) = (folder.path().join("pipe"), folder.path().join("huge"));
-        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().expect("mkfifo").success());
+        nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).expect("a named pipe");
         fs::File::create(&huge).and_then(|file| file.set_len(MAX_FILE + 1)).expect("a sparse file");
         for (path, cause, names) in [
             (&*pipe, "not a regular file", 1),

@@ -1,19 +1,12 @@
 //! dnspython reads every answer too.
 
-use std::{
-    cell::RefCell,
-    fmt::Write as _,
-    io::Write as _,
-    panic::AssertUnwindSafe,
-    path::Path,
-    process::{Command, Stdio},
-    thread,
-};
+use std::{cell::RefCell, io::Write as _, panic::AssertUnwindSafe, path::Path, process::Command};
 
 use bolero::produce;
 use fuzzing::check;
+use support::process::run;
 
-use crate::fuzz::{exchange::Exchange, laws, messages::respond, strict, world::World};
+use crate::fuzz::{checked::respond, exchange::Exchange, laws, strict, world::World};
 
 /// Debian's Python, which has Debian's dnspython; elsewhere the one in PATH.
 const DEBIAN_PYTHON: &str = "/usr/bin/python3";
@@ -63,27 +56,10 @@ fn dnspython_reads_every_answer() {
 
 fn read_by_dnspython(answers: &[(u16, Vec<u8>)]) -> String {
     let python = if Path::new(DEBIAN_PYTHON).exists() { DEBIAN_PYTHON } else { "python3" };
-    let mut child = Command::new(python)
-        .args(["-c", SCRIPT])
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("python3, with the package python3-dnspython");
-    let mut input = child.stdin.take().expect("a pipe");
-    thread::scope(|scope| {
-        scope.spawn(move || {
-            for (rcode, octets) in answers {
-                let hex = octets.iter().fold(String::new(), |mut hex, octet| {
-                    let _ = write!(hex, "{octet:02x}");
-                    hex
-                });
-                // It stops at the first message that it rejects.
-                if writeln!(input, "{rcode} {hex}").is_err() {
-                    return;
-                }
-            }
-        });
-        let output = child.wait_with_output().expect("it ends");
-        String::from_utf8_lossy(&output.stdout).trim().to_owned()
-    })
+    let mut input = tempfile::NamedTempFile::new().expect("a file");
+    for (rcode, octets) in answers {
+        writeln!(input, "{rcode} {}", data_encoding::HEXLOWER.encode(octets)).expect("written");
+    }
+    let output = run(Command::new(python).args(["-c", SCRIPT]).stdin(input.reopen().expect("a file")));
+    output.expect_code(0).stdout.trim().to_owned()
 }

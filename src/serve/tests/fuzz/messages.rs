@@ -4,16 +4,8 @@ use std::panic::AssertUnwindSafe;
 
 use bolero::produce;
 use fuzzing::check;
-use mcdns_serve::{Answer, Client, Reply, Responder, Transfer};
 
-use crate::fuzz::{
-    exchange::Exchange,
-    laws, strict,
-    world::{NOW, World},
-};
-
-/// Messages of a transfer that are checked.
-const MESSAGES: usize = 200;
+use crate::fuzz::{checked::respond, exchange::Exchange, strict, world::World};
 
 #[test]
 fn every_answer_keeps_the_laws() {
@@ -48,53 +40,23 @@ fn octets_without_a_meaning_are_survived() {
     });
 }
 
-/// Answers, and checks what was answered.
-pub(crate) fn respond<'r>(world: &World, responders: &'r mut [Responder], exchange: &Exchange) -> Option<Reply<'r>> {
-    let served = &world.snapshots[exchange.snapshot];
-    let address =
-        if exchange.ipv6 { ([0x2001, 0xdb8, 0, 0, 0, 0, 0, 7], 53).into() } else { ([192, 0, 2, 7], 53).into() };
-    let client = Client { address, transport: exchange.transport };
-    let policy = &world.policies[exchange.policy];
-    match responders[exchange.listener].respond(&served.snapshot, policy, &exchange.request, &client) {
-        Answer::Silence => {
-            assert!(laws::is_silence(&exchange.request), "silence");
-            None
-        }
-        Answer::Message(reply) => {
-            assert!(!laws::is_silence(&exchange.request), "an answer to what is no query");
-            laws::check(exchange, &world.listeners[exchange.listener], &served.apexes, &reply);
-            Some(reply)
-        }
-        Answer::Transfer(mut transfer) => {
-            check_transfer(exchange, &mut transfer);
-            None
-        }
-    }
-}
-
-/// Every message of a transfer can be read; the first record is an SOA, and the last.
-fn check_transfer(exchange: &Exchange, transfer: &mut Transfer) {
-    assert!(exchange.transport != mcdns_serve::Transport::Udp && exchange.transport != mcdns_serve::Transport::Https);
-    let mut message = Vec::new();
-    let (mut first, mut last, mut messages) = (None, 0, 0);
-    while transfer.next_message(&mut message) {
-        assert!(message.len() <= 65_535);
-        assert_eq!(message[..2], exchange.request[..2]);
-        let read = strict::read(&message).expect("a well-formed message");
-        if !laws::has_subnet_without_family(&message, &read) {
-            hickory_proto::op::Message::from_vec(&message).expect("a message that a foreign parser reads");
-        }
-        // A signature beyond what the counts announce does not count.
-        if let (0, Some(check)) = (messages, &exchange.check)
-            && laws::is_signed(&exchange.request)
-        {
-            assert_eq!(check.check(&message, NOW), Ok(()), "the signature of the first message");
-        }
-        let types: Vec<u16> = read.answers.iter().map(|record| record.record_type).collect();
-        first = first.or(types.first().copied());
-        last = *types.last().expect("no message is empty");
-        messages += 1;
-        assert!(messages < MESSAGES, "no end");
-    }
-    assert_eq!((first, last), (Some(6), 6));
+#[test]
+fn the_strict_reader_is_strict() {
+    let good =
+        b"\0\x01\x84\0\0\x01\0\x01\0\0\0\0\x01a\0\0\x01\0\x01\xc0\x0c\0\x01\0\x01\0\0\0\x3c\0\x04\x01\x02\x03\x04";
+    assert_eq!(strict::read(good).map(|read| read.answers.len()), Ok(1));
+    let changed = |at: usize, octet: u8| {
+        let mut message = good.to_vec();
+        message[at] = octet;
+        strict::read(&message).err()
+    };
+    assert_eq!(changed(5, 2), Some("more than one question"));
+    assert_eq!(changed(7, 0), Some("something behind the last record"));
+    assert_eq!(changed(20, 19), Some("a pointer that does not lead back"));
+    assert_eq!(changed(20, 0), Some("a pointer that does not lead back"));
+    assert_eq!(changed(22, 28), Some("AAAA has sixteen octets"));
+    assert_eq!(changed(22, 41), Some("OPT or TSIG where they do not belong"));
+    assert_eq!(changed(30, 3), Some("A has four octets"));
+    assert_eq!(changed(30, 5), Some("data beyond the message"));
+    assert_eq!(changed(12, 64), Some("a label of an unknown kind"));
 }

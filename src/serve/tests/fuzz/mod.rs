@@ -11,8 +11,8 @@
 
 use crate::support;
 
+mod checked;
 mod exchange;
-mod foreign;
 mod framing;
 mod laws;
 mod messages;

@@ -212,24 +212,3 @@ fn number(message: &[u8], at: usize) -> Result<u16, &'static str> {
         _ => Err("a number beyond the message"),
     }
 }
-
-#[test]
-fn the_strict_reader_is_strict() {
-    let good =
-        b"\0\x01\x84\0\0\x01\0\x01\0\0\0\0\x01a\0\0\x01\0\x01\xc0\x0c\0\x01\0\x01\0\0\0\x3c\0\x04\x01\x02\x03\x04";
-    assert_eq!(read(good).map(|read| read.answers.len()), Ok(1));
-    let changed = |at: usize, octet: u8| {
-        let mut message = good.to_vec();
-        message[at] = octet;
-        read(&message).err()
-    };
-    assert_eq!(changed(5, 2), Some("more than one question"));
-    assert_eq!(changed(7, 0), Some("something behind the last record"));
-    assert_eq!(changed(20, 19), Some("a pointer that does not lead back"));
-    assert_eq!(changed(20, 0), Some("a pointer that does not lead back"));
-    assert_eq!(changed(22, 28), Some("AAAA has sixteen octets"));
-    assert_eq!(changed(22, 41), Some("OPT or TSIG where they do not belong"));
-    assert_eq!(changed(30, 3), Some("A has four octets"));
-    assert_eq!(changed(30, 5), Some("data beyond the message"));
-    assert_eq!(changed(12, 64), Some("a label of an unknown kind"));
-}

@@ -3,6 +3,7 @@
 #![allow(dead_code, reason = "each test program uses its own part")]
 
 pub(crate) mod tcp;
+pub(crate) mod traffic;
 pub(crate) mod update;
 
 use std::{collections::BTreeMap, fmt::Write as _};

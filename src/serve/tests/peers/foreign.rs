@@ -2,11 +2,11 @@
 
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
-    process::Command,
     sync::Arc,
 };
 
 use mcdns_serve::{CookieSecrets, Listener, Policy, PolicyStore, Server, SnapshotStore};
+use support::process::{run, tool};
 
 use crate::support::snapshot;
 
@@ -26,19 +26,16 @@ fn server() -> Server {
     Server::bind(&[Listener::plain(any)], 1, &store, &PolicyStore::new(policy)).expect("a free port")
 }
 
-/// The tool's output for `question`, which is the rest of its command line.
-fn asks(tool: &str, server: &Server, question: &str) -> String {
+/// The program's output for `question`, which is the rest of its command line.
+fn asks(program: &str, server: &Server, question: &str) -> String {
     let address = server.addresses()[0];
-    let mut command = Command::new(tool);
-    if tool == "dig" {
+    let mut command = tool(program);
+    if program == "dig" {
         // Ignores the ~/.digrc of the user who runs the tests.
         command.arg("-r");
     }
     command.arg(format!("@{}", address.ip())).args(["-p", &address.port().to_string()]).args(question.split(' '));
-    let output = command.output().expect("dig and kdig can be run (Debian packages bind9-dnsutils and knot-dnsutils)");
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(output.status.success(), "{tool} {question}\n{text}");
-    text
+    run(&mut command).expect_code(0).stdout
 }
 
 #[test]

@@ -1,91 +1,41 @@
 //! BIND, NSD and Knot as secondaries: they are notified, fetch differences, and end up with the same zone.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     fs,
-    net::{SocketAddr, TcpListener, UdpSocket},
-    path::PathBuf,
-    process::{Child, Command, Stdio},
-    sync::{
-        Arc,
-        atomic::{AtomicU16, Ordering::Relaxed},
-    },
+    net::SocketAddr,
+    process::{Command, Stdio},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use mcdns_core::{
-    answer::{AuthoritativeZone, Entry, Patch, Snapshot, Soa, Zone, ZoneDifference, ZonePatch},
-    dns::{OwnerName, RecordType, Rrset},
+    answer::Entry,
+    dns::{RecordType, Rrset},
 };
 use mcdns_serve::{
     AccessList, Algorithm, Key, KeyRing, Listener, Policy, PolicyStore, Secondary, Server, SnapshotStore, ZonePolicy,
 };
+use support::{
+    free_address,
+    process::{Process, run, tool},
+};
 
-use crate::support::{name, snapshot};
+use crate::{
+    fixtures::transfers::{APEX, publish},
+    support::{name, snapshot},
+};
 
-const APEX: &str = "example.com";
 const SECRET: &[u8] = b"0123456789abcdef0123456789abcdef";
 const SECRET_BASE64: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
 const WAIT: Duration = Duration::from_mins(1);
 
-/// Ends with the test.
-struct Killed(Child);
-
-impl Drop for Killed {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-/// A folder that is deleted after the test.
-struct Folder(PathBuf);
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
-
-fn of(snapshot: &Snapshot) -> &Arc<AuthoritativeZone> {
-    let Some(Zone::Authoritative(zone)) = snapshot.zone(&name(APEX)) else { unreachable!("no zone") };
-    zone
-}
-
-fn publish(store: &SnapshotStore, names: BTreeMap<OwnerName, Option<Entry>>) {
-    let before = Arc::clone(&store.load());
-    let old = of(&before);
-    let soa = Some(Soa { serial: old.soa().serial.next(), ..old.soa().clone() });
-    let patch = ZonePatch { soa, levels: None, names };
-    let change = Patch { zones: [(name(APEX), patch.clone())].into(), ..Patch::default() };
-    let after = before.apply(&change).expect("a good patch");
-    let difference = ZoneDifference::of_patch(old, of(&after), &patch);
-    store.transfers().record(Arc::new(difference), of(&after));
-    store.store(after);
-}
-
-/// An address whose port is free over UDP and TCP, and below those that the system gives to sockets which ask for none:
-/// one of those could be taken again before the secondary has it, and it would never come up.
-fn free_port() -> SocketAddr {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    // Test programs that run in parallel start at different ports.
-    let first = u16::try_from(std::process::id() % 15_000).expect("it is small");
-    let candidates = std::iter::repeat_with(|| 15_000 + (first + NEXT.fetch_add(1, Relaxed)) % 15_000);
-    let addresses = candidates.map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
-    let mut free = addresses.filter(|address| UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok());
-    free.next().expect("there is no end of candidates")
-}
-
 /// All records that a server gives out, as dig prints them.
 fn whole(server: SocketAddr, algorithm: Algorithm) -> BTreeSet<String> {
     let port = server.port().to_string();
-    let output = Command::new("dig")
-        .args(["@127.0.0.1", "-p", &port, "+time=2", "+tries=1", "-y"])
-        .arg(format!("{algorithm}:transfer-key:{SECRET_BASE64}"))
-        .args([APEX, "AXFR"])
-        .output()
-        .expect("dig runs");
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    let key = format!("{algorithm}:transfer-key:{SECRET_BASE64}");
+    let text =
+        run(tool("dig").args(["@127.0.0.1", "-p", &port, "+time=2", "+tries=1", "-y", &key, APEX, "AXFR"])).stdout;
     let records = text.lines().filter(|line| !line.is_empty() && !line.starts_with(';') && !line.contains("TSIG"));
     records.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
 }
@@ -95,9 +45,8 @@ fn follow(
     settings: impl FnOnce(&str, u16, u16) -> String,
     command: impl FnOnce(&str) -> Command,
 ) {
-    let folder = Folder(std::env::temp_dir().join(format!("mcdns-{}-{}", std::process::id(), free_port().port())));
-    fs::create_dir_all(&folder.0).expect("a folder");
-    let secondary = free_port();
+    let folder = tempfile::tempdir().expect("a folder");
+    let secondary = free_address();
     let key = Key::new(name("transfer-key"), algorithm, SECRET);
     let notify = vec![Secondary { address: secondary, key: Some(name("transfer-key")), source: None }];
     let other_zones = ZonePolicy { transfer: AccessList::loopback(), notify };
@@ -113,12 +62,11 @@ fn follow(
     let server = Server::bind(&listener, 1, &store, &policy).expect("a free port");
     let primary = server.addresses()[0];
 
-    let path = folder.0.to_str().expect("a path");
-    let file = folder.0.join("settings");
+    let path = folder.path().to_str().expect("a path");
+    let file = folder.path().join("settings");
     fs::write(&file, settings(path, secondary.port(), primary.port())).expect("written");
     let mut command = command(file.to_str().expect("a path"));
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    let _running = Killed(command.spawn().expect("the secondary starts"));
+    let _running = Process::spawn_group(command.stdout(Stdio::null()).stderr(Stdio::null()));
     let until_same = || {
         let end = Instant::now() + WAIT;
         loop {
@@ -171,7 +119,7 @@ fn bind_follows_by_differences_signed(#[case] algorithm: Algorithm) {
         )
     };
     follow(algorithm, settings, |file| {
-        let mut bind = Command::new("/usr/sbin/named");
+        let mut bind = tool("named");
         bind.args(["-f", "-n", "1", "-c", file]);
         bind
     });
@@ -190,7 +138,7 @@ fn nsd_follows_by_differences_signed() {
         )
     };
     follow(Algorithm::HmacSha256, settings, |file| {
-        let mut nsd = Command::new("/usr/sbin/nsd");
+        let mut nsd = tool("nsd");
         nsd.args(["-d", "-c", file]);
         nsd
     });
@@ -210,7 +158,7 @@ fn knot_follows_by_differences_signed() {
         )
     };
     follow(Algorithm::HmacSha256, settings, |file| {
-        let mut knot = Command::new("/usr/sbin/knotd");
+        let mut knot = tool("knotd");
         knot.args(["-c", file]);
         knot
     });

@@ -1,0 +1,63 @@
+//! Answers a request, and checks the answer.
+
+use mcdns_serve::{Answer, Client, Reply, Responder, Transfer};
+
+use crate::fuzz::{
+    exchange::Exchange,
+    laws, strict,
+    world::{NOW, World},
+};
+
+/// Messages of a transfer that are checked.
+const MESSAGES: usize = 200;
+
+/// Answers, and checks what was answered.
+pub(crate) fn respond<'r>(world: &World, responders: &'r mut [Responder], exchange: &Exchange) -> Option<Reply<'r>> {
+    let served = &world.snapshots[exchange.snapshot];
+    let address =
+        if exchange.ipv6 { ([0x2001, 0xdb8, 0, 0, 0, 0, 0, 7], 53).into() } else { ([192, 0, 2, 7], 53).into() };
+    let client = Client { address, transport: exchange.transport };
+    let policy = &world.policies[exchange.policy];
+    match responders[exchange.listener].respond(&served.snapshot, policy, &exchange.request, &client) {
+        Answer::Silence => {
+            assert!(laws::is_silence(&exchange.request), "silence");
+            None
+        }
+        Answer::Message(reply) => {
+            assert!(!laws::is_silence(&exchange.request), "an answer to what is no query");
+            laws::check(exchange, &world.listeners[exchange.listener], &served.apexes, &reply);
+            Some(reply)
+        }
+        Answer::Transfer(mut transfer) => {
+            check_transfer(exchange, &mut transfer);
+            None
+        }
+    }
+}
+
+/// Every message of a transfer can be read; the first record is an SOA, and the last.
+fn check_transfer(exchange: &Exchange, transfer: &mut Transfer) {
+    assert!(exchange.transport != mcdns_serve::Transport::Udp && exchange.transport != mcdns_serve::Transport::Https);
+    let mut message = Vec::new();
+    let (mut first, mut last, mut messages) = (None, 0, 0);
+    while transfer.next_message(&mut message) {
+        assert!(message.len() <= 65_535);
+        assert_eq!(message[..2], exchange.request[..2]);
+        let read = strict::read(&message).expect("a well-formed message");
+        if !laws::has_subnet_without_family(&message, &read) {
+            hickory_proto::op::Message::from_vec(&message).expect("a message that a foreign parser reads");
+        }
+        // A signature beyond what the counts announce does not count.
+        if let (0, Some(check)) = (messages, &exchange.check)
+            && laws::is_signed(&exchange.request)
+        {
+            assert_eq!(check.check(&message, NOW), Ok(()), "the signature of the first message");
+        }
+        let types: Vec<u16> = read.answers.iter().map(|record| record.record_type).collect();
+        first = first.or(types.first().copied());
+        last = *types.last().expect("no message is empty");
+        messages += 1;
+        assert!(messages < MESSAGES, "no end");
+    }
+    assert_eq!((first, last), (Some(6), 6));
+}

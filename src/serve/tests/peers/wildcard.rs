@@ -1,0 +1,19 @@
+//! dig against a server on a wildcard address.
+
+use std::net::Ipv4Addr;
+
+use support::process::{run, tool};
+
+use crate::fixtures::wildcard::server;
+
+/// Otherwise dig complains of a "reply from unexpected source".
+#[test]
+fn dig_takes_the_answers() {
+    let (_server, port) = server(Ipv4Addr::UNSPECIFIED.into());
+    for address in ["127.0.0.2", "127.0.0.3"] {
+        let server = format!("@{address}");
+        let port = port.to_string();
+        let arguments = [&server, "-p", &port, "+short", "+time=20", "+tries=1", "www.example.com", "A"];
+        assert_eq!(run(tool("dig").args(arguments)).expect_code(0).stdout, "192.0.2.1\n");
+    }
+}
