@@ -197,7 +197,7 @@ mod tests {
         finding.message.clone()
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_changed_database_is_reloaded_and_a_bad_one_changes_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("city.mmdb");

@@ -12,7 +12,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use mcdns_api::{FIELD_MANAGER, Standing, StandingChange, StandingKey};
@@ -28,7 +28,7 @@ use mcdns_sites::operations::Sightings;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
-    time::MissedTickBehavior,
+    time::{Instant, MissedTickBehavior},
 };
 
 use super::{
@@ -383,7 +383,7 @@ impl Aggregator {
             is_report_unusable,
             progress: self.progress(),
             // The age of the first batch would only measure the API servers.
-            since: since.filter(|_| !first),
+            since: since.filter(|_| !first).map(Instant::into_std),
             first,
             has_host: self.host_ready_at.is_some(),
             sightings,

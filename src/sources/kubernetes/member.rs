@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use kube::Client;
@@ -16,6 +16,7 @@ use mcdns_model::{
 use tokio::{
     sync::{oneshot, watch},
     task::JoinSet,
+    time::Instant,
 };
 
 use super::{
@@ -309,7 +310,7 @@ pub(super) struct Member {
     /// True if its objects were known before it was started. They may have been given up since.
     pub(super) known_before: bool,
     /// When its watches were started.
-    pub(super) started: tokio::time::Instant,
+    pub(super) started: Instant,
     /// `lastProbeTime` in the host, and when this replica saw it change.
     pub(super) written: Option<(Timestamp, Instant)>,
     /// Whether the written condition counted at the last check.
@@ -383,7 +384,7 @@ impl Member {
             unreadable: None,
             observed: false,
             known_before,
-            started: tokio::time::Instant::now(),
+            started: Instant::now(),
             written: None,
             written_counts: true,
             probed: None,

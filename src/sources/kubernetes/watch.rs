@@ -29,12 +29,12 @@ use std::{
         Arc,
         atomic::{AtomicU8, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use futures::{AsyncBufRead, AsyncBufReadExt as _};
 use kube::Client;
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 use tracing::Instrument;
 
 use super::{

@@ -15,11 +15,11 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, PoisonError},
-    time::Instant,
 };
 
 use mcdns_api::StandingKind;
 use mcdns_model::{ClusterName, Object, ObjectKey, Observation, Resource, ResourceKind, Scope};
+use tokio::time::Instant;
 
 use super::{Aggregator, RETENTION, RetainedObjects, SenderId, discovery::Stage};
 use crate::kubernetes::{

@@ -1,8 +1,9 @@
 //! Where a watch stands, and what a fault means for that.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use mcdns_backoff::Backoff;
+use tokio::time::Instant;
 
 use super::PAGE;
 use crate::kubernetes::fault::{Fault, Server};

@@ -1,12 +1,13 @@
 //! Whatever fails, nothing that is known is lost.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use mcdns_api::StandingKind;
 use mcdns_core::model::{ClusterName, Kind, ObjectKey};
 use mcdns_sources::kubernetes::{Progress, Report};
 use serde_json::json;
 use support::api_server::Fault;
+use tokio::time::Instant;
 
 use crate::world::{SYSTEM, View, World, service};
 
@@ -28,12 +29,12 @@ fn key(name: &str) -> ObjectKey {
     ObjectKey::member(&ClusterName::from("us"), Kind::Service, "shop", name)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_fault_of_any_kind_removes_nothing_and_the_truth_comes_afterwards() {
     removes_nothing(true).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nor_does_it_where_lists_come_in_pages() {
     removes_nothing(false).await;
 }
@@ -80,7 +81,8 @@ async fn removes_nothing(streaming: bool) {
         let lists = || member.requests("sendInitialEvents=true") + member.requests("limit=500");
         let at = lists();
         view.report("it is watched again", |report| {
-            let kind = &report.members[&ClusterName::from("us")].kinds[0];
+            let Some(us) = report.members.get("us") else { return false };
+            let kind = &us.kinds[0];
             kind.error.is_none() && kind.synced && kind.lists >= 2 && lists() >= at
         })
         .await;
@@ -112,7 +114,7 @@ async fn a_kind_of_which_there_is_no_news_is_in_order() {
     view.report("it is open again, and that is enough", |report| !fails(report)).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_server_that_went_back_to_a_backup_is_listed_again() {
     let world = World::new(&["us"]);
     let member = world.member("us");
@@ -120,13 +122,13 @@ async fn a_server_that_went_back_to_a_backup_is_listed_again() {
     member.put(service("web", "192.0.2.2"));
     let mut view = world.observe();
     view.next().await;
-    member.set_back();
+    member.reset_versions();
     member.put(service("web", "192.0.2.3"));
     member.cut_watches();
     view.until("what stands now", |view| format!("{:?}", view.objects[&web("us")]).contains("192.0.2.3")).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_member_that_a_new_replica_cannot_read_has_what_the_statuses_of_records_say() {
     const DNS: &str = "multiclusterdns.kubefed.io/v1alpha1";
     for fault in [Fault::Status(401), Fault::Status(404), Fault::Hang] {
@@ -158,7 +160,7 @@ async fn a_member_that_a_new_replica_cannot_read_has_what_the_statuses_of_record
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn statuses_that_are_read_later_count_too_for_a_member_that_cannot_be_read() {
     const DNS: &str = "multiclusterdns.kubefed.io/v1alpha1";
     let world = World::new(&["us"]);
@@ -178,7 +180,7 @@ async fn statuses_that_are_read_later_count_too_for_a_member_that_cannot_be_read
     view.until("the other kind is answered", |view| view.addresses("www.example.com") == ["192.0.2.1"]).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_member_that_hangs_delays_nobody() {
     let world = World::new(&["eu", "us"]);
     world.member("eu").put(service("web", "192.0.2.1"));
@@ -193,7 +195,7 @@ async fn a_member_that_hangs_delays_nobody() {
     view.until("a change elsewhere", |view| format!("{:?}", view.objects[&web("us")]).contains("192.0.2.7")).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_host_that_is_away_leaves_everything_known_in_force() {
     let world = World::new(&["us"]);
     world.member("us").put(service("web", "192.0.2.1"));
@@ -221,7 +223,7 @@ async fn a_host_that_is_away_leaves_everything_known_in_force() {
     assert_eq!(view.firsts, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_member_that_could_not_be_read_is_named_until_it_was() {
     for fault in [Fault::Hang, Fault::Status(401)] {
         let world = World::new(&["eu", "us"]);
@@ -238,7 +240,7 @@ async fn a_member_that_could_not_be_read_is_named_until_it_was() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nothing_is_told_before_a_host_was_read_that_nothing_is_known_of() {
     for (fault, reason) in [(Fault::Status(500), "Status"), (Fault::Status(401), "Unauthorized")] {
         let world = World::new(&[]);
@@ -254,7 +256,7 @@ async fn nothing_is_told_before_a_host_was_read_that_nothing_is_known_of() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn no_name_is_denied_before_the_host_was_read_as_far_as_all_names_depend_on_it() {
     for plural in ["domains", "kubefedclusters", "servicednsrecords"] {
         for fault in [Fault::Status(403), Fault::Status(404)] {
@@ -281,7 +283,7 @@ async fn no_name_is_denied_before_the_host_was_read_as_far_as_all_names_depend_o
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn one_kind_of_the_host_that_cannot_be_read_delays_answers_a_little_and_what_depends_on_it_until_it_was() {
     let cases = [
         ("federatedservices", Fault::Status(404), (true, true, true)),
@@ -310,7 +312,7 @@ async fn one_kind_of_the_host_that_cannot_be_read_delays_answers_a_little_and_wh
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_kind_that_is_forbidden_is_a_finding_and_holds_up_nothing_else() {
     let world = World::new(&["us"]);
     let member = world.member("us");
@@ -333,7 +335,7 @@ async fn a_kind_that_is_forbidden_is_a_finding_and_holds_up_nothing_else() {
     view.until("it says nothing any more", |view| unreadable(view).is_empty()).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_member_counts_as_observed_as_soon_as_what_was_forbidden_is_allowed() {
     let world = World::new(&["us"]);
     let member = world.member("us");
@@ -347,7 +349,7 @@ async fn a_member_counts_as_observed_as_soon_as_what_was_forbidden_is_allowed() 
     view.until("it is observed", |view| view.has(&observed)).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_secret_that_is_missing_is_told_with_the_next_step() {
     let world = World::new(&["us"]);
     world.host.delete("secrets", SYSTEM, "us-token");
@@ -361,7 +363,7 @@ async fn a_secret_that_is_missing_is_told_with_the_next_step() {
     view.until("it is ready", |view| view.verdicts[&ClusterName::from("us")].ready.reason == "ClusterReady").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_statuses_say_of_a_member_gives_way_to_its_slices_without_a_gap_or_a_hold() {
     const DNS: &str = "multiclusterdns.kubefed.io/v1alpha1";
     let world = World::new(&["us"]);
@@ -390,7 +392,7 @@ async fn what_statuses_say_of_a_member_gives_way_to_its_slices_without_a_gap_or_
     assert!(view.engine.held_members().is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn placements_from_before_go_when_kubefed_was_uninstalled_meanwhile() {
     let world = World::new(&["us"]);
     world.host.put(json!({"apiVersion": "types.kubefed.io/v1beta1", "kind": "FederatedService",

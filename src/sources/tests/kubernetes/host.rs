@@ -29,7 +29,7 @@ fn standing(kind: StandingKind, name: &str) -> StandingKey {
     StandingKey { kind, namespace: "shop".to_owned(), name: name.to_owned() }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_stands_is_told_to_the_writer_as_digests() {
     let world = World::new(&[]);
     let status = json!({"dns": [], "domain": "example.com"});
@@ -56,7 +56,7 @@ async fn what_stands_is_told_to_the_writer_as_digests() {
         .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_was_deleted_while_nobody_watched_is_told_to_the_writer_too() {
     let world = World::new(&[]);
     world.host.put(dns_endpoint("service-web", true));
@@ -68,7 +68,7 @@ async fn what_was_deleted_while_nobody_watched_is_told_to_the_writer_too() {
     view.until("it is gone", |view| view.standings.is_empty()).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_crd_that_comes_later_is_noticed_and_until_then_a_finding() {
     let mut world = World::new(&[]);
     world.host = ApiServer::new(host_resources().into_iter().filter(|one| one.plural != "domains").collect());
@@ -85,7 +85,7 @@ async fn a_crd_that_comes_later_is_noticed_and_until_then_a_finding() {
     view.report("no finding", |report| report.findings.is_empty()).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_server_that_sees_the_host_alone_computes_from_statuses() {
     let mut world = World::new(&[]);
     world.options.host_only = true;
@@ -113,7 +113,7 @@ async fn a_server_that_sees_the_host_alone_computes_from_statuses() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn secrets_are_watched_by_name_and_read_one_by_one() {
     let world = World::new(&["us"]);
     let mut view = world.observe();
@@ -127,7 +127,7 @@ async fn secrets_are_watched_by_name_and_read_one_by_one() {
     assert_eq!(secret_objects, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_host_that_is_heard_again_speaks_of_its_clusters_and_our_own_probes_do_not() {
     let mut world = World::new(&["us"]);
     world.options.health.period = std::time::Duration::from_millis(50);
@@ -164,7 +164,7 @@ async fn a_host_that_is_heard_again_speaks_of_its_clusters_and_our_own_probes_do
     assert!(view.objects.keys().all(|key| *key == us), "nothing else is repeated: {:?}", view.objects.keys());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_list_of_one_group_says_nothing_of_dnsendpoints_in_another() {
     let mut world = World::new(&[]);
     world.options.endpoint_groups.push("externaldns.k8s.io".to_owned());

@@ -22,7 +22,7 @@ fn slice(name: &str, service: &str, ready: bool) -> serde_json::Value {
         "endpoints": [{"addresses": ["10.0.0.1"], "conditions": {"ready": ready}}]})
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_first_batch_holds_the_host_and_all_members() {
     let world = World::new(&["eu", "us"]);
     for name in ["eu", "us"] {
@@ -56,7 +56,7 @@ async fn the_first_batch_holds_the_host_and_all_members() {
     assert!(first.observations.is_sorted_by_key(|observation| observation.key.clone()));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_change_is_told_alone_and_once() {
     let world = World::new(&["us"]);
     let member = world.member("us");
@@ -82,7 +82,7 @@ async fn a_change_is_told_alone_and_once() {
     assert_eq!(view.gone, [member_key("us", Kind::Service, "api")]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_object_that_loses_its_label_is_gone() {
     let world = World::new(&["us"]);
     let member = world.member("us");
@@ -95,7 +95,7 @@ async fn an_object_that_loses_its_label_is_gone() {
     view.until("it is gone", |view| !view.has(&member_key("us", Kind::Service, "web"))).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_server_without_streaming_lists_is_listed_in_pages() {
     let world = World::new(&["us"]);
     let member = world.member("us");
@@ -114,7 +114,7 @@ async fn a_server_without_streaming_lists_is_listed_in_pages() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_server_whose_streams_begin_with_an_error_is_listed_at_once() {
     for fault in [Fault::Event(500), Fault::Status(400), Fault::Garbage, Fault::Cut] {
         let world = World::new(&["us"]);
@@ -134,7 +134,7 @@ async fn a_server_whose_streams_begin_with_an_error_is_listed_at_once() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn where_there_are_no_slices_endpoints_count() {
     let world = World::new(&[]);
     let old: Vec<Resource> =
@@ -151,7 +151,7 @@ async fn where_there_are_no_slices_endpoints_count() {
     assert!(view.has(&member_key("us", Kind::Endpoints, "web")));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn beside_slices_endpoints_are_read_unless_kubernetes_made_them() {
     let world = World::new(&["us"]);
     for maker in ["endpoint-controller", "somebody"] {
@@ -165,7 +165,7 @@ async fn beside_slices_endpoints_are_read_unless_kubernetes_made_them() {
     assert!(!view.has(&member_key("us", Kind::Endpoints, "endpoint-controller")));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_was_known_stays_while_a_member_cannot_be_read_and_no_longer() {
     let world = World::new(&["us"]);
     let member = world.member("us");
@@ -187,7 +187,7 @@ async fn what_was_known_stays_while_a_member_cannot_be_read_and_no_longer() {
     assert!(view.has(&member_key("us", Kind::Service, "web")));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_member_whose_cluster_object_goes_is_gone_with_all_it_had() {
     let world = World::new(&["eu", "us"]);
     for name in ["eu", "us"] {
@@ -242,7 +242,7 @@ async fn lose_all(world: &World, names: &[String], view: &mut View) {
     view.report("no member is watched", |report| report.members.is_empty()).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn clusters_that_vanish_all_at_once_keep_their_answers_and_what_is_gone_in_them_goes_when_they_are_back() {
     let (world, names) = twelve_members();
     let mut view = world.observe();
@@ -265,7 +265,7 @@ async fn clusters_that_vanish_all_at_once_keep_their_answers_and_what_is_gone_in
     assert_eq!(view.addresses(WEB).len(), 11);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_gone_in_clusters_that_come_back_one_by_one_goes_too() {
     let (world, names) = twelve_members();
     let mut view = world.observe();
@@ -285,7 +285,7 @@ async fn what_is_gone_in_clusters_that_come_back_one_by_one_goes_too() {
     assert!(!view.addresses(WEB).contains(&"192.0.2.1".to_owned()), "{:?}", view.addresses(WEB));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cluster_that_was_gone_at_the_start_is_observed_when_it_joins_again() {
     let world = World::new(&["us"]);
     publish_web(&world);
@@ -302,7 +302,7 @@ async fn a_cluster_that_was_gone_at_the_start_is_observed_when_it_joins_again() 
     assert!(view.has(&ObjectKey::observed_member(&"us".into())));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cluster_that_comes_back_empty_is_answered_with_nothing() {
     let world = World::new(&["eu", "us"]);
     publish_web(&world);
@@ -322,7 +322,7 @@ async fn a_cluster_that_comes_back_empty_is_answered_with_nothing() {
     assert!(view.engine.findings().iter().all(|finding| finding.code != FindingCode::Held));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn members_that_left_while_nobody_looked_are_gone_too() {
     let world = World::new(&["eu", "us"]);
     world.member("eu").put(service("web", "192.0.2.1"));
@@ -338,7 +338,7 @@ async fn members_that_left_while_nobody_looked_are_gone_too() {
     assert!(view.has(&ObjectKey::observed_member(&"us".into())));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_new_token_makes_a_new_client_and_watches_go_on_where_they_were() {
     let world = World::new(&["us"]);
     let member = world.member("us");

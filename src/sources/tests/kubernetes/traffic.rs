@@ -69,7 +69,7 @@ fn is_missing(report: &Report, name: &str) -> bool {
     report.host.kinds.iter().any(|kind| kind.name == name && kind.missing)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_invalid_edit_keeps_the_policy_and_its_status_keeps_flowing() {
     let world = active_passive();
     let mut view = world.observe();
@@ -93,7 +93,7 @@ async fn an_invalid_edit_keeps_the_policy_and_its_status_keeps_flowing() {
     assert_eq!(view.addresses(GLOBAL), ["192.0.2.1", "192.0.2.2"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_recreated_policy_inherits_nothing() {
     let world = active_passive();
     let mut view = world.observe();
@@ -107,7 +107,7 @@ async fn a_recreated_policy_inherits_nothing() {
     assert!(!view.has(&key(ExtensionKind::PolicyStatus)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_host_without_the_crds_or_the_rights_is_healthy_and_gains_policies_later() {
     let case = async |status| {
         let world = active_passive();
@@ -126,7 +126,7 @@ async fn a_host_without_the_crds_or_the_rights_is_healthy_and_gains_policies_lat
     tokio::join!(case(403), case(404));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn policies_outlast_the_right_to_read_them_but_not_their_crd() {
     let world = active_passive();
     let mut view = world.observe();
@@ -147,7 +147,7 @@ async fn policies_outlast_the_right_to_read_them_but_not_their_crd() {
     until_answer(&mut view, &["192.0.2.1", "192.0.2.2"]).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nothing_is_served_before_policies_and_drains_are_listed() {
     let case = async |plural: &str| {
         let world = active_passive();
@@ -163,7 +163,7 @@ async fn nothing_is_served_before_policies_and_drains_are_listed() {
     tokio::join!(case("/trafficpolicies"), case("/drains"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_starting_api_server_is_not_believed_to_have_no_policies() {
     let world = active_passive();
     world.host.fail("/apis", Fault::Status(403));
@@ -175,7 +175,7 @@ async fn a_starting_api_server_is_not_believed_to_have_no_policies() {
     assert!(view.has(&key(ExtensionKind::TrafficPolicy)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn pools_stand_in_for_members_that_are_not_read() {
     let pool = |cluster: &str, ip: &str, ready: u32| json!({"cluster": cluster, "loadBalancer": {"ingress": [{"ip": ip}]}, "readyEndpoints": ready});
     let (us, eu) = (pool("us", "192.0.2.1", 2), pool("eu", "192.0.2.2", 7));
@@ -197,7 +197,7 @@ async fn pools_stand_in_for_members_that_are_not_read() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_companion_changes_only_with_its_content_and_goes_with_its_object() {
     let node = |name: &str, heartbeat: u32| {
         json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "spec": {"podCIDR": "10.1.0.0/24"},

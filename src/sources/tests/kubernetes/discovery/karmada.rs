@@ -290,7 +290,7 @@ fn has(view: &View, addresses: &[&str]) -> bool {
     view.addresses(GLOBAL) == addresses
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_member_that_cannot_be_read_stays_ready_and_is_judged_by_its_replicas() {
     let world = watched(KarmadaMembers::Auto);
     world.host.put(replicas("web", [1, 1], &[]));
@@ -313,7 +313,7 @@ async fn a_member_that_cannot_be_read_stays_ready_and_is_judged_by_its_replicas(
     assert!(finding.message.contains("cannot read this cluster") && finding.message.contains("Karmada"), "{finding:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn replicas_count_while_the_slices_of_a_member_are_unread() {
     let world = watched(KarmadaMembers::Auto);
     world.host.put(replicas("web", [1, 1], &[]));
@@ -323,7 +323,7 @@ async fn replicas_count_while_the_slices_of_a_member_are_unread() {
     view.until("the address of the member's Service", |view| has(view, &["192.0.2.11", BOTH[1]])).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn members_need_not_be_read_and_leave_with_their_source() {
     let mut world = watched(KarmadaMembers::None);
     let mut view = world.observe();
