@@ -15,8 +15,6 @@ mod client;
 mod edit;
 mod lease;
 mod settings;
-#[cfg(test)]
-mod tests;
 mod tsig;
 mod wire;
 

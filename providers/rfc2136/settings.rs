@@ -76,3 +76,34 @@ pub(crate) fn read(section: &Value, manager: &ManagerId, keys: Keys) -> Result<(
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::json;
+    use support::primary::{KEY_NAME, SECRET, SECRET_BASE64};
+
+    use crate::{Key, Keys};
+
+    #[test]
+    fn invalid_settings_are_reported_with_their_key() {
+        for (section, algorithm, expected) in [
+            (json!({"key": KEY_NAME}), "hmac-sha256", "server: is missing"),
+            (json!({"server": "ns.example:53", "key": KEY_NAME}), "hmac-sha384", "server: `ns.example:53` is not"),
+            (json!({"server": "0.0.0.0:53", "key": KEY_NAME}), "hmac-sha512", "server: `0.0.0.0:53` is not"),
+            (json!({"server": "::1"}), "hmac-sha256", "key: is missing"),
+            (json!({"server": "[::1]:53", "key": SECRET_BASE64}), "hmac-sha256", "key: serve.keys has no valid key"),
+            (json!({"server": "[::1]:53", "key": KEY_NAME}), "hmac-sha1", "key: hmac-sha1 is not supported"),
+        ] {
+            let keys: Keys = Arc::new(move |name| {
+                (name.to_string() == KEY_NAME).then(|| Key { algorithm: algorithm.to_owned(), secret: SECRET.to_vec() })
+            });
+            let errors = crate::publisher("a", &[], &"prod".parse().unwrap(), &section, keys, None).err().unwrap();
+            assert!(
+                matches!(&errors[..], [one] if one.starts_with(expected) && !one.contains(SECRET_BASE64)),
+                "{errors:?}"
+            );
+        }
+    }
+}

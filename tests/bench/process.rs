@@ -4,17 +4,15 @@ use std::{
     fs,
     net::SocketAddr,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::Command,
     thread,
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, bail};
 use nix::time::ClockId;
-use rustix::{
-    process::{Pid, Signal, kill_process},
-    thread::{CpuSet, sched_setaffinity},
-};
+use rustix::thread::{CpuSet, sched_setaffinity};
+use support::process::{Process, Signal, logged};
 
 use crate::machine::{field, kibibytes};
 
@@ -24,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// A running server. It ends when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Server {
-    child: Child,
+    child: Process,
     name: String,
     /// Where it answers.
     pub(crate) address: SocketAddr,
@@ -51,20 +49,14 @@ impl Server {
             }
             None => Command::new(program),
         };
-        let log_file = fs::File::create(log).with_context(|| format!("cannot write {}", log.display()))?;
-        let child = command
-            .args(arguments)
-            .stdin(Stdio::null())
-            .stdout(log_file.try_clone()?)
-            .stderr(log_file)
-            .spawn()
-            .with_context(|| format!("{name} cannot be started as {}", program.display()))?;
+        fs::File::create(log).with_context(|| format!("cannot write {}", log.display()))?;
+        let child = Process::spawn(logged(command.args(arguments), log));
         Ok(Self { child, name, address })
     }
 
     /// An error with the end of its log if it has ended by itself.
     pub(crate) fn check(&mut self, log: &Path) -> anyhow::Result<()> {
-        if let Some(status) = self.child.try_wait()? {
+        if let Some(status) = self.child.ended() {
             let text = fs::read_to_string(log).unwrap_or_default();
             let lines: Vec<&str> = text.lines().rev().take(5).collect();
             let end: Vec<&str> = lines.into_iter().rev().collect();
@@ -131,16 +123,11 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        let _ = kill_process(Pid::from_child(&self.child), Signal::TERM);
+        self.child.signal(Signal::TERM);
         let told = Instant::now();
-        while told.elapsed() < PATIENCE {
-            if !matches!(self.child.try_wait(), Ok(None)) {
-                return;
-            }
+        while self.child.ended().is_none() && told.elapsed() < PATIENCE {
             thread::sleep(Duration::from_millis(20));
         }
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -200,7 +187,7 @@ mod tests {
         let arguments = ["-c".to_owned(), "echo port in use >&2; exit 3".to_owned()];
         let address = support::free_address();
         let mut server = Server::start(Path::new("/bin/sh"), &arguments, address, None, &log).expect("it starts");
-        server.child.wait().expect("it ends");
+        server.child.wait();
         let error = server.check(&log).expect_err("it has ended");
         assert!(error.to_string().contains("exit status: 3") && error.to_string().ends_with("port in use"), "{error}");
     }

@@ -1,19 +1,13 @@
 //! NSD, Knot and BIND with the zones of the cases, each in a folder of its own on a free port of the loopback
 //! interface.
 
-use std::{
-    fmt::Write as _,
-    fs,
-    hash::{BuildHasher, Hasher, RandomState},
-    net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
-    ops::Range,
-    path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
-};
+use std::{fmt::Write as _, fs, path::Path};
 
 use anyhow::{Context, bail};
+use support::{
+    free_address,
+    process::{Process, run, tool},
+};
 use tempfile::TempDir;
 
 use crate::{
@@ -22,14 +16,6 @@ use crate::{
     zones::{self, Transfer, ZONES},
 };
 
-/// How long a server may take until it knows every zone.
-const STARTING: Duration = Duration::from_secs(15);
-/// Another program may take a port between its choice and its use.
-const ATTEMPTS: usize = 5;
-/// Ports for servers.
-const PORTS: Range<u16> = 10_000..32_000;
-/// Where Debian keeps servers, which is not on everybody's path.
-const FOLDERS: [&str; 3] = ["/usr/sbin", "/usr/local/sbin", "/usr/bin"];
 /// What servers answer where they are asked for their name (RFC 5001).
 pub const NSID: &str = "conformance";
 /// Secret of 16 octets from which server cookies are made (RFC 9018).
@@ -38,78 +24,39 @@ pub const COOKIE_SECRET: &str = "000102030405060708090a0b0c0d0e0f";
 /// A server that runs until this is dropped.
 #[derive(Debug)]
 pub struct Control {
-    child: Child,
+    _process: Process,
     /// Which server, and where.
     pub target: Target,
     /// Everything that the server writes.
-    folder: TempDir,
+    _folder: TempDir,
 }
 
 impl Control {
     /// Starts a server and waits until it knows every zone.
     ///
     /// # Errors
-    /// A program that is not there, or that does not come up, with its log.
+    /// Files that cannot be written.
+    ///
+    /// # Panics
+    /// If the program is missing or does not come up.
     pub fn start(who: Who) -> anyhow::Result<Self> {
-        let mut attempts = 1;
-        loop {
-            let mut control = Self::attempt(who)?;
-            match control.wait() {
-                Ok(()) => return Ok(control),
-                // It ended by itself: another program may have taken the port in between.
-                Err(_) if attempts < ATTEMPTS && control.child.try_wait()?.is_some() => attempts += 1,
-                Err(error) => return Err(error),
-            }
-        }
-    }
-
-    fn attempt(who: Who) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir().context("no temporary folder")?;
         zones::write(folder.path())?;
-        let address = free_address()?;
+        let address = free_address();
         let (program, version_flag, noted, settings, arguments): (_, _, _, _, &[&str]) = match who {
             Who::Nsd => ("nsd", "-v", "version 4.6.", nsd(folder.path(), address.port())?, &["-d", "-c"]),
             Who::Knot => ("knotd", "-V", "version 3.2.", knot(folder.path(), address.port())?, &["-c"]),
             Who::Bind => ("named", "-v", "BIND 9.18.", bind(folder.path(), address.port())?, &["-g", "-n", "1", "-c"]),
             Who::Mcdns => bail!("mcdns is no control of itself"),
         };
-        let program = find(program)?;
-        let version = Command::new(&program).arg(version_flag).output().context("no version")?;
-        let version = String::from_utf8_lossy(&[version.stdout, version.stderr].concat()).into_owned();
+        let notes_hold = run(tool(program).arg(version_flag)).told().contains(noted);
         let file = folder.path().join("settings");
         fs::write(&file, settings)?;
-        let log = fs::File::create(folder.path().join("log"))?;
-        let mut command = Command::new(&program);
-        command.args(arguments).arg(&file).current_dir(folder.path()).stdin(Stdio::null());
-        command.stdout(log.try_clone()?).stderr(log);
-        let child = command.spawn().with_context(|| format!("{} cannot be started", program.display()))?;
-        let target = Target { who, address, notes_hold: version.contains(noted) };
-        Ok(Self { child, target, folder })
-    }
-
-    fn wait(&mut self) -> anyhow::Result<()> {
-        let deadline = Instant::now() + STARTING;
+        let mut process = Process::start(tool(program).args(arguments).arg(&file).current_dir(folder.path()));
         for zone in ZONES {
-            while let Err(error) = client::knows(self.target.address, zone.apex) {
-                let log = || fs::read_to_string(self.folder.path().join("log")).unwrap_or_default();
-                if let Some(status) = self.child.try_wait()? {
-                    bail!("{} ended with {status}\n{}", self.target.who, log());
-                }
-                if Instant::now() > deadline {
-                    bail!("{} does not know {}: {error:#}\n{}", self.target.who, zone.apex, log());
-                }
-                thread::sleep(Duration::from_millis(20));
-            }
+            process.wait_until(&format!("{who} knows {}", zone.apex), |_| client::knows(address, zone.apex));
         }
-        Ok(())
-    }
-}
-
-impl Drop for Control {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        Ok(Self { _process: process, target: Target { who, address, notes_hold }, _folder: folder })
     }
 }
 
@@ -205,30 +152,4 @@ fn bind(folder: &Path, port: u16) -> anyhow::Result<String> {
         )?;
     }
     Ok(text)
-}
-
-/// A port of the loopback interface that is free for UDP and TCP. It lies below those that systems give to clients
-/// (from 32,768 in Linux), so that no client takes it before the server does.
-fn free_address() -> anyhow::Result<SocketAddr> {
-    for _ in 0..1000 {
-        // Keys of a new hasher are random, and differ in every call.
-        let chance = RandomState::new().build_hasher().finish() % u64::from(PORTS.end - PORTS.start);
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, PORTS.start + u16::try_from(chance)?));
-        if UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok() {
-            return Ok(address);
-        }
-    }
-    bail!("no port is free for both UDP and TCP")
-}
-
-/// Where a server's program is.
-///
-/// # Errors
-/// Nowhere.
-pub fn find(program: &str) -> anyhow::Result<PathBuf> {
-    FOLDERS
-        .iter()
-        .map(|folder| Path::new(folder).join(program))
-        .find(|path| path.is_file())
-        .with_context(|| format!("{program} is missing; `cargo xtask test` installs what the tests need"))
 }

@@ -8,20 +8,13 @@
 //!
 //! Every port is chosen before anything starts, since a primary has to know whom to notify and a secondary whom to ask.
 
-use std::{
-    fs,
-    net::SocketAddr,
-    path::Path,
-    process::{Child, Command, Stdio},
-};
+use std::{fs, net::SocketAddr, path::Path};
 
-use anyhow::{Context, bail};
+use anyhow::Context;
+use support::process::{Process, logged, run, tool};
 use tempfile::TempDir;
 
-use crate::{
-    controls::find,
-    tsig::{KEYS, Key},
-};
+use crate::tsig::{KEYS, Key};
 
 /// Where Debian's package has the tables of `PowerDNS`.
 const POWERDNS_SCHEMA: &str = "/usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql";
@@ -60,7 +53,7 @@ pub struct Secondary {
     pub kind: Kind,
     /// Where it answers.
     pub address: SocketAddr,
-    child: Child,
+    process: Process,
     folder: TempDir,
 }
 
@@ -73,7 +66,7 @@ impl Secondary {
     /// Starts one; it asks the primary by itself.
     ///
     /// # Errors
-    /// A program that is not there or cannot be started.
+    /// Files that cannot be read or written.
     pub fn start(kind: Kind, duty: Duty<'_>) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir().context("no temporary folder")?;
         let home = folder.path();
@@ -97,19 +90,18 @@ impl Secondary {
                 ("pdns_server", vec![format!("--config-dir={}", home.display())])
             }
         };
-        let log = fs::File::create(home.join("log"))?;
-        let mut command = Command::new(find(program)?);
-        command.args(arguments).current_dir(home).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+        let mut command = tool(program);
+        command.args(arguments).current_dir(home);
         if kind != Kind::PowerDns {
             command.arg(&settings);
         }
-        let child = command.spawn().with_context(|| format!("{program} cannot be started"))?;
-        Ok(Self { kind, address: duty.address, child, folder })
+        let process = Process::spawn(logged(&mut command, &home.join("log")));
+        Ok(Self { kind, address: duty.address, process, folder })
     }
 
     /// True if it ended by itself.
     pub fn has_ended(&mut self) -> bool {
-        self.child.try_wait().is_ok_and(|status| status.is_some())
+        self.process.ended().is_some()
     }
 
     /// What it has written so far, for messages.
@@ -117,14 +109,6 @@ impl Secondary {
         let log = fs::read_to_string(self.folder.path().join("log")).unwrap_or_default();
         let start = log.len().saturating_sub(4000);
         log.get(start..).unwrap_or(&log).to_owned()
-    }
-}
-
-impl Drop for Secondary {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -194,8 +178,7 @@ fn prepare_powerdns(home: &Path, duty: Duty<'_>) -> anyhow::Result<()> {
     let name = key().name.trim_end_matches('.');
     let database = home.join("database");
     let schema = fs::File::open(POWERDNS_SCHEMA).with_context(|| format!("{POWERDNS_SCHEMA} is missing"))?;
-    let mut sqlite = Command::new(find("sqlite3")?);
-    run(sqlite.arg(&database).stdin(schema))?;
+    run(tool("sqlite3").arg(&database).stdin(schema)).expect_code(0);
     let primary = duty.primary.to_string();
     for arguments in [
         &["create-secondary-zone", duty.apex, primary.as_str()][..],
@@ -203,20 +186,7 @@ fn prepare_powerdns(home: &Path, duty: Duty<'_>) -> anyhow::Result<()> {
         &["activate-tsig-key", duty.apex, name, "secondary"],
         &["set-meta", duty.apex, "IXFR", "1"],
     ] {
-        let mut command = Command::new(find("pdnsutil")?);
-        run(command.arg(format!("--config-dir={}", home.display())).args(arguments).stdin(Stdio::null()))?;
-    }
-    Ok(())
-}
-
-fn run(command: &mut Command) -> anyhow::Result<()> {
-    let output = command.output().with_context(|| format!("{command:?} cannot be started"))?;
-    if !output.status.success() {
-        bail!(
-            "{command:?} failed: {}{}",
-            String::from_utf8_lossy(&output.stdout),
-            String::from_utf8_lossy(&output.stderr)
-        );
+        run(tool("pdnsutil").arg(format!("--config-dir={}", home.display())).args(arguments)).expect_code(0);
     }
     Ok(())
 }

@@ -7,15 +7,13 @@ use std::{
 };
 
 use serde_json::json;
-use support::free_address;
-
-use crate::{
-    authority::Authority,
-    keeper::{Kept, Scratch},
-    nsupdate, programs,
-    server::logged,
-    wait_for,
+use support::{
+    free_address,
+    process::{Process, installed, logged},
+    watchdog::Scratch,
 };
+
+use crate::{authority::Authority, nsupdate, programs, wait_for};
 
 /// Returns a certificate for `name` in PEM. `server` needs [`nsupdate::settings`], and is the only one asked.
 pub fn certificate(server: SocketAddr, name: &str) -> Result<String, String> {
@@ -29,13 +27,13 @@ pub fn certificate(server: SocketAddr, name: &str) -> Result<String, String> {
     let settings = json!({"pebble": {"listenAddress": address,
         "certificate": write("tls.crt", identity.certificate.pem()),
         "privateKey": write("tls.key", identity.key.serialize_pem())}});
-    let mut pebble = Command::new(programs::debian("pebble"));
+    let mut pebble = Command::new(installed("pebble"));
     pebble.env_clear().envs([("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0")]);
     pebble.args(["-dnsserver", &server, "-config"]).arg(write("pebble.json", settings.to_string()));
-    let _pebble = Kept::start(logged(&mut pebble, &scratch.file("log")));
+    let _pebble = Process::spawn_group(logged(&mut pebble, &scratch.file("log")));
     wait_for("Pebble listens", || TcpStream::connect(address));
 
-    let mut lego = Command::new(programs::debian("lego"));
+    let mut lego = Command::new(installed("lego"));
     lego.env_clear().env("LEGO_CA_CERTIFICATES", write("ca.crt", authority.pem())).envs([
         ("RFC2136_NAMESERVER", server.as_str()),
         ("RFC2136_TSIG_ALGORITHM", "hmac-sha256."),

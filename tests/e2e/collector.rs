@@ -3,15 +3,13 @@
 use std::{collections::BTreeMap, fs, net::TcpStream, process::Command};
 
 use serde_json::{Value, json};
-use support::free_address;
-
-use crate::{
-    authority::Authority,
-    keeper::{Kept, Scratch},
-    programs,
-    server::{logged, tail},
-    wait_for,
+use support::{
+    free_address,
+    process::{Process, logged},
+    watchdog::Scratch,
 };
+
+use crate::{authority::Authority, programs, server::tail, wait_for};
 
 /// The port and the files of a collector, which outlast its processes.
 #[derive(Debug)]
@@ -62,9 +60,9 @@ impl Collector {
 
     /// Starts it, and waits until it listens.
     #[track_caller]
-    pub fn start(&self) -> Kept {
+    pub fn start(&self) -> Process {
         let (mut command, log) = (Command::new(programs::otelcol()), self.scratch.file("log"));
-        let process = Kept::start(logged(command.arg("--config").arg(self.scratch.file("settings")), &log));
+        let process = Process::spawn_group(logged(command.arg("--config").arg(self.scratch.file("settings")), &log));
         wait_for("the collector listens", || TcpStream::connect(&self.address).map_err(|_| tail(&log)));
         process
     }

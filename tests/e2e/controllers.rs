@@ -3,13 +3,9 @@
 use std::process::Command;
 
 use serde_json::json;
+use support::process::{Process, logged};
 
-use crate::{
-    Api, World,
-    api::Kind,
-    keeper::Kept,
-    server::{ADMINISTRATOR, logged},
-};
+use crate::{Api, World, api::Kind, server::ADMINISTRATOR};
 
 /// Pods.
 pub const POD: Kind = Kind { group: "api/v1", plural: "pods", namespaced: true };
@@ -17,11 +13,11 @@ pub const POD: Kind = Kind { group: "api/v1", plural: "pods", namespaced: true }
 impl World {
     /// Runs the EndpointSlice controller in the member with this number, for as long as the result lives.
     #[track_caller]
-    pub fn start_controllers(&self, number: usize) -> Kept {
+    pub fn start_controllers(&self, number: usize) -> Process {
         let mut command = Command::new(tools::KUBE_CONTROLLER_MANAGER.path());
         command.env_clear().args(["--controllers=endpointslice", "--leader-elect=false", "--secure-port=0"]);
         command.arg("--kubeconfig").arg(self.kubeconfig(&format!("c{number}"), ADMINISTRATOR));
-        Kept::start(logged(&mut command, &self.folder("controllers").join("log")))
+        Process::spawn_group(logged(&mut command, &self.folder("controllers").join("log")))
     }
 }
 

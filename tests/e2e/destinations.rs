@@ -9,16 +9,14 @@ use std::{
 
 use serde_json::{Value, json};
 use support::{
+    etcd::Etcd,
     free_address,
+    process::{Process, logged},
     route53::{Action, RecordSet, Route53},
+    watchdog::Scratch,
 };
 
-use crate::{
-    dns,
-    gate::Gate,
-    keeper::{Kept, Scratch},
-    server::{Etcd, logged},
-};
+use crate::{Proxy, dns};
 
 /// The destinations, in the order of every pair in this module.
 pub const NAMES: [&str; 2] = ["etcd", "Route 53"];
@@ -28,11 +26,11 @@ pub struct Destinations {
     /// The fake of Route 53.
     pub route53: Route53,
     /// What publishers connect to.
-    pub gates: [Gate; 2],
+    pub gates: [Proxy; 2],
     zone: String,
     etcd: Etcd,
     coredns: SocketAddr,
-    _process: Kept,
+    _process: Process,
     _scratch: Scratch,
 }
 
@@ -47,22 +45,23 @@ pub struct Version {
 impl Destinations {
     /// Starts them with empty zones.
     pub fn start() -> Self {
-        let (etcd, route53, scratch) = (Etcd::start(), Route53::start(), Scratch::new("coredns"));
+        let (etcd, route53, scratch) = (Etcd::spawn(), Route53::start(), Scratch::new("coredns"));
         let (endpoint, coredns) = (SocketAddr::from((Ipv4Addr::LOCALHOST, etcd.port())), free_address());
         let plugins = format!("bind 127.0.0.1\netcd {{\nendpoint http://{endpoint}\n}}");
         let corefile = scratch.file("Corefile");
         fs::write(&corefile, format!("example.com:{} {{\n{plugins}\n}}\n", coredns.port())).expect("a writable file");
         let mut command = Command::new(tools::COREDNS.path());
-        let process = Kept::start(logged(command.env_clear().arg("-conf").arg(corefile), &scratch.file("log")));
+        let process =
+            Process::spawn_group(logged(command.env_clear().arg("-conf").arg(corefile), &scratch.file("log")));
         let api = route53.endpoint().trim_start_matches("http://").parse().expect("an address");
         route53.set_throttling(true);
-        let (zone, gates) = (route53.create_zone("example.com", false, &[]), [endpoint, api].map(Gate::start));
+        let (zone, gates) = (route53.create_zone("example.com", false, &[]), [endpoint, api].map(Proxy::tcp));
         Self { route53, gates, zone, etcd, coredns, _process: process, _scratch: scratch }
     }
 
     /// The value of the setting `publish`.
     pub fn settings(&self) -> Value {
-        let [etcd, route53] = self.gates.each_ref().map(|gate| format!("http://{}", gate.address));
+        let [etcd, route53] = self.gates.each_ref().map(Proxy::url);
         json!({"manager": "test", "to": [
             {"name": "coredns", "zones": ["example.com"], "etcd": {"endpoints": [etcd]}},
             {"name": "aws", "zones": ["example.com"], "route53": {"endpoint": route53, "region": "us-east-1"}}]})

@@ -13,6 +13,7 @@ use hickory_proto::{
     op::{Message, MessageType, OpCode, Query},
     rr::{Name, RecordType},
 };
+use support::process::installed;
 
 use crate::programs;
 
@@ -68,7 +69,7 @@ pub fn until_data(server: SocketAddr, question: &str, data: &[&str]) {
 /// Returns the addresses of a name for a client subnet, one on each line, as `dig` prints them.
 #[track_caller]
 pub fn ask_for_subnet(server: SocketAddr, name: &str, subnet: &str) -> String {
-    let mut dig = Command::new(programs::debian("dig"));
+    let mut dig = Command::new(installed("dig"));
     dig.args(["-r", "+short", &format!("+subnet={subnet}"), &format!("@{}", server.ip())]);
     programs::output(dig.args(["-p", &server.port().to_string(), name])).trim().to_owned()
 }

@@ -12,12 +12,9 @@ use hickory_proto::{
     op::{Edns, Message},
     rr::{RData, Record},
 };
+use support::{process::installed, watchdog::Scratch};
 
-use crate::{
-    dns::{self, Answer},
-    keeper::Scratch,
-    programs,
-};
+use crate::dns::{self, Answer};
 
 /// The response to a query with the DO bit.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,7 +78,7 @@ pub fn assert_delv_validates(server: SocketAddr, ds: &str, questions: &[&str]) {
     let anchor = format!("{apex} static-ds {tag} {algorithm} {digest_type} \"{}\";", digest.concat());
     fs::write(scratch.file("anchor"), format!("trust-anchors {{ {anchor} }};\n")).expect("a file that can be written");
     for question in questions {
-        let mut delv = Command::new(programs::debian("delv"));
+        let mut delv = Command::new(installed("delv"));
         delv.args([&format!("@{}", server.ip()), "-p", &server.port().to_string(), &format!("+root={apex}"), "-a"]);
         let output = delv.arg(scratch.file("anchor")).args(question.split(' ')).output().expect("delv starts");
         let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));

@@ -3,15 +3,19 @@
 use std::{collections::BTreeMap, fs, path::PathBuf, process::Command, thread};
 
 use serde_json::Value;
-use support::free_address;
+use support::{
+    etcd::Etcd,
+    free_address,
+    process::{Process, logged},
+    watchdog::Scratch,
+};
 
 use crate::{
     Api, World,
     api::Kind,
     authority::Authority,
-    keeper::{Kept, Scratch},
     programs,
-    server::{ADMINISTRATOR, ApiServer, Etcd, logged, tail},
+    server::{ADMINISTRATOR, ApiServer, tail},
     wait_for,
 };
 
@@ -24,8 +28,8 @@ pub const MEMBERS: [&str; 2] = ["ohio", "paris"];
 
 /// The control plane and its members. Their API servers are named `karmada` and like the members.
 pub struct Karmada {
-    processes: BTreeMap<&'static str, Kept>,
-    member_controllers: Vec<Kept>,
+    processes: BTreeMap<&'static str, Process>,
+    member_controllers: Vec<Process>,
     servers: BTreeMap<&'static str, ApiServer>,
     etcd: Etcd,
     scratch: Scratch,
@@ -94,7 +98,7 @@ impl Karmada {
     pub fn run(&mut self, program: &'static str) {
         let mut command = Command::new(self.prefix.join("bin").join(program));
         command.env_clear().current_dir(self.scratch.path()).args(self.arguments(program));
-        self.processes.insert(program, Kept::start(logged(&mut command, &self.log(program))));
+        self.processes.insert(program, Process::spawn_group(logged(&mut command, &self.log(program))));
     }
 
     /// Kills one of Karmada's programs.
@@ -105,7 +109,7 @@ impl Karmada {
     /// Installs Karmada, starts etcd, and writes the certificates.
     fn prepare(authority: &Authority) -> Self {
         let prefix = tools::KARMADA.path().ancestors().nth(2).expect("a prefix").to_owned();
-        let (scratch, etcd, webhook) = (Scratch::new("karmada"), Etcd::start(), free_address());
+        let (scratch, etcd, webhook) = (Scratch::new("karmada"), Etcd::spawn(), free_address());
         let front_authority = Authority::new("front proxy");
         let front = front_authority.issue("front-proxy-client", &[]);
         let server = authority.issue("karmada", &["127.0.0.1", "localhost", "aggregated.karmada-system.svc"]);

@@ -10,7 +10,7 @@
 //!
 //! A scenario takes a [`World`] to itself. One that is left in order goes back to a pool, emptied, for API servers take
 //! longer to start than most scenarios take to play. Nothing outlives the process that runs the tests, however it ends:
-//! see [`keeper`]. Nobody sleeps to be in time: [`wait_for`] asks until something is so, and says what was seen last.
+//! see [`support::watchdog`]. Tests wait for conditions with [`wait_for`].
 //!
 //! Unless a scenario starts [`controllers`], nobody makes EndpointSlices. Nobody collects garbage or finishes deleting a
 //! namespace, and scenarios write the status of load balancers themselves. Only the clusters of [`node`] run Pods.
@@ -29,9 +29,7 @@ pub mod controllers;
 pub mod destinations;
 pub mod dns;
 pub mod dnssec;
-pub mod gate;
 pub mod karmada;
-pub mod keeper;
 pub mod kubelet;
 pub mod manifests;
 pub mod mcdns;
@@ -42,7 +40,6 @@ pub mod nsupdate;
 pub mod objects;
 pub mod peers;
 pub mod programs;
-pub mod proxy;
 pub mod recorder;
 pub mod server;
 pub mod sites;
@@ -50,33 +47,14 @@ pub mod traefik;
 pub mod unbound;
 pub mod world;
 
-use std::{
-    fmt::Display,
-    thread,
-    time::{Duration, Instant},
-};
-
 pub use api::Api;
 pub use asker::Asker;
 pub use mcdns::Mcdns;
-pub use proxy::{Fault, Proxy};
+pub use support::{
+    process::{TIMEOUT as PATIENCE, wait_for},
+    proxy::{Fault, Proxy},
+};
 pub use world::World;
-
-/// How long anything may take before a scenario gives up; far longer than it takes on a machine with other work.
-pub const PATIENCE: Duration = Duration::from_mins(3);
-
-/// Asks again and again until there is a result; fails with the last reason when patience is over.
-#[track_caller]
-pub fn wait_for<T, E: Display>(what: &str, mut probe: impl FnMut() -> Result<T, E>) -> T {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        match probe() {
-            Ok(result) => return result,
-            Err(reason) if Instant::now() >= deadline => panic!("{what}: not within {PATIENCE:?}\n{reason}"),
-            Err(_) => thread::sleep(Duration::from_millis(20)),
-        }
-    }
-}
 
 /// Looks at something again and again until it is as expected.
 #[track_caller]
@@ -85,6 +63,11 @@ pub fn until_equal<T: PartialEq + std::fmt::Debug>(what: &str, expected: &T, mut
         let found = probe();
         if found == *expected { Ok(()) } else { Err(format!("expected {expected:#?}\nfound    {found:#?}")) }
     });
+}
+
+/// Whether outages and the configurable timers of mcdns are shortened, as in `cargo xtask e2e` but not in `--all`.
+pub fn has_short_timers() -> bool {
+    std::env::var_os("MCDNS_E2E_SHORT_TIMERS").is_some()
 }
 
 /// Sum of a metric over all label sets that have `labels` in them, from the text format of Prometheus; none where there

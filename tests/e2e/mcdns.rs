@@ -6,17 +6,17 @@ use std::{
     net::{Ipv4Addr, SocketAddr, TcpStream},
     path::{Path, PathBuf},
     process::{Command, Stdio},
-    sync::{Arc, Mutex, PoisonError},
     thread,
 };
 
-use rustix::process::Signal;
 use serde_json::{Value, json};
-use support::free_address;
+use support::{
+    free_address,
+    process::{Process, Signal},
+};
 
 use crate::{
-    PATIENCE, World, dns, keeper::Kept, network, objects::merge, programs, server::tail, sum_of_metric, until_equal,
-    wait_for,
+    PATIENCE, World, dns, network, objects::merge, programs, server::tail, sum_of_metric, until_equal, wait_for,
 };
 
 /// `mcdns run`, on ports that stay its own when it starts again.
@@ -25,10 +25,9 @@ pub struct Mcdns {
     pub server: SocketAddr,
     /// Health, readiness, metrics.
     pub admin: SocketAddr,
-    process: Option<Kept>,
+    process: Option<Process>,
     log: PathBuf,
     wanted: Wanted,
-    told: Arc<Mutex<String>>,
 }
 
 /// How it is started.
@@ -89,10 +88,17 @@ impl Wanted {
         self.settings(&json!({"sources": {"kubernetes": {"health": {"timeout": "2s", "grace": "3s"}}}}))
     }
 
-    /// With this kubeconfig in place of the one with the chart's permissions.
+    /// With this kubeconfig in place of the one with the chart's permissions. Timers that the test does not set may be
+    /// [shortened](crate::has_short_timers).
     #[must_use]
     pub fn kubeconfig(mut self, file: &Path) -> Self {
         self.kubeconfig = Some(file.to_owned());
+        if crate::has_short_timers() {
+            let timers = json!({"health": {"period": "3s"}, "lease": {"duration": "9s"}});
+            let mut settings = json!({"sources": {"kubernetes": timers}});
+            merge(&mut settings, &self.settings);
+            self.settings = settings;
+        }
         self
     }
 
@@ -130,7 +136,7 @@ impl Wanted {
     pub fn start_at(self, address: Ipv4Addr) -> Mcdns {
         let log = self.folder.join("log");
         let [server, admin] = [(); 2].map(|()| SocketAddr::from((address, free_address().port())));
-        let mut mcdns = Mcdns { server, admin, process: None, log, wanted: self, told: Arc::default() };
+        let mut mcdns = Mcdns { server, admin, process: None, log, wanted: self };
         mcdns.revive();
         mcdns
     }
@@ -192,17 +198,7 @@ impl Mcdns {
         command.arg("--state-dir").arg(wanted.folder.join("state")).args(&wanted.arguments);
         let log = fs::File::options().create(true).append(true).open(&self.log).expect("a file that can be written");
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log);
-        let mut process = network::at(self.server.ip(), || Kept::start(&mut command));
-        let mut stdout = process.child().stdout.take().expect("a pipe");
-        let told = self.told.clone();
-        thread::spawn(move || {
-            let mut octets = [0; 4096];
-            while let Ok(length @ 1..) = stdout.read(&mut octets) {
-                let text = String::from_utf8_lossy(&octets[..length]).into_owned();
-                told.lock().unwrap_or_else(PoisonError::into_inner).push_str(&text);
-            }
-        });
-        self.process = Some(process);
+        self.process = Some(network::at(self.server.ip(), || Process::spawn_group(&mut command)).capture());
         if listens {
             self.until_page("/healthz", |code, _| code == 200);
         }
@@ -225,9 +221,10 @@ impl Mcdns {
     #[track_caller]
     pub fn until_page(&mut self, path: &str, is: impl Fn(u16, &str) -> bool) -> String {
         wait_for(&format!("{path} of mcdns is as wanted"), || {
-            if let Some(status) = self.process.as_mut().and_then(Kept::ended) {
-                let told = self.told.lock().unwrap_or_else(PoisonError::into_inner).clone();
-                panic!("mcdns ended with {status}\n{told}{}", self.log());
+            if let Some(process) = &mut self.process
+                && let Some(status) = process.ended()
+            {
+                panic!("mcdns ended with {status}\n{}{}", process.stdout(), tail(&self.log));
             }
             let (code, body) = self.page(path)?;
             if is(code, &body) { Ok(body) } else { Err(format!("{code}: {body}")) }
@@ -331,8 +328,6 @@ pub fn command<S: AsRef<std::ffi::OsStr>>(arguments: &[S]) -> (bool, String, Str
 #[track_caller]
 pub fn command_with_code<S: AsRef<std::ffi::OsStr>>(arguments: &[S]) -> (Option<i32>, String, String) {
     let mut command = Command::new(programs::mcdns());
-    command.args(arguments).env_clear().stdin(Stdio::null());
-    let output = command.output().expect("a program that starts");
-    let text = |octets: Vec<u8>| String::from_utf8_lossy(&octets).into_owned();
-    (output.status.code(), text(output.stdout), text(output.stderr))
+    let finished = support::process::run(command.args(arguments).env_clear().stdin(Stdio::null()));
+    (finished.code, finished.stdout, finished.stderr)
 }

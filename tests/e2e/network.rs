@@ -22,14 +22,12 @@ use std::{
 };
 
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
-
-use crate::{
-    api::RUNTIME,
-    keeper::{Kept, Scratch},
-    programs,
-    server::logged,
-    wait_for,
+use support::{
+    process::{Process, installed, logged},
+    watchdog::Scratch,
 };
+
+use crate::{api::RUNTIME, programs, wait_for};
 
 /// Tells the process in the router which namespace it has left.
 const PARENT: &str = "MCDNS_E2E_PARENT_NETWORK";
@@ -76,10 +74,10 @@ pub fn isolated(regions: u8, test: impl FnOnce(&Network)) {
         return test(&Network::create(regions));
     }
     let (thread, scratch) = (thread::current(), Scratch::new("isolated"));
-    let mut command = Command::new(programs::debian("unshare"));
+    let mut command = Command::new(installed("unshare"));
     command.args(["--map-root-user", "--net"]).arg(env::current_exe().expect("a program"));
     command.args(["--exact", thread.name().expect("the name of the test"), "--nocapture", "--color=never"]);
-    let mut process = Kept::start(logged(command.env(PARENT, namespace_of("self")), &scratch.file("log")));
+    let mut process = Process::spawn_group(logged(command.env(PARENT, namespace_of("self")), &scratch.file("log")));
     let status = process.child().wait().expect("a child");
     let log = fs::read_to_string(scratch.file("log")).expect("a log");
     // The prefix keeps the inner summary from being counted as another test.
@@ -139,7 +137,7 @@ impl Network {
 
 /// The namespace lasts as long as the returned file is open.
 fn create_region(number: u8) -> File {
-    let holder = Kept::start(Command::new(programs::debian("unshare")).args(["--net", "sleep", "infinity"]));
+    let holder = Process::spawn_group(Command::new(installed("unshare")).args(["--net", "sleep", "infinity"]));
     let process = holder.id().to_string();
     wait_for("a new namespace", || (namespace_of(&process) != namespace_of("self")).then_some(()).ok_or("not yet"));
     let namespace = File::open(format!("/proc/{process}/ns/net")).expect("a namespace");

@@ -7,8 +7,7 @@ use std::{
 };
 
 use serde_json::{Value, json};
-
-use crate::{keeper::Kept, programs, wait_for};
+use support::process::{Process, installed};
 
 /// The name of the TSIG key that signs all updates.
 pub const KEY: &str = "updater";
@@ -16,7 +15,7 @@ pub(crate) const SECRET: &str = "8VxHxQF0gwMPcVXK2cJYtO0k3kzYFmTlVAxlSXGBjCo=";
 
 /// A client of one zone at one server. It uses TCP, so it never repeats an update.
 #[derive(Debug)]
-pub struct Nsupdate(Kept);
+pub struct Nsupdate(Process);
 
 /// Settings that let [`KEY`] change all A and TXT records below `apex`.
 pub fn settings(apex: &str) -> Value {
@@ -28,9 +27,9 @@ impl Nsupdate {
     /// Starts the client. With a server and a zone, it asks no resolver.
     #[track_caller]
     pub fn start(server: SocketAddr, apex: &str) -> Self {
-        let mut command = Command::new(programs::debian("nsupdate"));
+        let mut command = Command::new(installed("nsupdate"));
         command.arg("-v").stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-        let mut this = Self(Kept::start(&mut command));
+        let mut this = Self(Process::spawn_group(&mut command));
         this.write(&format!("server {} {}\nzone {apex}\nkey hmac-sha256:{KEY} {SECRET}\n", server.ip(), server.port()));
         this
     }
@@ -47,7 +46,7 @@ impl Nsupdate {
         drop(self.0.child().stdin.take());
         let mut errors = String::new();
         self.0.child().stderr.take().expect("a pipe").read_to_string(&mut errors).expect("text");
-        if wait_for("nsupdate ends", || self.0.ended().ok_or("it still runs")).success() {
+        if self.0.wait().success() {
             return "NOERROR".to_owned();
         }
         errors.trim().replace("update failed: ", "")

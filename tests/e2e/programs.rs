@@ -35,19 +35,6 @@ pub fn otelcol() -> PathBuf {
     tools::COLLECTOR.path()
 }
 
-/// `etcd`, from Debian.
-#[track_caller]
-pub fn etcd() -> PathBuf {
-    debian("etcd")
-}
-
-/// A program from a Debian package.
-#[track_caller]
-pub fn debian(program: &str) -> PathBuf {
-    let found = tools::process::find(program);
-    found.unwrap_or_else(|| panic!("{program} is missing; `cargo xtask e2e` installs what the tests need"))
-}
-
 /// The library of Debian's `libfaketime` that is put before the system's clock.
 #[track_caller]
 pub fn faketime() -> PathBuf {

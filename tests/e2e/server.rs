@@ -1,28 +1,30 @@
-//! etcd and API servers, as processes that can be broken.
+//! API servers, as processes that can be broken.
 
 use std::{
     fs,
-    io::{Read, Write},
-    net::{Ipv4Addr, SocketAddr, TcpStream},
+    net::{Ipv4Addr, SocketAddr},
     path::Path,
-    process::{Command, Stdio},
+    process::Command,
 };
 
-use data_encoding::{BASE64, BASE64URL_NOPAD};
+use data_encoding::BASE64URL_NOPAD;
 use rcgen::KeyPair;
 use ring::{
     rand::SystemRandom,
     signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair},
 };
-use rustix::process::Signal;
 use serde_json::{Value, json};
-use support::free_address;
+use support::{
+    etcd::Etcd,
+    free_address,
+    process::{Process, Signal, logged},
+    watchdog::Scratch,
+};
 
 use crate::{
     Api,
     api::kinds,
     authority::{Authority, Identity},
-    keeper::{Kept, Scratch},
     manifests::MEMBER_ACCOUNT,
     network,
     objects::SYSTEM,
@@ -38,15 +40,6 @@ const DAY: i64 = 24 * 3600;
 /// The administrator's token at every API server.
 pub const ADMINISTRATOR: &str = "administrator";
 
-/// etcd with a database of its own.
-#[derive(Debug)]
-pub struct Etcd {
-    process: Kept,
-    scratch: Scratch,
-    clients: SocketAddr,
-    peers: SocketAddr,
-}
-
 /// An API server on top of an etcd.
 pub struct ApiServer {
     /// Name of the cluster.
@@ -55,97 +48,11 @@ pub struct ApiServer {
     pub port: u16,
     /// Reads and writes as an administrator.
     pub api: Api,
-    process: Kept,
+    process: Process,
     scratch: Scratch,
     signer: KeyPair,
     etcd: SocketAddr,
     flags: Vec<String>,
-}
-
-impl Etcd {
-    /// Starts it.
-    #[track_caller]
-    pub fn start() -> Self {
-        Self::start_at(Ipv4Addr::LOCALHOST)
-    }
-
-    /// Starts it at another loopback address.
-    #[track_caller]
-    pub fn start_at(address: Ipv4Addr) -> Self {
-        let scratch = Scratch::new("etcd");
-        let [clients, peers] = [(); 2].map(|()| SocketAddr::from((address, free_address().port())));
-        let process = Self::process(&scratch, clients, peers);
-        Self { process, scratch, clients, peers }
-    }
-
-    /// The port for clients.
-    pub fn port(&self) -> u16 {
-        self.clients.port()
-    }
-
-    /// Ends it at once.
-    pub fn kill(&mut self) {
-        self.process.kill();
-    }
-
-    /// Starts it again with what it knew, if it does not run.
-    #[track_caller]
-    pub fn revive(&mut self) {
-        self.process.signal(Signal::CONT);
-        if self.process.ended().is_some() {
-            self.process = Self::process(&self.scratch, self.clients, self.peers);
-        }
-    }
-
-    /// Stops it where it stands, with all connections open.
-    pub fn suspend(&mut self) {
-        self.process.signal(Signal::STOP);
-    }
-
-    /// The current revision.
-    #[track_caller]
-    pub fn revision(&self) -> u64 {
-        let counted = self.range(0, true);
-        counted["header"]["revision"].as_str().and_then(|revision| revision.parse().ok()).expect("a revision")
-    }
-
-    /// All values that are JSON, as they were at a revision.
-    #[track_caller]
-    pub fn values_at(&self, revision: u64) -> Vec<Value> {
-        let parse =
-            |pair: &Value| serde_json::from_slice(&BASE64.decode(pair["value"].as_str()?.as_bytes()).ok()?).ok();
-        self.range(revision, false)["kvs"].as_array().into_iter().flatten().filter_map(parse).collect()
-    }
-
-    /// Reads all keys through etcd's JSON gateway. Revision 0 is the current one.
-    #[track_caller]
-    fn range(&self, revision: u64, count_only: bool) -> Value {
-        let body =
-            json!({"key": "AA==", "range_end": "AA==", "revision": revision, "count_only": count_only}).to_string();
-        wait_for("etcd answers", || {
-            let (mut stream, mut response) = (TcpStream::connect(self.clients)?, String::new());
-            stream.set_read_timeout(Some(crate::PATIENCE))?;
-            let request = format!("POST /v3/kv/range HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-            stream.write_all(request.as_bytes())?;
-            stream.read_to_string(&mut response)?;
-            match response.split_once("\r\n\r\n") {
-                Some((head, body)) if head.starts_with("HTTP/1.0 200") => Ok(serde_json::from_str(body)?),
-                _ => Err(std::io::Error::other(response)),
-            }
-        })
-    }
-
-    fn process(scratch: &Scratch, clients: SocketAddr, peers: SocketAddr) -> Kept {
-        let (address, clients, peers) = (clients.ip(), format!("http://{clients}"), format!("http://{peers}"));
-        let mut command = Command::new(programs::etcd());
-        command.env_clear().arg("--data-dir").arg(scratch.file("data"));
-        command.args(["--listen-client-urls", &clients, "--advertise-client-urls", &clients]);
-        command.args(["--listen-peer-urls", &peers, "--initial-advertise-peer-urls", &peers]);
-        command.args(["--initial-cluster", &format!("default={peers}"), "--log-level", "warn"]);
-        // A machine with other work must not lose its leader for it.
-        command.args(["--heartbeat-interval", "500", "--election-timeout", "5000"]);
-        network::at(address, || Kept::start(logged(&mut command, &scratch.file("log"))))
-    }
 }
 
 impl ApiServer {
@@ -164,8 +71,8 @@ impl ApiServer {
     /// Starts one at the address of this etcd.
     #[track_caller]
     pub fn start_beside(name: &str, etcd: &Etcd, authority: &Authority) -> Self {
-        let identity = authority.issue("kube-apiserver", &[&etcd.clients.ip().to_string()]);
-        Self::start_at(name, etcd.clients, authority, &identity, Vec::new())
+        let identity = authority.issue("kube-apiserver", &[&etcd.address().ip().to_string()]);
+        Self::start_at(name, etcd.address(), authority, &identity, Vec::new())
     }
 
     #[track_caller]
@@ -233,17 +140,17 @@ impl ApiServer {
 
     /// Runs the controller that writes tokens into Secrets of service accounts, for as long as the result lives.
     #[track_caller]
-    pub fn start_token_controller(&self, kubeconfig: &Path) -> Kept {
+    pub fn start_token_controller(&self, kubeconfig: &Path) -> Process {
         self.start_controller_manager(kubeconfig, &["--controllers=serviceaccount-token"])
     }
 
     /// Runs a controller manager with these flags, for as long as the result lives.
     #[track_caller]
-    pub fn start_controller_manager(&self, kubeconfig: &Path, flags: &[&str]) -> Kept {
+    pub fn start_controller_manager(&self, kubeconfig: &Path, flags: &[&str]) -> Process {
         let mut command = Command::new(tools::KUBE_CONTROLLER_MANAGER.path());
         command.env_clear().args(flags).args(["--leader-elect=false", "--secure-port=0"]);
         command.arg("--service-account-private-key-file").arg(self.scratch.file("accounts.key"));
-        Kept::start(logged(command.arg("--kubeconfig").arg(kubeconfig), &self.scratch.file("controller.log")))
+        Process::spawn_group(logged(command.arg("--kubeconfig").arg(kubeconfig), &self.scratch.file("controller.log")))
     }
 
     /// Ends it at once.
@@ -272,7 +179,7 @@ impl ApiServer {
         }
     }
 
-    fn process(name: &str, scratch: &Scratch, port: u16, etcd: SocketAddr, flags: &[String]) -> Kept {
+    fn process(name: &str, scratch: &Scratch, port: u16, etcd: SocketAddr, flags: &[String]) -> Process {
         let file = |name: &str| scratch.file(name).to_string_lossy().into_owned();
         let mut command = Command::new(programs::kube_apiserver());
         // Two cores are shared by many servers; what is left of the environment is not ours to know.
@@ -300,15 +207,8 @@ impl ApiServer {
             "--shutdown-delay-duration=0s",
         ]);
         command.args(flags);
-        network::at(etcd.ip(), || Kept::start(logged(&mut command, &scratch.file("log"))))
+        network::at(etcd.ip(), || Process::spawn_group(logged(&mut command, &scratch.file("log"))))
     }
-}
-
-/// Sends both streams to a file.
-pub(crate) fn logged<'a>(command: &'a mut Command, log: &Path) -> &'a mut Command {
-    let file = fs::File::options().create(true).append(true).open(log).expect("a file that can be written");
-    let copy = file.try_clone().expect("a file");
-    command.stdin(Stdio::null()).stdout(file).stderr(copy)
 }
 
 /// The last lines of a log.

@@ -12,18 +12,18 @@ use std::{
 };
 
 use serde_json::{Value, json};
+use support::{etcd::Etcd, watchdog::Scratch};
 
 use crate::{
     Api, Mcdns,
     api::{kinds, pretty},
     authority::Authority,
-    keeper::Scratch,
     manifests::{Manifests, parse},
     mcdns::{Wanted, request},
     network,
     objects::{merge, service, slice},
     programs,
-    server::{ADMINISTRATOR, ApiServer, Etcd},
+    server::{ADMINISTRATOR, ApiServer},
 };
 
 /// The sites of one test, indexed by name. If it fails, their logs and objects are saved in `target/site-logs`.
@@ -240,7 +240,7 @@ impl Site {
     /// Starts only etcd and the API server again.
     #[track_caller]
     pub fn revive_cluster(&mut self) {
-        self.etcd.revive();
+        network::at(self.etcd.address().ip(), || self.etcd.revive());
         self.server.revive();
     }
 
@@ -257,7 +257,8 @@ impl Site {
 
     fn install(program: &Path, name: &str, region: u8, more: &Value, authority: &Authority, folder: &Path) -> Self {
         let (address, is_agent) = (network::machine(region), more["site"]["role"] == "agent");
-        let etcd = Etcd::start_at(address);
+        let mut etcd = Etcd::prepare(address);
+        network::at(address, || etcd.revive());
         let mut server = ApiServer::start_beside(name, &etcd, authority);
         let mut values = json!({"hostMember": {"name": name}, "domain": {"name": "galactic", "zone": "example.com"},
             "log": {"format": "text"}, "settings": {"allowLoopbackTargets": true}});

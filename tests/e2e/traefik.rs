@@ -3,14 +3,16 @@
 use std::{net::SocketAddr, path::PathBuf, process::Command};
 
 use serde_json::{Value, json};
-use support::free_address;
+use support::{
+    free_address,
+    process::{Process, logged},
+};
 
 use crate::{
     Api, World,
     api::{Kind, Refused, kinds},
-    keeper::Kept,
     manifests::until_served,
-    server::{ADMINISTRATOR, logged, tail},
+    server::{ADMINISTRATOR, tail},
     wait_for,
 };
 
@@ -47,7 +49,7 @@ pub const INGRESS_ROUTE: Kind = Kind { group: "apis/traefik.io/v1alpha1", plural
 /// A running Traefik.
 pub struct Traefik {
     command: Command,
-    process: Kept,
+    process: Process,
     log: PathBuf,
     /// The names of its CRDs.
     definitions: Vec<String>,
@@ -124,7 +126,7 @@ impl Traefik {
         command.args(["--global.checknewversion=false", "--global.sendanonymoususage=false", "--log.level=INFO"]);
         command.args(arguments);
         let log = world.folder("traefik").join("log");
-        let process = Kept::start(logged(&mut command, &log));
+        let process = Process::spawn_group(logged(&mut command, &log));
         Self { command, process, log, definitions }
     }
 
@@ -135,7 +137,7 @@ impl Traefik {
 
     /// Starts it again.
     pub fn revive(&mut self) {
-        self.process = Kept::start(&mut self.command);
+        self.process = Process::spawn_group(&mut self.command);
     }
 
     /// Ends it and removes its CRDs from its member.

@@ -2,21 +2,20 @@
 
 use std::{fmt::Write as _, fs, net::SocketAddr, process::Command};
 
-use support::free_address;
-
-use crate::{
-    keeper::{Kept, Scratch},
-    programs,
-    server::{logged, tail},
-    wait_for,
+use support::{
+    free_address,
+    process::{Process, installed, logged},
+    watchdog::Scratch,
 };
+
+use crate::{server::tail, wait_for};
 
 /// A resolver for the given zones. It refuses all other names.
 #[derive(Debug)]
 pub struct Unbound {
     /// Where it answers.
     pub address: SocketAddr,
-    _process: Kept,
+    _process: Process,
     scratch: Scratch,
 }
 
@@ -69,8 +68,8 @@ impl Unbound {
         }
         let file = scratch.file("unbound.conf");
         fs::write(&file, settings).expect("a file that can be written");
-        let mut command = Command::new(programs::debian("unbound"));
-        let process = Kept::start(logged(command.args(["-d", "-c"]).arg(file), &scratch.file("log")));
+        let mut command = Command::new(installed("unbound"));
+        let process = Process::spawn_group(logged(command.args(["-d", "-c"]).arg(file), &scratch.file("log")));
         let unbound = Self { address, _process: process, scratch };
         wait_for("Unbound has started", || match unbound.log() {
             log if log.contains("start of service") => Ok(()),

@@ -10,16 +10,15 @@ use std::{
 
 use data_encoding::BASE64;
 use serde_json::{Value, json};
-use support::free_address;
+use support::{etcd::Etcd, free_address, watchdog::Scratch};
 
 use crate::{
-    Api,
+    Api, Proxy,
     api::{Kind, Refused, kinds, pretty},
     authority::{Authority, Identity},
-    keeper::Scratch,
     manifests::{self, Manifests},
     objects::SYSTEM,
-    server::{ApiServer, Etcd},
+    server::ApiServer,
     wait_for,
 };
 
@@ -137,6 +136,12 @@ impl World {
     /// The etcd of all of them.
     pub fn etcd(&mut self) -> &mut Etcd {
         &mut self.inner_mut().etcd
+    }
+
+    /// Starts a proxy in front of the API server at this port.
+    pub fn proxy(&self, port: u16) -> Proxy {
+        let (acceptor, connector) = (self.identity().server_settings().into(), self.authority().client().into());
+        Proxy::https(([127, 0, 0, 1], port).into(), acceptor, connector)
     }
 
     /// Who signs the certificates of all of them.
@@ -343,7 +348,7 @@ impl Drop for World {
 impl Inner {
     #[track_caller]
     fn new(pooled: bool) -> Self {
-        let (etcd, authority) = (Etcd::start(), Authority::new("clusters of a test"));
+        let (etcd, authority) = (Etcd::spawn(), Authority::new("clusters of a test"));
         let identity = authority.server();
         let mut host = ApiServer::start("host", etcd.port(), &authority, &identity);
         let chart = Manifests::of_chart();

@@ -1,17 +1,12 @@
 //! A real CoreDNS with its plug-in `etcd`.
 
-use std::{
-    fs,
-    net::SocketAddr,
-    path::PathBuf,
-    process::{Command, Stdio},
-};
+use std::{fs, net::SocketAddr, path::PathBuf, process::Command};
 
 use hickory_proto::rr::RecordType;
-use support::free_address;
+use support::{etcd::Etcd, free_address, process::Process};
 use tempfile::TempDir;
 
-use crate::{Etcd, Process, ask, wait_for};
+use crate::ask;
 
 /// A CoreDNS that serves zones from keys.
 #[derive(Debug)]
@@ -34,15 +29,8 @@ impl CoreDns {
             etcd.endpoint()
         );
         fs::write(&corefile, text).expect("a Corefile");
-        let child = Command::new(Self::program())
-            .arg("-conf")
-            .arg(&corefile)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn();
-        let process = Process(child.expect("CoreDNS starts"));
-        wait_for("CoreDNS", || ask(address, zones[0], RecordType::SOA).ok());
+        let mut process = Process::start(Command::new(Self::program()).arg("-conf").arg(&corefile));
+        process.wait_until("CoreDNS answers", |_| ask(address, zones[0], RecordType::SOA));
         Self { address, _folder: folder, _process: process }
     }
 

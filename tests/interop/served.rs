@@ -6,8 +6,9 @@ use mcdns_core::{answer::Snapshot, dns::Serial};
 use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
 use mcdns_skydns::{LeaseLimits, Prefix};
 use mcdns_sources::skydns::{Follower, Options, Standing, State, Tls, open};
+use support::etcd::Etcd;
 
-use crate::{Etcd, PATIENCE};
+use crate::PATIENCE;
 
 /// A server of zones of keys, which serves what it is told to [catch up](Self::catch_up) with.
 pub struct Served {

@@ -3,19 +3,13 @@
 //! Its source `connector` reads its endpoints from a server, which is [`Connector`]. They come in Go's own encoding (gob,
 //! <https://pkg.go.dev/encoding/gob>): once the shape of the types, as a Go program wrote it, then one value.
 
-#![allow(clippy::panic, reason = "a test fails by a panic")]
-
 use std::{
-    io::{Read, Write as _},
+    io::Write as _,
     net::{SocketAddr, TcpListener},
     path::PathBuf,
     process::{Command, Stdio},
-    thread::{self, JoinHandle},
-    time::{Duration, Instant},
+    thread,
 };
-
-/// How long a run may take on a busy machine; most take a second.
-const PATIENCE: Duration = Duration::from_mins(2);
 
 /// `[]*Endpoint`: `DNSName`, `Targets`, `RecordType`, `SetIdentifier`, `RecordTTL`, `Labels`, and `ProviderSpecific`, which is
 /// `[]ProviderSpecificProperty`: `Name`, `Value`.
@@ -218,40 +212,11 @@ pub fn with_route53(command: &mut Command, endpoint: &str) {
 ///
 /// # Panics
 ///
-/// If it cannot be started, or does not end within two minutes.
+/// If it cannot be started, or does not end in time.
 #[track_caller]
 pub fn finish(command: &mut Command) -> Finished {
-    let spawned = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-    let mut child = spawned.unwrap_or_else(|error| panic!("{command:?}: {error}"));
-    let readers = [
-        child.stdout.take().map(|stream| read(Box::new(stream))),
-        child.stderr.take().map(|stream| read(Box::new(stream))),
-    ];
-    let end = Instant::now() + PATIENCE;
-    let status = loop {
-        match child.try_wait().expect("a child") {
-            Some(status) => break Some(status),
-            None if Instant::now() >= end => {
-                // One that has just ended is as good.
-                let _ = child.kill();
-                let _ = child.wait();
-                break None;
-            }
-            None => thread::sleep(Duration::from_millis(20)),
-        }
-    };
-    let log: Vec<u8> = readers.into_iter().flatten().flat_map(|reader| reader.join().expect("a reader")).collect();
-    let log = String::from_utf8_lossy(&log).into_owned();
-    let Some(status) = status else { panic!("external-dns does not end\n{log}") };
-    Finished { code: status.code(), log }
-}
-
-fn read(mut stream: Box<dyn Read + Send>) -> JoinHandle<Vec<u8>> {
-    thread::spawn(move || {
-        let mut octets = Vec::new();
-        stream.read_to_end(&mut octets).expect("a pipe");
-        octets
-    })
+    let finished = crate::process::run(command);
+    Finished { code: finished.code, log: finished.stdout + &finished.stderr }
 }
 
 impl Finished {

@@ -4,17 +4,17 @@
 
 use std::{
     fmt::Write as _,
-    fs::{self, File},
+    fs,
     net::{SocketAddr, TcpStream},
     path::Path,
-    process::{Child, Command},
-    thread,
-    time::{Duration, Instant},
+    process::Command,
 };
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tools::process::{command, output};
+
+use crate::process::{Process, logged, wait_for};
 
 /// The name of the key, whose algorithm is `hmac-sha256`.
 pub const KEY_NAME: &str = "publisher";
@@ -61,7 +61,7 @@ pub struct Primary {
     /// Where it listens.
     pub address: SocketAddr,
     command: Command,
-    child: Child,
+    process: Process,
     folder: TempDir,
 }
 
@@ -84,30 +84,27 @@ impl Primary {
             Kind::Knot => knot(home, address, &apexes, options),
             Kind::PowerDns => powerdns(home, address, &apexes, options),
         };
-        let log = File::create(home.join("log")).expect("created");
-        let child = command.stdout(log.try_clone().expect("a copy")).stderr(log).spawn().expect("the server starts");
-        let (mut primary, started) = (Self { address, command, child, folder }, Instant::now());
+        let process = Process::spawn(logged(&mut command, &home.join("log")));
+        let mut primary = Self { address, command, process, folder };
         // PowerDNS signs as it answers.
         let kind = if options.signed && kind != Kind::PowerDns { "NSEC" } else { "SOA" };
         let queries: Vec<&str> = apexes.iter().flat_map(|apex| [*apex, kind]).collect();
-        while TcpStream::connect(address).is_err() || primary.dig(&queries).len() < apexes.len() {
-            let is_running = matches!(primary.child.try_wait(), Ok(None));
-            assert!(is_running && started.elapsed() < Duration::from_mins(1), "no zones: {}", primary.log());
-            thread::sleep(Duration::from_millis(20));
-        }
+        wait_for("the server has its zones", || {
+            assert_eq!(primary.process.ended(), None, "{}", primary.log());
+            let is_ready = TcpStream::connect(address).is_ok() && primary.dig(&queries).len() >= apexes.len();
+            if is_ready { Ok(()) } else { Err(primary.log()) }
+        });
         primary
     }
 
     /// Kills the server.
     pub fn stop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.process.kill();
     }
 
     /// Starts a stopped server with its files, and does not wait for it.
     pub fn restart(&mut self) {
-        self.child = self.command.spawn().expect("the server starts");
+        self.process = Process::spawn(&mut self.command);
     }
 
     /// The `rfc2136` section of a publisher.
@@ -162,12 +159,6 @@ impl Primary {
         let text = output(command(self.folder.path(), "dig", &options).args(queries)).unwrap_or_default();
         let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with(';'));
         lines.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
-    }
-}
-
-impl Drop for Primary {
-    fn drop(&mut self) {
-        self.stop();
     }
 }
 

@@ -4,7 +4,6 @@
 
 use std::sync::Arc;
 
-use crate::etcd::{Proxy, Server};
 use futures::future::BoxFuture;
 use mcdns_core::{
     dns::{OwnerName, RecordType},
@@ -17,6 +16,10 @@ use mcdns_publish::{
 };
 use mcdns_skydns::{Prefix, Service};
 use serde_json::json;
+use support::{
+    etcd::Etcd as Server,
+    proxy::{CallFault, Proxy},
+};
 use tokio::runtime::Handle;
 
 /// Password of all users.
@@ -33,18 +36,11 @@ impl InEtcd {
     async fn new() -> Self {
         let apex = OwnerName::parse("example.com").expect("a name");
         let server = Server::start().await;
-        let proxy = Proxy::open(server.port());
+        let proxy = Proxy::grpc(server.address());
         let password_file = server.folder().join("password");
         std::fs::write(&password_file, PASSWORD).expect("a file");
-        let mut client = server.client().await;
-        for user in ["root", "mcdns"] {
-            client.user_add(user, PASSWORD, None).await.expect("a user");
-            client.role_add(user).await.expect("a role");
-            client.user_grant_role(user, user).await.expect("a grant");
-        }
         let all = etcd_client::Permission::read_write("/skydns/").with_prefix();
-        client.role_grant_permission("mcdns", all).await.expect("a permission");
-        client.auth_enable().await.expect("authentication");
+        server.enable_auth("mcdns", PASSWORD, all).await;
         Self { apex, server, proxy, password_file }
     }
 
@@ -62,14 +58,14 @@ impl Subject for InEtcd {
     }
 
     fn publisher(&self, manager: &ManagerId) -> Arc<dyn Publisher> {
-        let section = self.section(&self.proxy.endpoint());
+        let section = self.section(&self.proxy.url());
         mcdns_etcd::publisher("etcd", std::slice::from_ref(&self.apex), manager, &section).expect("settings")
     }
 
     /// As external-dns writes it.
     fn put_foreign<'a>(&'a self, owner: &'a OwnerName, set: RecordSet) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let mut client = self.server.client_of("root", PASSWORD).await;
+            let mut client = self.server.root(PASSWORD).await;
             let key = Prefix::default().key(owner).expect("a key");
             for (index, value) in set.values().into_iter().enumerate() {
                 let ttl = set.ttl.unwrap_or_default();
@@ -104,10 +100,10 @@ impl Subject for InEtcd {
 
     fn fail(&self, calls: usize, trouble: Trouble) -> bool {
         match trouble {
-            Trouble::Fails => self.proxy.lose_call(calls),
-            Trouble::Crash => self.proxy.lose_answer(calls),
+            Trouble::Fails => self.proxy.fail(calls, CallFault::LoseRequest),
+            Trouble::Crash => self.proxy.fail(calls, CallFault::Cut(0)),
             // What a server that has too much to do says.
-            Trouble::Throttled => self.proxy.refuse_call(calls),
+            Trouble::Throttled => self.proxy.fail(calls, CallFault::Throttle),
         }
         true
     }
@@ -118,7 +114,7 @@ impl Subject for InEtcd {
         let all = || etcd_client::Permission::read_write("/skydns/").with_prefix();
         tokio::task::block_in_place(|| {
             Handle::current().block_on(async {
-                let mut client = self.server.client_of("root", PASSWORD).await;
+                let mut client = self.server.root(PASSWORD).await;
                 if poisoned {
                     let revoke = etcd_client::RoleRevokePermissionOptions::new().with_prefix();
                     client.role_revoke_permission("mcdns", "/skydns/", Some(revoke)).await.expect("a revocation");

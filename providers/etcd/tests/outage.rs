@@ -8,7 +8,6 @@ use std::{
     time::Duration,
 };
 
-use crate::etcd::{PATIENCE, Proxy, Server};
 use etcd_client::{DeleteOptions, GetOptions};
 use mcdns_core::{
     dns::OwnerName,
@@ -22,6 +21,11 @@ use mcdns_publish::{
     start,
 };
 use serde_json::{Value, json};
+use support::{
+    etcd::Etcd as Server,
+    process::TIMEOUT,
+    proxy::{CallFault, Fault, Proxy},
+};
 use tokio::sync::{Semaphore, watch};
 
 fn apex() -> OwnerName {
@@ -83,7 +87,7 @@ impl Published {
 
     async fn until(&self, what: &str, fits: impl FnMut(&ZoneReport) -> bool) -> ZoneReport {
         let mut report = self.handle.report();
-        match tokio::time::timeout(PATIENCE, report.wait_for(fits)).await {
+        match tokio::time::timeout(TIMEOUT, report.wait_for(fits)).await {
             Ok(Ok(report)) => report.clone(),
             _ => panic!("never {what}: {:#?}", self.handle.report().borrow()),
         }
@@ -92,15 +96,12 @@ impl Published {
 
 /// All keys of the zone with their values.
 async fn keys(server: &Server) -> BTreeMap<String, String> {
-    let mut client = server.client().await;
-    let all = client.get("/skydns/com/example", Some(GetOptions::new().with_prefix())).await.expect("a reading");
-    let text = |octets: &[u8]| String::from_utf8_lossy(octets).into_owned();
-    all.kvs().iter().map(|pair| (text(pair.key()), text(pair.value()))).collect()
+    server.below("/skydns/com/example").await.0.into_iter().collect()
 }
 
 /// Waits until the keys are so.
 async fn until_keys(server: &Server, what: &str, fits: impl Fn(&BTreeMap<String, String>) -> bool) {
-    let end = tokio::time::Instant::now() + PATIENCE;
+    let end = tokio::time::Instant::now() + TIMEOUT;
     loop {
         let keys = keys(server).await;
         if fits(&keys) {
@@ -176,17 +177,17 @@ async fn an_outage_and_a_restart_hold_up_changes_and_lose_none() {
 #[tokio::test]
 async fn what_was_compacted_while_nobody_looked_is_read_again() {
     let server = Server::start().await;
-    let proxy = Proxy::open(server.port());
-    let published = Published::start(&plain(&proxy.endpoint()), &["www 60 A 192.0.2.1"]);
+    let proxy = Proxy::grpc(server.address());
+    let published = Published::start(&plain(&proxy.url()), &["www 60 A 192.0.2.1"]);
     published.until("in sync", |report| report.in_sync).await;
     let before = keys(&server).await;
-    proxy.shut(true);
+    proxy.set(Fault::Cut);
     let mut client = server.client().await;
     let deleted = client.delete(before.keys().next().expect("a key").clone(), None).await.expect("a delete");
     client.put("/other", "x", None).await.expect("a put");
     let revision = deleted.header().expect("a header").revision();
     client.compact(revision + 1, None).await.expect("a compaction");
-    proxy.shut(false);
+    proxy.set(Fault::None);
     until_keys(&server, "put right", |keys| *keys == before).await;
 }
 
@@ -241,15 +242,7 @@ async fn bad_keys_of_others_are_left_and_hold_up_nothing() {
 #[tokio::test]
 async fn who_may_not_write_is_told_so_in_etcds_words_and_without_the_password() {
     let server = Server::start().await;
-    let mut client = server.client().await;
-    for user in ["root", "reader"] {
-        client.user_add(user, "the right one", None).await.expect("a user");
-        client.role_add(user).await.expect("a role");
-        client.user_grant_role(user, user).await.expect("a grant");
-    }
-    let reading = etcd_client::Permission::read("/skydns/").with_prefix();
-    client.role_grant_permission("reader", reading).await.expect("a permission");
-    client.auth_enable().await.expect("authentication");
+    server.enable_auth("reader", "the right one", etcd_client::Permission::read("/skydns/").with_prefix()).await;
     let file = server.folder().join("password");
     let section = json!({"endpoints": [server.endpoint()], "username": "reader", "passwordFile": file.to_str()});
     let missing = Published::start(&section, &["www 60 A 192.0.2.1", "b 60 A 192.0.2.2"]);
@@ -328,13 +321,13 @@ fn batch(change: Change) -> Batch {
 #[tokio::test]
 async fn a_lost_answer_is_unknown_and_a_change_that_is_late_does_nothing() {
     let server = Server::start().await;
-    let proxy = Proxy::open(server.port());
-    let etcd = Etcd::new("etcd", &[apex()], &manager(), &plain(&proxy.endpoint())).expect("settings");
+    let proxy = Proxy::grpc(server.address());
+    let etcd = Etcd::new("etcd", &[apex()], &manager(), &plain(&proxy.url())).expect("settings");
     etcd.read(&apex()).await.expect("a reading");
     let group = |line: &str| etcd.translate(&wish(&apex(), line).expect("a wish")).expect("a group");
     let www = name("www.example.com");
     let create = |line| Change::Create { after: group(line), reason: String::new() };
-    proxy.lose_answer(0);
+    proxy.fail(0, CallFault::Cut(0));
     let lost = etcd.apply(&batch(create("www 60 A 192.0.2.1"))).await;
     assert!(matches!(&lost, Err(PublishError::Unavailable { .. })), "{lost:?}");
     assert!(has_host(&keys(&server).await, "192.0.2.1"), "it was made all the same");

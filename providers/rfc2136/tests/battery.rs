@@ -16,12 +16,12 @@ use mcdns_publish::{
     battery::{self, Subject, Trouble, wish},
 };
 use rstest::rstest;
-use support::primary::{Kind, Primary};
-
-use super::{
-    name, open,
-    proxy::{Fault, Proxy},
+use support::{
+    primary::{Kind, Primary},
+    proxy::{CallFault, Proxy},
 };
+
+use super::{name, open};
 
 /// At least the number of cases.
 const ZONES: usize = 32;
@@ -56,7 +56,7 @@ impl Subject for Zone {
     }
 
     fn fail(&self, calls: usize, trouble: Trouble) -> bool {
-        self.proxy.fail(calls, if trouble == Trouble::Crash { Fault::Cut(0) } else { Fault::LoseRequest });
+        self.proxy.fail(calls, if trouble == Trouble::Crash { CallFault::Cut(0) } else { CallFault::LoseRequest });
         true
     }
 
@@ -75,9 +75,7 @@ async fn the_battery(#[case] kind: Kind) {
     let (primary, next) = (Arc::new(Primary::start(kind, &zones)), AtomicUsize::new(0));
     let outcome = battery::run(&|| {
         let (apex, primary) = (apexes[next.fetch_add(1, Ordering::Relaxed)].clone(), primary.clone());
-        Box::pin(async {
-            Box::new(Zone { apex, proxy: Proxy::start(primary.address).await, primary }) as Box<dyn Subject>
-        })
+        Box::pin(async { Box::new(Zone { apex, proxy: Proxy::dns(primary.address), primary }) as Box<dyn Subject> })
     })
     .await;
     outcome.unwrap_or_else(|failures| panic!("{failures}"));

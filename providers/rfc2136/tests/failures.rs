@@ -1,4 +1,4 @@
-//! Wrong settings, rejected keys and damaged responses.
+//! Rejected keys and damaged responses.
 
 use std::io::{Read as _, Write as _};
 
@@ -6,36 +6,20 @@ use hickory_proto::op::{MessageType, Metadata, OpCode};
 use mcdns_dns::RecordType;
 use mcdns_publish::PublishError;
 use rstest::rstest;
-use serde_json::json;
-use support::primary::{KEY_NAME, Kind, Options, Primary, SECRET, SECRET_BASE64};
-
-use super::{
-    APEX, keys, manager, name, open,
-    proxy::{Fault, Proxy},
-    records::Writer,
+use support::{
+    primary::{KEY_NAME, Kind, Options, Primary, SECRET},
+    proxy::{CallFault, Proxy},
 };
+
+use super::{APEX, manager, name, open, records::Writer};
 use crate::{
     client::Client,
     tsig::{self, Chain},
     wire::{Response, Update},
 };
 
-#[test]
-fn invalid_settings_are_reported_with_their_key() {
-    for (section, algorithm, expected) in [
-        (json!({"key": KEY_NAME}), "hmac-sha256", "server: is missing"),
-        (json!({"server": "ns.example:53", "key": KEY_NAME}), "hmac-sha384", "server: `ns.example:53` is not"),
-        (json!({"server": "0.0.0.0:53", "key": KEY_NAME}), "hmac-sha512", "server: `0.0.0.0:53` is not"),
-        (json!({"server": "::1"}), "hmac-sha256", "key: is missing"),
-        (json!({"server": "[::1]:53", "key": SECRET_BASE64}), "hmac-sha256", "key: serve.keys has no valid key"),
-        (json!({"server": "[::1]:53", "key": KEY_NAME}), "hmac-sha1", "key: hmac-sha1 is not supported"),
-    ] {
-        let errors = crate::publisher("a", &[], &manager(), &section, keys(algorithm, SECRET), None).err().unwrap();
-        assert!(
-            matches!(&errors[..], [one] if one.starts_with(expected) && !one.contains(SECRET_BASE64)),
-            "{errors:?}"
-        );
-    }
+fn keys(algorithm: &'static str, secret: &'static [u8]) -> tsig::Keys {
+    std::sync::Arc::new(move |_| Some(tsig::Key { algorithm: algorithm.to_owned(), secret: secret.to_vec() }))
 }
 
 #[rstest]
@@ -70,15 +54,17 @@ async fn a_rejection_names_its_cause(#[values(Kind::Bind, Kind::Knot)] kind: Kin
 #[tokio::test]
 async fn a_partial_or_unproven_response_is_an_error() {
     let primary = Primary::start(Kind::Bind, &[(APEX, &format!("$GENERATE 1-600 n$ TXT {}", "x".repeat(200)))]);
-    let proxy = Proxy::start(primary.address).await;
+    let proxy = Proxy::dns(primary.address);
     let (publisher, apex) = (open(proxy.address, &manager()), name(APEX));
     assert_eq!(publisher.read(&apex).await.unwrap().names.len(), 602);
-    for fault in (0..3).flat_map(|at| [Fault::Cut(at), Fault::Skip(at), Fault::Damage(at), Fault::Unsign(at)]) {
+    for fault in
+        (0..3).flat_map(|at| [CallFault::Cut(at), CallFault::Skip(at), CallFault::Damage(at), CallFault::Unsign(at)])
+    {
         proxy.fail(1, fault);
         assert!(publisher.read(&apex).await.is_err(), "{fault:?}");
     }
     let mut writer = Writer::new(proxy.address, APEX).await;
-    for (host, fault) in [Fault::Cut(0), Fault::Damage(0), Fault::Unsign(0)].into_iter().enumerate() {
+    for (host, fault) in [CallFault::Cut(0), CallFault::Damage(0), CallFault::Unsign(0)].into_iter().enumerate() {
         for call in 0..2 {
             proxy.fail(call, fault);
             assert_eq!(writer.apply(&[&format!("www 60 A 192.0.{call}.{host}")]).await.unknown.len(), 1, "{fault:?}");

@@ -23,7 +23,8 @@ fn start(bind: &Primary, prefix: &str, adopt: bool) -> PublishedZone {
 fn open_zone(bind: &Primary, apex: &str, ownership: serde_json::Value, adopt: bool) -> PublishedZone {
     let mut section = bind.section();
     section["ownership"] = ownership;
-    let publisher = crate::publisher("bind", &[], &manager(), &section, keys("hmac-sha256", SECRET), None).unwrap();
+    let publisher =
+        mcdns_rfc2136::publisher("bind", &[], &manager(), &section, keys("hmac-sha256", SECRET), None).unwrap();
     let (options, leads) = (PlanOptions { adopt, ..PlanOptions::default() }, Arc::new(watch::channel(true).1));
     PublishedZone::new(publisher, manager(), name(apex), options, GuardOptions::default(), leads)
 }

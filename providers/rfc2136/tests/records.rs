@@ -13,13 +13,13 @@ use mcdns_publish::{
     lease::record_name,
 };
 use rstest::rstest;
-use support::primary::{FORBIDDEN, Kind, Options, Primary, SECRET};
+use support::{
+    primary::{FORBIDDEN, Kind, Options, Primary, SECRET},
+    proxy::{CallFault, Proxy},
+};
 use tokio::sync::watch;
 
-use super::{
-    APEX, keys, manager, name, open,
-    proxy::{Fault, Proxy},
-};
+use super::{APEX, keys, manager, name, open};
 
 /// Plans from its last reading, so that a test can change the zone in between.
 pub(super) struct Writer {
@@ -127,14 +127,14 @@ async fn no_interruption_empties_a_name_that_becomes_a_cname(
     #[values(Kind::Bind, Kind::Knot, Kind::PowerDns)] kind: Kind,
 ) {
     let primary = Primary::start(kind, &[(APEX, "")]);
-    let proxy = Proxy::start(primary.address).await;
+    let proxy = Proxy::dns(primary.address);
     let leadership: Arc<dyn Leadership> = Arc::new(watch::channel(true).1);
     for call in 0..5 {
         Writer::new(primary.address, APEX).await.publish(&["rare 60 A 192.0.2.1", "www 60 A 192.0.2.1"]).await;
-        proxy.fail(usize::MAX, Fault::LoseRequest);
+        proxy.cancel_faults();
         let writer = Writer::new(proxy.address, APEX).await;
         primary.update(APEX, "add rare.example.com 60 HINFO pc linux");
-        proxy.fail(call, Fault::Cut(0));
+        proxy.fail(call, CallFault::Cut(0));
         let aliases = ["rare 60 CNAME example.org.", "www 60 CNAME example.org."];
         let _ = apply_changes(&*writer.publisher, &writer.apex, &manager(), &leadership, writer.plan(&aliases)).await;
         assert_eq!(primary.data(APEX, "rare.example.com", "A"), ["192.0.2.1"], "call {call}");
@@ -212,8 +212,9 @@ async fn a_zone_holds_one_view_until_its_claim_is_deleted(
 ) {
     let server = Primary::start(kind, &[(APEX, "* TXT wild")]);
     let writer = async |view: &str| {
-        let (view, keys) = (crate::View { name: view, others: Vec::new() }, keys("hmac-sha256", SECRET));
-        let publisher = crate::publisher("primary", &[], &manager(), &server.section(), keys, Some(&view)).unwrap();
+        let (view, keys) = (mcdns_rfc2136::View { name: view, others: Vec::new() }, keys("hmac-sha256", SECRET));
+        let publisher =
+            mcdns_rfc2136::publisher("primary", &[], &manager(), &server.section(), keys, Some(&view)).unwrap();
         Writer { current: publisher.read(&name(APEX)).await.unwrap(), publisher, apex: name(APEX) }
     };
     let leadership: Arc<dyn Leadership> = Arc::new(watch::channel(true).1);

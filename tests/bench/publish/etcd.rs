@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context, anyhow, bail, ensure};
-use interop::{CoreDns, Etcd};
+use interop::CoreDns;
 use mcdns_core::{
     model::Timestamp,
     plan::{GuardOptions, PlanOptions},
@@ -17,7 +17,10 @@ use mcdns_publish::{
     Destination, Leadership, PublishedZone, Publisher, Publishing, Scope, Timing, WithEngine, battery::Wishes,
 };
 use serde_json::json;
-use support::federation::{APEX, Federation, Shape};
+use support::{
+    etcd::Etcd,
+    federation::{APEX, Federation, Shape},
+};
 use tokio::sync::watch;
 
 use super::{manager, wishes};

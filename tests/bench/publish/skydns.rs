@@ -10,8 +10,8 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
-use interop::{CoreDns, Etcd};
-use support::{federation::APEX, free_address};
+use interop::CoreDns;
+use support::{etcd::Etcd, federation::APEX, free_address};
 use tokio::runtime::Runtime;
 
 use super::{etcd, name, wishes};

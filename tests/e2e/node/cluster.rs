@@ -3,9 +3,10 @@
 use std::{collections::BTreeMap, path::PathBuf, process::Command, thread};
 
 use serde_json::{Value, json};
+use support::{process::installed, watchdog::Scratch};
 
 use super::{Location, Terminal, poll, sandbox::Sandbox};
-use crate::{authority::Authority, keeper::Scratch, network, programs};
+use crate::{authority::Authority, network, programs};
 
 /// Stands in for nginx, and exits on SIGTERM as nginx does.
 const WEB_SERVER: &str = "trap exit TERM; echo ok > index.html; /busybox httpd -f & wait";
@@ -88,7 +89,7 @@ impl Cluster {
         programs::output(&mut self.sandbox.shell(&self.location.render(include_str!("config/prepare.sh"))));
         self.spawn(&["etcd", "containerd", "kube-apiserver"]);
         poll("containerd runs", || programs::try_output(&mut self.ctr("version")));
-        let busybox = programs::debian("busybox");
+        let busybox = installed("busybox");
         self.import_program("busybox:local", &busybox, &["sleep", "infinity"]);
         self.import_program("nginx:latest", &busybox, &["sh", "-c", WEB_SERVER]);
         self.import_mcdns("current.tar", env!("CARGO_PKG_VERSION"));

@@ -7,10 +7,11 @@ use std::{
 };
 
 use serde_json::json;
+use support::watchdog::Scratch;
 use tools::process::command;
 
 use super::Cluster;
-use crate::{keeper::Scratch, programs};
+use crate::programs;
 
 /// The repository of the mcdns image in the manual.
 pub const REPOSITORY: &str = "registry.example/mcdns";

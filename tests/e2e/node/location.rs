@@ -2,7 +2,9 @@
 
 use std::fs;
 
-use crate::{authority::Authority, keeper::Scratch, server::ADMINISTRATOR};
+use support::watchdog::Scratch;
+
+use crate::{authority::Authority, server::ADMINISTRATOR};
 
 /// The name and the addresses of a cluster.
 #[derive(Debug, Clone, Copy)]

@@ -1,7 +1,7 @@
 //! The namespaces of a node.
 //!
 //! The node's root is an unprivileged user of the machine. When its first process ends, the kernel ends all others and
-//! frees their mounts and interfaces. The [keeper](crate::keeper) ends that process even if the test is killed.
+//! frees their mounts and interfaces. The [`support::watchdog`] ends that process even if the test is killed.
 
 use std::{
     fs,
@@ -9,9 +9,10 @@ use std::{
     process::Command,
 };
 
+use support::process::Process;
 use tools::process::command;
 
-use crate::{keeper::Kept, programs, wait_for};
+use crate::{programs, wait_for};
 
 /// The machine's user and group ID for the node's root.
 const ROOT: u32 = 1_000_000;
@@ -21,7 +22,7 @@ const NAMESPACES: [&str; 5] = ["--net", "--mount", "--pid", "--uts", "--ipc"];
 /// A set of namespaces, with all their processes.
 #[derive(Debug)]
 pub(super) struct Sandbox {
-    _launcher: Kept,
+    _launcher: Process,
     /// The machine's ID for the first process.
     pub(super) init: u32,
 }
@@ -49,7 +50,7 @@ impl Sandbox {
         launch.env_clear().env("PATH", PATH).arg(format!("--user=/proc/{}/ns/user", users.id()));
         launch.arg("unshare").args(NAMESPACES).args(["--kill-child", "--mount-proc"]);
         // A first process that ignores SIGCHLD leaves no zombies.
-        let mut launcher = Kept::start(launch.args(["env", "--ignore-signal=CHLD", "sleep", "infinity"]));
+        let mut launcher = Process::spawn_group(launch.args(["env", "--ignore-signal=CHLD", "sleep", "infinity"]));
         let init = wait_for("the node's first process runs", || {
             assert_eq!(launcher.ended(), None, "cannot create the namespaces of a node");
             programs::try_output(&mut command(folder, "pgrep", &["--parent", &launcher.id().to_string(), "sleep"]))
@@ -66,8 +67,8 @@ impl Sandbox {
 }
 
 /// Starts an idle process in the new namespace that this flag of `unshare` selects.
-pub(super) fn hold_namespace(flag: &str) -> Kept {
-    let mut holder = Kept::start(&mut command(Path::new("/"), "unshare", &[flag, "sleep", "infinity"]));
+pub(super) fn hold_namespace(flag: &str) -> Process {
+    let mut holder = Process::spawn_group(&mut command(Path::new("/"), "unshare", &[flag, "sleep", "infinity"]));
     wait_for("a new namespace", || {
         assert_eq!(holder.ended(), None, "`unshare {flag}` failed; a container must be privileged to run it");
         let program = fs::read_to_string(format!("/proc/{}/comm", holder.id())).unwrap_or_default();

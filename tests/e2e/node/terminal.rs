@@ -3,10 +3,11 @@
 use std::{env, fs, os::unix::fs::symlink, path::PathBuf};
 
 use serde_json::Value;
+use support::watchdog::Scratch;
 use tools::process::command;
 
 use super::{Cluster, poll};
-use crate::{keeper::Scratch, programs};
+use crate::programs;
 
 /// Runs scripts in a temporary directory that has `deploy`. Variables carry over from one script to the next.
 #[derive(Debug)]

@@ -11,7 +11,6 @@ use std::{
 use e2e::{
     Mcdns, PATIENCE, World,
     api::kinds,
-    keeper::Kept,
     kubelet::Kubelet,
     manifests::Manifests,
     mcdns::{Wanted, command_with_code, request},
@@ -22,7 +21,7 @@ use e2e::{
 };
 use http::Method;
 use serde_json::{Value, json};
-use support::free_address;
+use support::{free_address, process::Process};
 
 use crate::{
     common::{ENDPOINTS, GLOBAL, ONE, TWO, galactic},
@@ -173,7 +172,7 @@ fn commands_reach_a_replica_through_the_api_server() {
     let address = free_address();
     let mut command = Command::new(programs::mcdns());
     command.env_clear().args(["dashboard", "--no-browser", "--listen", &address.to_string(), "--context", "host"]);
-    let mut dashboard = Kept::start(command.arg("--kubeconfig").arg(&kubeconfig).stdout(Stdio::piped()));
+    let mut dashboard = Process::spawn_group(command.arg("--kubeconfig").arg(&kubeconfig).stdout(Stdio::piped()));
     let url = BufReader::new(dashboard.child().stdout.as_mut().expect("a pipe")).lines().next();
     assert_eq!(url.expect("a line").expect("text"), format!("http://{address}/"));
     // An open event stream does not block other connections.

@@ -6,11 +6,10 @@ use std::{
 };
 
 use e2e::{
-    World, api::kinds, dns, keeper::Kept, mcdns::Wanted, mcs, objects::domain, server::ADMINISTRATOR, until_equal,
-    world::Member,
+    World, api::kinds, dns, mcdns::Wanted, mcs, objects::domain, server::ADMINISTRATOR, until_equal, world::Member,
 };
 use serde_json::json;
-use support::free_address;
+use support::{free_address, process::Process};
 
 const WEB: &str = "web.shop.svc.clusterset.local";
 /// The source address of clients in `c2`.
@@ -104,7 +103,7 @@ fn imports_are_answered_as_by_coredns_and_each_cluster_has_its_view() {
     let coredns = free_address();
     let mut command = Command::new(tools::COREDNS.path());
     command.env_clear().args(mcs::coredns_arguments(&world.kubeconfig("c1", ADMINISTRATOR), coredns));
-    let _process = Kept::start(command.stdout(Stdio::null()));
+    let _process = Process::spawn_group(command.stdout(Stdio::null()));
     dns::until_data(coredns, &format!("{WEB} A"), &["10.42.0.7"]);
     for (question, code, records) in SAME {
         let summary = || ask(coredns, question).map(|answer| (answer.code, answer.data.len()));

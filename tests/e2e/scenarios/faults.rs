@@ -111,7 +111,7 @@ fn behind_a_proxy() -> (World, Proxy) {
         world.api(number).serve("test/nginx", &[address]);
     }
     let port = world.member(2).port;
-    let proxy = Proxy::start(&world, port);
+    let proxy = world.proxy(port);
     world.join(1);
     let mut member = world.credentials(2);
     member.endpoint = proxy.url();

@@ -1,7 +1,7 @@
 //! The world itself: what the scenarios rely on, and what an API server says to what is installed.
 
 use e2e::{
-    Api, Fault, Proxy, World,
+    Api, Fault, World,
     api::{Kind, kinds, pretty},
     manifests::Manifests,
     objects::{SYSTEM, domain, ingress_record, service_record},
@@ -54,7 +54,7 @@ fn a_world_comes_back_from_the_pool_empty() {
 fn a_proxy_makes_the_faults_that_it_says() {
     let mut world = World::with_members(1);
     let port = world.member(1).port;
-    let proxy = Proxy::start(&world, port);
+    let proxy = world.proxy(port);
     let api = || Api::new(&proxy.url(), world.authority().der(), ADMINISTRATOR);
     let code = |api: &Api| api.list(kinds::SERVICE).map_or_else(|refused| refused.code, |_| 200);
     assert_eq!(code(&api()), 200);

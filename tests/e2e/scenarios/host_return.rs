@@ -11,11 +11,11 @@ use e2e::{
     mcdns::{Wanted, command},
     objects::{SYSTEM, domain, merge, traffic_policy},
     recorder::Recorder,
-    server::Etcd,
     until_equal, wait_for,
     world::Member,
 };
 use serde_json::{Value, json};
+use support::etcd::Etcd;
 
 use crate::{
     common::GLOBAL,
@@ -181,10 +181,10 @@ fn ask(mcdns: &Mcdns, line: &str) -> String {
 impl Site {
     fn new() -> Self {
         let world = World::with_members(2);
-        let [host, member] = [0, 1].map(|number| Proxy::start(&world, world.port(number).expect("a server")));
+        let [host, member] = [0, 1].map(|number| world.proxy(world.port(number).expect("a server")));
         world.register("c1", &Member { endpoint: member.url(), ..world.credentials(1) });
         world.join(2);
-        let site = Self { world, host, member, backends: backends(), etcd: Etcd::start() };
+        let site = Self { world, host, member, backends: backends(), etcd: Etcd::spawn() };
         let host = site.world.host();
         host.namespace("test");
         host.create(kinds::DOMAIN, &domain("galactic", "example.com"));
@@ -211,7 +211,7 @@ impl Site {
 
     fn replica(&self) -> Wanted {
         let token = self.world.host().token(&self.world.chart().account(), 3600);
-        let etcd = json!({"endpoints": [format!("http://127.0.0.1:{}", self.etcd.port())]});
+        let etcd = json!({"endpoints": [self.etcd.endpoint()]});
         let settings = json!({"sources": {"discovery": {"domain": "galactic", "from": ["labels"]}},
             "publish": {"manager": "prod", "to": [{"name": "coredns", "zones": ["example.com"], "etcd": etcd}]}});
         let kubeconfig = self.world.kubeconfig_for(&[("host", &self.host.url(), &token)]);

@@ -8,14 +8,9 @@ use std::{
     thread,
 };
 
-use e2e::{
-    Mcdns,
-    keeper::{Kept, Scratch},
-    mcdns::Wanted,
-    programs, until_equal, wait_for,
-};
+use e2e::{Mcdns, mcdns::Wanted, programs, until_equal, wait_for};
 use serde_json::{Value, json};
-use support::free_address;
+use support::{free_address, process::Process, watchdog::Scratch};
 
 const WEB: &str = "web.shop.galactic.svc.example.com";
 const API: &str = "order-api.shop.galactic.svc.example.com";
@@ -25,7 +20,7 @@ const PASSWORD: &str = "pass&word=1";
 struct Nacos {
     scratch: Scratch,
     address: SocketAddr,
-    process: Option<Kept>,
+    process: Option<Process>,
     token: String,
     requires_login: bool,
 }
@@ -58,7 +53,7 @@ impl Nacos {
             ("RNACOS_NAMING_INSTANCE_TIMEOUT_SECOND", "3600"),
         ]);
         let log = fs::File::create(self.scratch.file("log")).expect("a file");
-        self.process = Some(Kept::start(command.stdout(log.try_clone().expect("a file")).stderr(log)));
+        self.process = Some(Process::spawn_group(command.stdout(log.try_clone().expect("a file")).stderr(log)));
         self.token = wait_for("r-nacos accepts a login", || {
             let body = self.request("POST", "auth/login?username=mcdns&password=pass%26word%3D1")?;
             let token = serde_json::from_str::<Value>(&body).unwrap_or_default()["accessToken"].take();

@@ -1,15 +1,16 @@
 //! Cordons, drains and the views of two linked sites, by command and through the API.
 
-use e2e::{api::kinds, mcdns::request, objects::SYSTEM, server::Etcd, sites::Sites, until_equal};
+use e2e::{api::kinds, mcdns::request, objects::SYSTEM, sites::Sites, until_equal};
 use serde_json::{Value, json};
+use support::etcd::Etcd;
 
 const WEB: &str = "web.shop.galactic.svc.example.com";
 
 #[test]
 fn a_server_operates_the_cluster_of_another_site_also_after_its_loss() {
-    let etcd = Etcd::start();
+    let etcd = Etcd::spawn();
     let publisher = json!({"name": "coredns", "zones": ["example.com"],
-        "etcd": {"endpoints": [format!("http://127.0.0.1:{}", etcd.port())]}});
+        "etcd": {"endpoints": [etcd.endpoint()]}});
     let values = json!({"settings": {"publish": {"manager": "prod", "to": [publisher]}}});
     let mut sites = Sites::linked(&["ohio", "tokyo"], &[], &values);
     let (east, west) = (sites["ohio"].address(1), sites["tokyo"].address(1));

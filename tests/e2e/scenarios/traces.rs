@@ -46,7 +46,7 @@ fn a_collector_that_is_missing_or_hangs_costs_nothing_but_spans() {
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
     mcdns.until_log_has("spans are not exported");
 
-    let mut process = collector.start();
+    let process = collector.start();
     mcdns.until_log_has("spans are exported again");
     assert_eq!(outages(), 1);
 

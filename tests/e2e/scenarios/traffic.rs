@@ -11,7 +11,6 @@ use e2e::{
     backend::Backend,
     client::Client,
     dns,
-    keeper::Kept,
     manifests::Manifests,
     mcdns::Wanted,
     objects::{SYSTEM, domain, merge, service_record, traffic_policy},
@@ -20,7 +19,7 @@ use e2e::{
     until_equal, wait_for,
 };
 use serde_json::{Value, json};
-use support::free_address;
+use support::{free_address, process::Process};
 
 use crate::{
     common::{FIRST, GLOBAL, SECOND},
@@ -226,7 +225,7 @@ fn no_request_fails_when_a_cluster_is_stopped_after_a_drain_during_which_the_lea
     client.until("both clusters serve requests", |results| results.served.len() == 2);
 
     let mut drain = command(&world, &second, "drain c1 --to c2 --over 10s --ttl 2s --wait");
-    let mut drain = Kept::start(drain.stdout(Stdio::null()));
+    let mut drain = Process::spawn_group(drain.stdout(Stdio::null()));
     let name = format!("{SYSTEM}/c1");
     until_equal("the share has started to move", &true, || {
         world.status(kinds::DRAIN, &name)["percent"].as_u64() > Some(0)

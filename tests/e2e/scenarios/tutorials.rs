@@ -14,7 +14,6 @@ use e2e::{
     Api, Mcdns, World,
     api::{Kind, kinds},
     dns,
-    keeper::Kept,
     mcdns::Wanted,
     objects::{SYSTEM, merge, slice},
     programs,
@@ -25,6 +24,7 @@ use e2e::{
 use serde_json::{Value, json};
 use support::{
     free_address,
+    process::Process,
     route53::{Query, Route53},
 };
 
@@ -144,7 +144,8 @@ fn lookups_fall_back_and_work_through_a_stub_domain() {
         .replace(":53 {", &format!(":{} {{\n    bind {}", coredns.port(), coredns.ip()))
         .replace("203.0.113.53", &reader.pod().server.to_string());
     fs::write(&corefile, stub).expect("a Corefile");
-    let _process = Kept::start(Command::new(tools::COREDNS.path()).arg("-conf").arg(corefile).stdout(Stdio::null()));
+    let _process =
+        Process::spawn_group(Command::new(tools::COREDNS.path()).arg("-conf").arg(corefile).stdout(Stdio::null()));
     dns::until_data(coredns, "web.shop.galactic.svc.example.com", &["198.51.100.11"]);
 }
 

@@ -4,7 +4,6 @@
 use std::{fs, net::TcpStream, path::Path, process::Command};
 
 use e2e::{
-    keeper::{Kept, Scratch},
     manifests::parse,
     mcdns::{Mcdns, Wanted},
     network::isolated,
@@ -14,6 +13,8 @@ use serde_json::{Value, json};
 use support::{
     cloudflare::Cloudflare,
     primary::{KEY_NAME, Kind, Primary, SECRET_BASE64},
+    process::Process,
+    watchdog::Scratch,
 };
 
 const APEX: &str = "example.com";
@@ -31,7 +32,7 @@ fn the_chart_example_publishes_through_external_dns() {
             bind.address.port(),
         );
         let arguments = arguments(&values).filter(|one| !one.starts_with("--provider=")).chain(provider.split(' '));
-        let _sidecar = Kept::start(Command::new(program).env_clear().args(arguments));
+        let _sidecar = Process::spawn_group(Command::new(program).env_clear().args(arguments));
         wait_for("external-dns listens", || TcpStream::connect("127.0.0.1:8888"));
 
         let zone = |serial: usize, records: &str| zone(&scratch, serial, records);
@@ -202,9 +203,9 @@ fn assert_uninterrupted(api: &Cloudflare) {
 }
 
 /// Starts the API, and external-dns in front of it.
-fn cloudflare(program: &Path, values: &Value) -> (Cloudflare, Kept) {
+fn cloudflare(program: &Path, values: &Value) -> (Cloudflare, Process) {
     let api = Cloudflare::start(APEX);
-    let sidecar = Kept::start(Command::new(program).env_clear().envs(api.variables()).args(arguments(values)));
+    let sidecar = Process::spawn_group(Command::new(program).env_clear().envs(api.variables()).args(arguments(values)));
     wait_for("external-dns listens", || TcpStream::connect("127.0.0.1:8888"));
     (api, sidecar)
 }

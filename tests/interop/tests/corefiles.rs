@@ -7,6 +7,8 @@ use std::{
     process::{Command, Stdio},
 };
 
+use support::process::Process;
+
 /// The text that precedes each Corefile.
 const MARK: &str = "<!-- corefile -->\n```text\n";
 
@@ -46,9 +48,7 @@ fn starts(corefile: &str) -> bool {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     fs::write(&file, corefile).expect("a writable file");
     let mut coredns = Command::new(tools::COREDNS.path());
-    let mut child = coredns.arg("-conf").arg(file.path()).stdout(Stdio::piped()).spawn().expect("CoreDNS");
-    let output = BufReader::new(child.stdout.take().expect("a pipe"));
-    let serves = output.lines().map_while(Result::ok).any(|line| line.starts_with("CoreDNS-"));
-    child.kill().and_then(|()| child.wait()).expect("CoreDNS ends");
-    serves
+    let mut process = Process::spawn(coredns.arg("-conf").arg(file.path()).stdout(Stdio::piped()));
+    let output = BufReader::new(process.child().stdout.take().expect("a pipe"));
+    output.lines().map_while(Result::ok).any(|line| line.starts_with("CoreDNS-"))
 }

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, stream::BoxStream};
-use interop::{EtcdCluster, PATIENCE};
+use interop::PATIENCE;
 use mcdns_core::{
     dns::{OwnerName, Serial},
     plan::{Change, ManagerId},
@@ -14,6 +14,7 @@ use mcdns_publish::{Batch, Drift, PublishError, Publisher, battery::wish};
 use mcdns_skydns::{LeaseLimits, Prefix};
 use mcdns_sources::skydns::{Follower, Options, Password, Standing, State, Tls, User, open};
 use serde_json::json;
+use support::etcd::EtcdCluster;
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
 
 fn apex() -> OwnerName {

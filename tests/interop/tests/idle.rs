@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use interop::{EtcdCluster, PATIENCE};
+use interop::PATIENCE;
 use mcdns_publish::Drift;
+use support::etcd::EtcdCluster;
 use tokio::time::timeout;
 
 use crate::failover::Clients;

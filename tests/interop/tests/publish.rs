@@ -10,7 +10,7 @@ use std::{
 };
 
 use hickory_proto::rr::RecordType;
-use interop::{CoreDns, Etcd, PATIENCE, ask, queries};
+use interop::{CoreDns, PATIENCE, ask, queries};
 use mcdns_core::{
     dns::OwnerName,
     model::{Fact, LoadBalancerItem, Object, Observation, Timestamp},
@@ -24,7 +24,10 @@ use mcdns_publish::{
 };
 use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
 use serde_json::json;
-use support::federation::{APEX, Federation, Shape};
+use support::{
+    etcd::Etcd,
+    federation::{APEX, Federation, Shape},
+};
 use tokio::sync::watch;
 
 /// 13 names for each record, some of which climb: 2,002 names.

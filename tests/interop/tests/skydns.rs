@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use hickory_proto::rr::RecordType;
-use interop::{Answer, Asked, CoreDns, Etcd, Served, ask, queries};
-use support::random::Numbers;
+use interop::{Answer, Asked, CoreDns, Served, ask, queries};
+use support::{etcd::Etcd, random::Numbers};
 
 const ZONES: [&str; 3] = ["example.org", "sub.example.org", "in-addr.arpa"];
 /// Few, so that names meet.

@@ -2,10 +2,14 @@
 
 #![allow(clippy::panic, reason = "helpers of tests fail so")]
 
-use interop::{Etcd, Gate, PATIENCE};
+use interop::PATIENCE;
 use mcdns_core::{answer::OtherZone as _, check::FindingCode, dns::Serial};
 use mcdns_skydns::{LeaseLimits, Prefix};
 use mcdns_sources::skydns::{Follower, Options, Password, Released, Standing, State, Tls, User, open};
+use support::{
+    etcd::Etcd,
+    proxy::{Fault, Proxy},
+};
 
 fn options(endpoints: &[String]) -> Options {
     Options {
@@ -102,16 +106,16 @@ async fn an_outage_takes_nothing_away_and_a_restart_is_followed() {
 #[tokio::test]
 async fn what_etcd_has_forgotten_is_listed_again() {
     let etcd = Etcd::start().await;
-    let gate = Gate::open(etcd.port());
+    let proxy = Proxy::tcp(etcd.address());
     etcd.put(&[A]).await;
-    let follower = open(options(&[gate.endpoint()])).expect("a source");
+    let follower = open(options(&[proxy.url()])).expect("a source");
     state(&follower, "the first list", is_fresh).await;
-    gate.shut();
+    proxy.set(Fault::Cut);
     state(&follower, "the cut", |state| !is_fresh(state)).await;
     etcd.delete_below(A.0).await;
     let revision = etcd.put(&[B]).await;
     etcd.compact(revision).await;
-    gate.reopen();
+    proxy.set(Fault::None);
     let fresh = state(&follower, "the second list", |state| is_fresh(state) && state.revision >= revision).await;
     assert_eq!(contents(&fresh), [pair(B.0, B.1)]);
 }
@@ -166,11 +170,11 @@ async fn an_etcd_that_was_never_there_is_waited_for() {
 #[tokio::test]
 async fn one_of_several_endpoints_is_enough() {
     let etcd = Etcd::start().await;
-    let gate = Gate::open(etcd.port());
+    let proxy = Proxy::tcp(etcd.address());
     etcd.put(&[A]).await;
-    let follower = open(options(&[gate.endpoint(), etcd.endpoint()])).expect("a source");
+    let follower = open(options(&[proxy.url(), etcd.endpoint()])).expect("a source");
     state(&follower, "the first list", is_fresh).await;
-    gate.shut();
+    proxy.set(Fault::Cut);
     let revision = etcd.put(&[B]).await;
     state(&follower, "the other way", |state| is_fresh(state) && state.revision >= revision).await;
 }

@@ -12,6 +12,7 @@ use e2e::{
 };
 use http::Method;
 use serde_json::json;
+use support::process::installed;
 
 use super::proof::{AGENT, BACKEND, Proof, SERVERS, prove, same};
 
@@ -43,7 +44,7 @@ fn an_agent_accepts_no_connection_and_writes_only_its_own_report() {
 
 /// The TCP, UDP and Unix sockets on which a site's replica listens.
 fn listeners(site: &Site) -> Vec<String> {
-    let mut ss = Command::new(programs::debian("ss"));
+    let mut ss = Command::new(installed("ss"));
     ss.args(["--listening", "--numeric", "--processes", "--tcp", "--udp", "--unix"]);
     let sockets = network::at(network::machine(site.region), || programs::output(&mut ss));
     sockets.lines().filter(|line| line.contains(&format!("pid={},", site.mcdns.id()))).map(str::to_owned).collect()

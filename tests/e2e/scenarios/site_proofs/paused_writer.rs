@@ -2,8 +2,9 @@
 //!
 //! Both batches only create names that nobody else writes, so nothing but the lease can make them fail.
 
-use e2e::{api::kinds, gate::State};
+use e2e::api::kinds;
 use rustix::process::Signal;
+use support::proxy::Hold;
 
 use super::proof::{AGENT, ALL, BACKEND, PLAIN, SERVERS, name, prove, same};
 
@@ -16,14 +17,14 @@ fn the_write_of_a_deposed_holder_fails() {
             SERVERS.into_iter().partition(|server| holders.iter().any(|holder| holder == server));
         let (mark, stale) = (proof.destinations.mark(), [201, 202].map(|host| proof.sites[AGENT].address(host)));
         let gates = proof.destinations.gates.each_ref();
-        let are_gates = |state: State| gates.iter().try_for_each(|gate| same("a gate", &gate.state(), &state));
+        let are_gates = |state: Hold| gates.iter().try_for_each(|gate| same("a gate", &gate.hold_state(), &state));
 
         let common_prefix = proof.sites[AGENT].address(20);
         for gate in gates {
             gate.hold(&common_prefix);
         }
         proof.sites[AGENT].deploy("shop/sent", &stale[0]);
-        proof.until("a batch is on its way to each destination", || are_gates(State::Holding(common_prefix.clone())));
+        proof.until("a batch is on its way to each destination", || are_gates(Hold::Holding(common_prefix.clone())));
         proof.sites[AGENT].deploy("shop/queued", &stale[1]);
         proof.until_served(&paused, &name("queued"), &stale[1..]);
         for &server in &paused {
@@ -44,7 +45,7 @@ fn the_write_of_a_deposed_holder_fails() {
         for gate in gates {
             gate.release();
         }
-        proof.until("both destinations answer the late batch", || are_gates(State::Answered));
+        proof.until("both destinations answer the late batch", || are_gates(Hold::Answered));
         let log = proof.destinations.route53.log();
         let late =
             log[calls..].iter().find(|call| call.identity == holders[1]).and_then(|call| call.refused.as_deref());

@@ -27,6 +27,7 @@ use e2e::{
 };
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use support::process::installed;
 
 use super::monitor::Monitor;
 
@@ -52,7 +53,7 @@ pub(super) struct Proof<'a> {
 
 /// Links the sites and runs `test`, while Unbound must validate an answer and a denial.
 pub(super) fn prove(test: impl FnOnce(&mut Proof<'_>)) {
-    let _installed = [programs::kube_apiserver(), programs::helm(), tools::COREDNS.path(), programs::debian("nft")];
+    let _installed = [programs::kube_apiserver(), programs::helm(), tools::COREDNS.path(), installed("nft")];
     network::isolated(4, |network| {
         let _backends =
             [1, 2, 3, 4].map(|region| Backend::start((network::load_balancer(region, BACKEND), PORT).into()));

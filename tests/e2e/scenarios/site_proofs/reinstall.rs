@@ -1,10 +1,10 @@
 //! A site that is upgraded without its values, or rebuilt without `site.join`, is not ready with invalid answers.
 
 use e2e::{
-    api::kinds, dnssec::assert_delv_validates, manifests::Manifests, objects::SYSTEM, server::Etcd, sites::Sites,
-    until_equal,
+    api::kinds, dnssec::assert_delv_validates, manifests::Manifests, objects::SYSTEM, sites::Sites, until_equal,
 };
 use serde_json::{Value, json};
+use support::etcd::Etcd;
 
 const NAME: &str = "web.shop.galactic.svc.example.com";
 const ONLY_IN_OHIO: &str = "cart.shop.galactic.svc.example.com";
@@ -32,9 +32,9 @@ fn until_unready(sites: &mut Sites, reason: &str) {
 
 #[test]
 fn a_site_that_lost_its_values_or_its_cluster_is_not_ready() {
-    let provider = Etcd::start();
+    let provider = Etcd::spawn();
     let publish = json!({"manager": "test", "to": [{"name": "coredns", "zones": ["example.com"],
-        "etcd": {"endpoints": [format!("http://127.0.0.1:{}", provider.port())]}}]});
+        "etcd": {"endpoints": [provider.endpoint()]}}]});
     let (values, omitted) = (json!({"settings": {"serve": signing(true), "publish": publish}}), json!({"zones": []}));
     let mut sites = Sites::install(&["ohio", "tokyo"], &[], &values);
     sites["tokyo"].deploy("shop/web", &sites["tokyo"].address(1));

@@ -3,9 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hickory_proto::rr::RecordType;
-use interop::{Asked, CoreDns, Etcd, Served, ask, queries};
-use support::external_dns::{Connector, Endpoint, finish};
+use interop::{Asked, CoreDns, Served, ask, queries};
 use support::random::Numbers;
+use support::{
+    etcd::Etcd,
+    external_dns::{Connector, Endpoint, finish},
+};
 
 const ZONES: [&str; 2] = ["example.org", "in-addr.arpa"];
 /// Few, so that names meet.

@@ -4,5 +4,5 @@ mod failover;
 mod source;
 
 fn etcd_program() -> std::path::PathBuf {
-    interop::installed("etcd")
+    support::process::installed("etcd")
 }

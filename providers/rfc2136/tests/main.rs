@@ -3,18 +3,26 @@
 mod battery;
 mod failures;
 mod other_writers;
-mod proxy;
 mod records;
+
+/// Private modules of the crate, with which a test signs a request at a wrong time.
+#[allow(dead_code, unreachable_pub, reason = "the test uses a part of them")]
+#[path = ".."]
+mod private {
+    pub(crate) mod client;
+    pub(crate) mod tsig;
+    pub(crate) mod wire;
+}
 
 use std::{net::SocketAddr, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_plan::ManagerId;
 use mcdns_publish::Publisher;
+use mcdns_rfc2136::{Key, Keys};
+use private::{client, tsig, wire};
 use serde_json::json;
 use support::primary::{KEY_NAME, SECRET};
-
-use crate::{Key, Keys};
 
 const APEX: &str = "example.com";
 
@@ -34,5 +42,5 @@ fn keys(algorithm: &'static str, secret: &'static [u8]) -> Keys {
 
 fn open(server: SocketAddr, manager: &ManagerId) -> Arc<dyn Publisher> {
     let section = json!({"server": server, "key": KEY_NAME});
-    crate::publisher("primary", &[], manager, &section, keys("hmac-sha256", SECRET), None).expect("a publisher")
+    mcdns_rfc2136::publisher("primary", &[], manager, &section, keys("hmac-sha256", SECRET), None).expect("a publisher")
 }

@@ -1,0 +1,72 @@
+//! Plain TCP, with requests that a test can delay.
+
+use std::{io, net::SocketAddr, sync::Arc};
+
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+};
+
+use super::{Proxy, State, connect};
+
+/// The progress of the delayed request.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub enum Hold {
+    /// Everything passes.
+    #[default]
+    Open,
+    /// Requests with this text will be held.
+    Awaiting(String),
+    /// The connection of such a request is blocked, as are those of its retries. Others pass.
+    Holding(String),
+    /// The server has sent something on that connection since the release.
+    Answered,
+}
+
+impl Proxy {
+    /// Starts a proxy that supports [`Proxy::hold`].
+    pub fn tcp(server: SocketAddr) -> Self {
+        Self::start(move |client, state| relay(client, server, state))
+    }
+
+    /// Holds the requests that contain `text`.
+    pub fn hold(&self, text: &str) {
+        self.state.hold.send_replace(Hold::Awaiting(text.to_owned()));
+    }
+
+    /// Delivers the held requests.
+    pub fn release(&self) {
+        self.state.hold.send_replace(Hold::Open);
+    }
+
+    /// The progress of the held requests.
+    pub fn hold_state(&self) -> Hold {
+        self.state.hold.borrow().clone()
+    }
+}
+
+async fn relay(mut client: TcpStream, server: SocketAddr, state: Arc<State>) -> io::Result<()> {
+    let mut server = connect(server).await?;
+    let (mut request, mut response, mut was_held) = (vec![0; 1 << 16], vec![0; 1 << 16], false);
+    loop {
+        tokio::select! {
+            length = client.read(&mut request) => {
+                let length @ 1.. = length? else { return Ok(()) };
+                let text = String::from_utf8_lossy(&request[..length]);
+                let current = state.hold.borrow().clone();
+                if let Hold::Awaiting(part) | Hold::Holding(part) = current && text.contains(&part) {
+                    state.hold.send_replace(Hold::Holding(part));
+                    was_held = state.hold.subscribe().wait_for(|state| !matches!(state, Hold::Holding(_))).await.is_ok();
+                }
+                server.write_all(&request[..length]).await?;
+            }
+            length = server.read(&mut response) => {
+                let length @ 1.. = length? else { return Ok(()) };
+                if std::mem::take(&mut was_held) {
+                    state.hold.send_replace(Hold::Answered);
+                }
+                client.write_all(&response[..length]).await?;
+            }
+        }
+    }
+}
