@@ -1,6 +1,6 @@
 //! The battery over the strict Route 53 of tests.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use futures::future::BoxFuture;
 use mcdns_core::{
@@ -13,10 +13,11 @@ use mcdns_publish::{
 };
 use serde_json::json;
 use support::route53::{self, Fault};
+use tokio::task::JoinSet;
 
-use crate::common::{APEX, Place, name, ours};
+use crate::common::{APEX, Place, fast_clock, name, ours};
 
-struct InProcess(Place);
+struct InProcess(Place, OnceLock<JoinSet<()>>);
 
 impl Subject for InProcess {
     fn apex(&self) -> OwnerName {
@@ -46,6 +47,7 @@ impl Subject for InProcess {
     }
 
     fn fail(&self, calls: usize, trouble: Trouble) -> bool {
+        self.1.get_or_init(fast_clock);
         let fault = match trouble {
             Trouble::Fails => Fault::ServiceUnavailable,
             Trouble::Crash => Fault::CutAfter,
@@ -74,7 +76,9 @@ impl Subject for InProcess {
 
 #[tokio::test]
 async fn the_battery() {
-    let outcome = battery::run(&|| Box::pin(async { Box::new(InProcess(Place::new())) as Box<dyn Subject> })).await;
+    let outcome =
+        battery::run(&|| Box::pin(async { Box::new(InProcess(Place::new(), OnceLock::new())) as Box<dyn Subject> }))
+            .await;
     if let Err(failures) = outcome {
         panic!("{failures}");
     }

@@ -18,7 +18,7 @@ use rstest::rstest;
 use serde_json::json;
 use support::route53::{Action, Fault};
 
-use crate::common::{APEX, Place, manager, name, wishes};
+use crate::common::{APEX, Place, fast_clock, manager, name, wishes};
 
 /// Longest time that a test waits for an event.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -164,6 +164,7 @@ async fn a_busy_zone_gets_one_change_after_the_other() {
 
 #[tokio::test]
 async fn a_change_is_verified_when_it_is_in_sync_everywhere() {
+    let _clock = fast_clock();
     let place = Place::new();
     place.service.set_pending(Duration::MAX);
     let mut writer = place.writer(&json!({"batchRecords": 8}));
@@ -172,7 +173,7 @@ async fn a_change_is_verified_when_it_is_in_sync_everywhere() {
     let receipt = step.receipts[0].clone();
     let publisher = writer.publisher.clone();
     let verified = tokio::spawn(async move { publisher.verify(&name(APEX), &receipt).await });
-    tokio::time::timeout(PATIENCE, async {
+    tokio::time::timeout(10 * PATIENCE, async {
         while place.calls("GetChange") < 2 {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
@@ -181,7 +182,7 @@ async fn a_change_is_verified_when_it_is_in_sync_everywhere() {
     .expect("it is asked for");
     assert!(!verified.is_finished());
     place.service.settle();
-    let verified = tokio::time::timeout(PATIENCE, verified).await.expect("an end");
+    let verified = tokio::time::timeout(10 * PATIENCE, verified).await.expect("an end");
     assert_eq!(verified.expect("no panic"), Ok(()));
 }
 

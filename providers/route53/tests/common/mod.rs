@@ -4,8 +4,9 @@
 
 pub(crate) mod federation;
 
-use std::{io::Write as _, sync::Arc};
+use std::{io::Write as _, sync::Arc, time::Duration};
 
+use futures::FutureExt as _;
 use mcdns_core::{
     dns::{OwnerName, RecordType, parse_rdata_text},
     model::Timestamp,
@@ -15,7 +16,7 @@ use mcdns_publish::{Neighbour, PublishedZone, Publisher, Scope, Step, WantedSour
 use serde_json::{Value, json};
 use support::route53::{self, Route53};
 use tempfile::NamedTempFile;
-use tokio::sync::watch;
+use tokio::{sync::watch, task::JoinSet, time};
 
 /// Its apex.
 pub(crate) const APEX: &str = "example.com";
@@ -37,6 +38,21 @@ pub(crate) struct Writer {
     pub(crate) zone: PublishedZone,
     now: Timestamp,
     _leading: watch::Sender<bool>,
+}
+
+/// Runs tokio's clock about ten times as fast until the result is dropped, which shortens backoffs.
+///
+/// A paused clock would jump to the timeout of every request that waits for the service's thread.
+pub(crate) fn fast_clock() -> JoinSet<()> {
+    JoinSet::from_iter([async {
+        loop {
+            time::sleep(Duration::from_millis(10)).await;
+            time::pause();
+            // The first poll moves the clock. Yielding here could leave it paused.
+            time::advance(Duration::from_millis(90)).now_or_never();
+            time::resume();
+        }
+    }])
 }
 
 /// A name.

@@ -61,8 +61,8 @@ pub(crate) struct Peer {
 #[derive(Default)]
 struct Inner {
     manners: Manners,
-    /// Endpoints without labels, as they were written.
-    store: BTreeMap<Place, Value>,
+    /// Endpoints without labels, as they were written. Every change copies the map.
+    store: BTreeMap<Place, Arc<Value>>,
     calls: usize,
     changes: usize,
     faults: BTreeMap<usize, Fault>,
@@ -142,12 +142,12 @@ impl Peer {
 
     /// Everything that stands there.
     pub(crate) fn store(&self) -> Vec<Value> {
-        self.lock().store.values().cloned().collect()
+        self.lock().store.values().map(|endpoint| Value::clone(endpoint)).collect()
     }
 
     /// Puts an endpoint there as somebody else would.
     pub(crate) fn put(&self, endpoint: Value) {
-        self.lock().store.insert(place(&endpoint), endpoint);
+        self.lock().store.insert(place(&endpoint), endpoint.into());
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -196,8 +196,11 @@ impl Inner {
         let json = |value: &Value| ([(header::CONTENT_TYPE, MEDIA_TYPE)], value.to_string()).into_response();
         match (method.as_str(), path) {
             ("GET", "/") => json(&self.filter),
-            ("GET", "/records") if self.splits => json(&self.store.values().flat_map(split).collect()),
-            ("GET", "/records") => json(&self.store.values().cloned().collect()),
+            ("GET", "/records") if self.splits => json(&self.store.values().flat_map(|one| split(one)).collect()),
+            ("GET", "/records") => {
+                let body = serde_json::to_string(&self.store.values().collect::<Vec<_>>()).expect("JSON");
+                ([(header::CONTENT_TYPE, MEDIA_TYPE)], body).into_response()
+            }
             ("POST", "/adjustendpoints") => {
                 let Ok(Value::Array(endpoints)) = serde_json::from_slice(body) else {
                     return (StatusCode::BAD_REQUEST, "no list").into_response();
@@ -252,18 +255,18 @@ impl Inner {
         let most = if fault == Some(Fault::Half) { added.len() / 2 } else { added.len() };
         for endpoint in &added[..most] {
             self.check(endpoint)?;
-            if store.insert(place(endpoint), endpoint.clone()).is_some() {
+            if store.insert(place(endpoint), endpoint.clone().into()).is_some() {
                 return Err(format!("{endpoint} exists already"));
             }
         }
-        for (name, record_type, _) in store.keys() {
+        for (name, _, _) in store.keys().filter(|(_, record_type, _)| record_type == "CNAME") {
             let others = store.range((name.clone(), String::new(), String::new())..);
             let others = others.take_while(|((other, _, _), _)| other == name);
-            if record_type == "CNAME" && others.count() > 1 {
+            if others.count() > 1 {
                 return Err(format!("{name} is a CNAME and something else"));
             }
         }
-        for endpoint in store.values_mut().filter(|_| self.truncates) {
+        for endpoint in store.values_mut().filter(|_| self.truncates).map(Arc::make_mut) {
             endpoint["targets"] = json!([endpoint["targets"][0]]);
         }
         self.store = store;
