@@ -33,20 +33,14 @@ impl<'a> View<'a> {
     pub(super) fn apply_own_annotations(&mut self) {
         let workload = self.object_of_workload();
         let ttl = self.object.ttl.or_else(|| workload?.ttl);
-        let inherited = || workload.map_or_else(|| self.views_without_template(), |object| object.views.clone());
+        // A missing template may have confined the names of its binding, so they are in no view.
+        let is_binding = self.key.kind == ResourceKind::KarmadaBinding;
+        let inherited = || workload.map_or_else(|| is_binding.then(ViewNames::default), |object| object.views.clone());
         let views = self.object.views.clone().or_else(inherited);
         for (_, export) in &mut self.output.exports {
             export.ttl = ttl.map_or(export.ttl, i64::from);
             export.views = views.clone().or(export.views.take());
         }
-    }
-
-    /// A binding outlasts its deleted template for a moment, in which its names must not appear in other views.
-    /// If the template was never seen, they are in none.
-    fn views_without_template(&self) -> Option<ViewNames> {
-        let (record, _) = self.output.exports.first().filter(|_| self.key.kind == ResourceKind::KarmadaBinding)?;
-        let previous = self.model.discovered.get(record).and_then(|all| all.exports().find(|one| one.key == *self.key));
-        previous.map_or_else(|| Some(ViewNames::default()), |one| one.export.views.clone())
     }
 
     /// Returns the Service or Ingress that a ServiceExport or a binding stands for.

@@ -85,8 +85,12 @@ fn each_view_gets_the_first_router_that_is_in_it() {
 fn a_binding_stays_confined_after_its_template_is_deleted() {
     let mut files = Files::with_views(&[SourceKind::Karmada], &VIEWS);
     files.put("host/web.yaml", &annotated(KARMADA, "internal"));
-    files.put("host/web.yaml", KARMADA.split_once("---").unwrap().1);
     assert_eq!(views_with(&files, GLOBAL), ["internal"]);
+    files.put("host/web.yaml", KARMADA.split_once("---").unwrap().1);
+    assert_eq!(views_with(&files, GLOBAL), [""; 0]);
+    let views: Vec<_> = files.engine.views().iter().map(|view| (**view).clone()).collect();
+    files.restart(&views);
+    assert_eq!(views_with(&files, GLOBAL), [""; 0], "after a restart");
 }
 
 #[rstest]
