@@ -291,25 +291,30 @@ fn annotated(objects: impl Strategy<Value = Observation>) -> impl Strategy<Value
 #[test]
 fn generated_objects_give_names_in_every_source() {
     let mut runner = TestRunner::default();
-    let mut objects = generators::base();
-    objects.extend((0..300).map(|_| draw().new_tree(&mut runner).expect("a value").current().observation()));
-    objects.retain(|one| {
-        one.object.is_some() && !matches!(one.key.kind, ResourceKind::ServiceRecord | ResourceKind::IngressRecord)
-    });
-    let addresses = |sources: &[_]| {
-        let mut engine = Engine::new(Options::default()).with_discovery(generators::options(sources));
+    let mut sample = |sources: &[_], views: &[View]| {
+        let mut objects = generators::base();
+        objects.extend((0..300).map(|_| draw().new_tree(&mut runner).expect("a value").current().observation()));
+        objects.retain(|one| {
+            one.object.is_some() && !matches!(one.key.kind, ResourceKind::ServiceRecord | ResourceKind::IngressRecord)
+        });
+        let mut engine = Engine::new(Options::default()).with_discovery(generators::options(sources)).with_views(views);
         engine.load(&objects, None);
-        let rrsets = engine.default_view().snapshot().zones().flat_map(Zone::expanded).flat_map(|(_, rrsets)| rrsets);
-        rrsets.filter(|rrset| rrset.record_type == RecordType::A).count()
+        engine
     };
-    assert_eq!(addresses(&[]), 0);
+    let has_address = |engine: Engine| {
+        let names = engine.default_view().snapshot().zones().flat_map(Zone::expanded);
+        names.flat_map(|(_, rrsets)| rrsets).any(|rrset| rrset.record_type == RecordType::A)
+    };
+    assert!(!has_address(sample(&[], &[])));
+    // A single sample often lacks one of the objects that a source needs.
     for source in SOURCES {
-        assert!(addresses(&[source]) > 0, "{source:?}");
+        assert!((0..32).any(|_| has_address(sample(&[source], &[]))), "{source:?}");
     }
-    let mut engine = Engine::new(Options::default()).with_discovery(generators::options(&SOURCES)).with_views(&views());
-    engine.load(&objects, None);
-    let contents: Vec<_> = engine.served().map(|view| zone_contents(view.snapshot())).collect();
-    assert_ne!(contents[0], contents[1], "the views must differ");
+    let views_differ = |engine: Engine| {
+        let contents: Vec<_> = engine.served().map(|view| zone_contents(view.snapshot())).collect();
+        contents[0] != contents[1]
+    };
+    assert!((0..32).any(|_| views_differ(sample(&SOURCES, &views()))), "the views must differ");
 }
 
 /// Applies each batch after its number of seconds, and compares the engine with a new one that loads all objects at once.
