@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -46,8 +46,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -67,8 +67,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -150,8 +150,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -163,8 +163,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
 rules:
 - apiGroups:
@@ -268,8 +268,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -288,8 +288,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -410,8 +410,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -434,8 +434,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -476,8 +476,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -502,8 +502,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -592,8 +592,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.1"
-        helm.sh/chart: mcdns-0.1.1
+        app.kubernetes.io/version: "0.1.2"
+        helm.sh/chart: mcdns-0.1.2
     spec:
       automountServiceAccountToken: true
       containers:
@@ -603,7 +603,7 @@ spec:
         env:
         - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
           value: 10s
-        image: mcdns:0.1.1
+        image: mcdns:0.1.2
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -731,8 +731,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -745,7 +745,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.1
+    image: mcdns:0.1.2
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -96,8 +96,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -109,8 +109,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
 rules:
 - apiGroups:
@@ -206,8 +206,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -226,8 +226,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -348,8 +348,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -369,8 +369,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -398,8 +398,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -424,8 +424,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -468,8 +468,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.1"
-        helm.sh/chart: mcdns-0.1.1
+        app.kubernetes.io/version: "0.1.2"
+        helm.sh/chart: mcdns-0.1.2
     spec:
       automountServiceAccountToken: true
       containers:
@@ -479,7 +479,7 @@ spec:
         env:
         - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
           value: 10s
-        image: mcdns:0.1.1
+        image: mcdns:0.1.2
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -580,8 +580,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -594,7 +594,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.1
+    image: mcdns:0.1.2
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

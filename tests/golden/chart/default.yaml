@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -95,8 +95,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -108,8 +108,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
 rules:
 - apiGroups:
@@ -213,8 +213,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -233,8 +233,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -355,8 +355,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -376,8 +376,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -405,8 +405,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -431,8 +431,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -474,8 +474,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.1"
-        helm.sh/chart: mcdns-0.1.1
+        app.kubernetes.io/version: "0.1.2"
+        helm.sh/chart: mcdns-0.1.2
     spec:
       automountServiceAccountToken: true
       containers:
@@ -485,7 +485,7 @@ spec:
         env:
         - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
           value: 10s
-        image: mcdns:0.1.1
+        image: mcdns:0.1.2
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -586,8 +586,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
-    helm.sh/chart: mcdns-0.1.1
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -600,7 +600,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.1
+    image: mcdns:0.1.2
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

@@ -84,7 +84,7 @@ patches:
                 "value": "/run/mcdns-pinned/settings.yaml"
               }
             ],
-            "image": "mcdns:0.1.1",
+            "image": "mcdns:0.1.2",
             "imagePullPolicy": "IfNotPresent",
             "lifecycle": {
               "preStop": {

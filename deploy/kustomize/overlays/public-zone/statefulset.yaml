@@ -8,7 +8,7 @@ metadata:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.1"
+    app.kubernetes.io/version: "0.1.2"
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -28,7 +28,7 @@ spec:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.1"
+        app.kubernetes.io/version: "0.1.2"
     spec:
       automountServiceAccountToken: true
       containers:
@@ -40,7 +40,7 @@ spec:
           value: 10s
         - name: PINNED_MCDNS_SETTINGS
           value: /run/mcdns-pinned/settings.yaml
-        image: mcdns:0.1.1
+        image: mcdns:0.1.2
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
