@@ -6,19 +6,19 @@ use std::sync::Arc;
 
 use mcdns_answer::clients::ClientMap;
 use mcdns_dns::OwnerName;
-use mcdns_engine::{Engine, Explanation, TrafficExplanation};
+use mcdns_engine::{Engine, Explanation, TrafficExplanation, compat::AsView};
 use mcdns_model::{
-    check::Finding,
+    check::{self, Finding, Severity},
     compat::{Diagnostic, convert},
 };
 use mcdns_plan::Plan;
-use mcdns_publish::PublishError;
+use mcdns_publish::{PublishError, Publisher, PublisherViews};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
-    explain::{Answered, ExplainedName, Question, with_answers},
-    plan::{PlanAnswer, PlanFormat, render},
+    explain::{Answered, ExplainedName, Question, add_answers},
+    plan::{PlanAnswer, PlanFormat, render_plans},
 };
 
 /// An explanation together with the answers it explains.
@@ -43,10 +43,22 @@ pub fn explained<'d>(
     explanation: Explanation,
     findings: impl IntoIterator<Item = &'d Diagnostic>,
 ) -> Explained {
-    let findings: Vec<mcdns_model::check::Diagnostic> = convert(findings);
+    let findings: Vec<check::Diagnostic> = convert(findings);
     let ExplainedName { answers, explanation, traffic, .. } =
-        with_answers(question, &engine.default_view(), clients, knows_zones, explanation, &findings);
+        add_answers(question, &engine.default_view(), clients, knows_zones, explanation, &findings);
     Explained { answers, explanation, traffic }
+}
+
+/// Like [`explained`], for an engine or one of its views.
+pub fn with_answers<'d>(
+    question: Question<'_>,
+    view: &impl AsView,
+    clients: &Arc<ClientMap>,
+    knows_zones: bool,
+    explanation: Explanation,
+    findings: impl IntoIterator<Item = &'d check::Diagnostic>,
+) -> ExplainedName {
+    add_answers(question, &view.as_view(), clients, knows_zones, explanation, findings)
 }
 
 /// Like [`render`]. The reason of each finding is its code.
@@ -56,13 +68,56 @@ pub fn rendered(
     findings: Vec<Finding>,
     output: PlanFormat,
 ) -> PlanAnswer {
-    let findings = findings.into_iter().filter(|finding| finding.severity != mcdns_model::check::Severity::Info);
-    render(
-        plans,
-        &[],
-        &mcdns_publish::PublisherViews::default(),
-        failed,
-        &findings.map(Into::into).collect::<Vec<_>>(),
-        output,
-    )
+    let findings: Vec<check::Diagnostic> = findings.into_iter().map(Into::into).collect();
+    render(plans, &[], &PublisherViews::default(), failed, findings, output)
+}
+
+/// Renders plans, their duration at the limits of `publishers`, the errors of zones that could not be read, and
+/// `findings`: all of a slice, or the errors and warnings of a `Vec` that is passed by value.
+pub fn render(
+    plans: &[Plan],
+    publishers: &[Arc<dyn Publisher>],
+    views: &PublisherViews,
+    failed: Vec<(String, OwnerName, PublishError)>,
+    findings: impl PlanFindings,
+    output: PlanFormat,
+) -> PlanAnswer {
+    render_plans(plans, publishers, views, failed, &findings.into_shown(), output)
+}
+
+/// The two released forms of the findings of [`render`].
+#[doc(hidden)]
+pub trait PlanFindings {
+    /// Returns the findings to render.
+    fn into_shown(self) -> Vec<check::Diagnostic>;
+}
+
+impl PlanFindings for Vec<check::Diagnostic> {
+    fn into_shown(mut self) -> Self {
+        self.retain(|finding| finding.severity != Severity::Info);
+        self
+    }
+}
+
+impl<T: AsRef<[check::Diagnostic]> + ?Sized> PlanFindings for &T {
+    fn into_shown(self) -> Vec<check::Diagnostic> {
+        self.as_ref().to_vec()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn render_omits_information_only_from_an_owned_vector() {
+        fn text(findings: impl PlanFindings) -> String {
+            render(&[], &[], &PublisherViews::default(), Vec::new(), findings, PlanFormat::Json).text
+        }
+        let findings = [Severity::Warning, Severity::Info].map(|severity| {
+            check::Diagnostic::from(Finding { severity, ..Finding::new(check::FindingCode::NoTargets, "a message") })
+        });
+        assert_eq!(text(&findings).matches("a message").count(), 2);
+        assert_eq!(text(findings.to_vec()), text(&findings[..1]));
+    }
 }

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 #[allow(deprecated, reason = "the released path")]
-pub use crate::compat::{Explained, explained};
+pub use crate::compat::{Explained, explained, with_answers};
 use crate::{
     Admin,
     answer::answer,
@@ -147,7 +147,8 @@ pub fn in_views(
 
 /// Adds the answers to the explanation, A and AAAA unless one type is asked for, and what of the `findings` may be the
 /// cause. With `knows_zones`, a snapshot without zones means that there are none; else the server still waits for them.
-pub fn with_answers<'d>(
+#[doc(hidden)]
+pub fn add_answers<'d>(
     Question { name, record_type, client }: Question<'_>,
     view: &ServedView<'_>,
     clients: &Arc<ClientMap>,
@@ -204,7 +205,7 @@ pub(crate) async fn explain(
         let question = Question { name: &name, record_type, client };
         let explanation = state.sites().explain(engine, engine.explain(&name));
         let findings = state.source_diagnostics();
-        let mut explained = with_answers(question, engine, state.clients(), knows_zones, explanation, findings);
+        let mut explained = add_answers(question, engine, state.clients(), knows_zones, explanation, findings);
         explained.explanation.hints.extend(publishers::delegation_hints(runtime.publishing(), engine, &name));
         // Only the served snapshot withholds the denial of names that may be unread.
         let snapshot = store.load();

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 #[allow(deprecated, reason = "the released path")]
-pub use crate::compat::rendered;
+pub use crate::compat::{PlanFindings, render, rendered};
 use crate::{
     Admin,
     error::{ApiError, Result},
@@ -126,7 +126,8 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
     let publishers: Vec<_> = publishing.publishers().map(|(publisher, _)| publisher.clone()).collect();
     let (output, views) = (query.output, publishing.views().clone());
     // A large plan must not delay the probes of the admin port.
-    let answer = tokio::task::spawn_blocking(move || render(&plans, &publishers, &views, failed, &findings, output));
+    let answer =
+        tokio::task::spawn_blocking(move || render_plans(&plans, &publishers, &views, failed, &findings, output));
     answer.await.unwrap_or_else(|error| PlanAnswer {
         text: String::new(),
         failed: vec![error.to_string()],
@@ -145,7 +146,8 @@ fn input_findings(state: &State) -> Vec<Diagnostic> {
 
 /// Renders plans, their duration at the limits of `publishers`, the errors of zones that could not be read, and
 /// `findings`.
-pub fn render(
+#[doc(hidden)]
+pub fn render_plans(
     plans: &[Plan],
     publishers: &[Arc<dyn Publisher>],
     views: &PublisherViews,

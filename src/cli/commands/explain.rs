@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use anyhow::Result;
 use http::Method;
-use mcdns_admin::explain::{Changed, ExplainedName, Question, RrsetText, in_views, with_answers};
+use mcdns_admin::explain::{Changed, ExplainedName, Question, RrsetText, add_answers, in_views};
 use mcdns_admin::objects::{Selection, suggested_service};
 use mcdns_answer::clients::ClientMap;
 use mcdns_engine::{
@@ -58,7 +58,7 @@ pub(super) fn explain(
                     .hints
                     .extend(zones.filter_map(|zone| Delegation::hint(engine, &one.name, zone, question.name)));
             }
-            with_answers(question, engine, &clients, knows_zones, explanation, &loaded.diagnostics)
+            add_answers(question, engine, &clients, knows_zones, explanation, &loaded.diagnostics)
         })
     };
     let query = [

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use anyhow::{Result, bail};
 use http::Method;
-use mcdns_admin::plan::{PlanAnswer, PlanFormat, render};
+use mcdns_admin::plan::{PlanAnswer, PlanFormat, render_plans};
 use mcdns_model::{Timestamp, check::Severity};
 use mcdns_plan::GuardOptions;
 use mcdns_publish::{EngineSource, Limitation, PublishedZone, WithEngine, delegation::written_zones};
@@ -84,7 +84,7 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
         PlanOutput::Markdown => PlanFormat::Markdown,
     };
     let publishers: Vec<_> = destinations.into_iter().map(|one| one.publisher).collect();
-    Ok(render(&plans, &publishers, &views, failed, &findings, format))
+    Ok(render_plans(&plans, &publishers, &views, failed, &findings, format))
 }
 
 fn from_server(arguments: &args::Plan, settings: &Settings, output: Output) -> Result<PlanAnswer> {

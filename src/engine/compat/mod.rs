@@ -7,5 +7,6 @@ mod model;
 mod readers;
 mod results;
 mod simulation;
+mod views;
 
-pub use self::{model::*, results::*, simulation::*};
+pub use self::{model::*, results::*, simulation::*, views::AsView};

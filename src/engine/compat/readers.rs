@@ -47,8 +47,8 @@ impl Engine {
     }
 
     /// See [`Inspector::is_only_in_other_views`](crate::Inspector::is_only_in_other_views).
-    pub fn is_only_in_other_views(&self, key: &RecordId, view: &crate::Inspector<'_>) -> bool {
-        self.inspect().is_only_in_other_views(key, view)
+    pub fn is_only_in_other_views(&self, key: &RecordId, view: &impl super::AsView) -> bool {
+        self.inspect().is_only_in_other_views(key, &view.as_view())
     }
 
     /// See [`Simulator::new`].
