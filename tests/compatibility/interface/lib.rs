@@ -13,6 +13,9 @@ macro_rules! implements {
 }
 
 mod added_in_5db5daf1;
+#[rustfmt::skip]
+mod added_in_d7b15b01;
+mod hidden;
 
 // Release 16a173d.
 #[rustfmt::skip]

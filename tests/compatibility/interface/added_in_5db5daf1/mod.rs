@@ -28,6 +28,8 @@ mod mcdns_serve;
 mod mcdns_sources;
 #[rustfmt::skip]
 mod mcdns_webhook;
+#[rustfmt::skip]
+mod with_hidden_types;
 
 /// Overrides the provided items that this release added to each trait.
 #[derive(Debug, Clone, Default)]
