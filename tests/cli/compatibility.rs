@@ -1,7 +1,9 @@
 //! Checks that the state directories, flags, settings, admin routes and metrics of release 976648e still work.
 
+mod linked_site;
 mod release_16a173d;
 mod release_5db5daf1;
+mod release_d7b15b01;
 mod saved;
 
 use std::{
@@ -18,6 +20,22 @@ use crate::program::{PATIENCE, Program, Scratch, eventually, mcdns, repository, 
 const FIXTURES: &str = "tests/compatibility/976648e";
 const CHECKOUT: &str = "checkout.shop.galactic.svc.example.com";
 const WEB: &str = "web.shop.galactic.svc.example.com";
+
+/// The version is the image tag, and a node does not pull a tag that it already has.
+#[test]
+fn the_version_is_higher_than_that_of_every_release() {
+    let parse = |version: &str| -> Vec<u32> {
+        version.trim().split(['.', '-', '+']).take(3).map(|part| part.parse().expect("a number")).collect()
+    };
+    for entry in fs::read_dir(repository().join("tests/compatibility")).expect("a directory") {
+        let release = entry.expect("an entry").path();
+        if release.is_dir() && !release.ends_with("interface") {
+            let released = fs::read_to_string(release.join("version.txt")).expect("each release has a version.txt");
+            let is_higher = parse(env!("CARGO_PKG_VERSION")) > parse(&released);
+            assert!(is_higher, "raise the version in Cargo.toml: {} has {released}", release.display());
+        }
+    }
+}
 
 #[test]
 fn run_restores_answers_serials_and_ixfr() {

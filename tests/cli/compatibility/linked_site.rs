@@ -1,0 +1,80 @@
+//! Checks that the state directory and the Kubernetes objects of a saved linked site open whole.
+
+use std::{
+    fs, thread,
+    time::{Duration, Instant},
+};
+
+use serde_json::{Value, json};
+use support::api_server::{ApiServer, Fault, Resource};
+use tokio::{net::TcpListener, runtime::Runtime};
+
+use super::saved::SavedRelease;
+use crate::program::Program;
+
+const SYSTEM: &str = "kube-federation-system";
+
+/// Starts from the state directory while the host is unreadable.
+pub(super) fn assert_state_suffices(release: &str, serial: u32) {
+    let (fixture, host, _runtime) = site(release);
+    host.fail("/", Fault::Status(401));
+    fixture.assert_opens_whole();
+    assert_eq!(fixture.start().serial("example.com"), serial);
+}
+
+/// Starts from the objects of the host, without a state directory.
+pub(super) fn assert_objects_suffice(release: &str) {
+    let (fixture, host, _runtime) = site(release);
+    fs::remove_dir_all(fixture.directory.join("state")).expect("a directory");
+    host.add_resource(Resource { api_version: "v1", kind: "ConfigMap", plural: "configmaps" });
+    for mut object in serde_json::from_str::<Vec<Value>>(&fixture.read("host.json")).expect("a JSON array") {
+        // The replica would otherwise wait 15 s for the leader lease to expire.
+        if let Some(seconds) = object.pointer_mut("/spec/leaseDurationSeconds") {
+            *seconds = json!(1);
+        }
+        host.put(object);
+    }
+    // The host is also a member. It is unreadable as such, so its names must come from the report too.
+    for path in ["/readyz", "/v1/services", "/endpoint", "/nodes", "/networking.", "/route.", "/traefik."] {
+        host.fail(path, Fault::Status(401));
+    }
+    let stamp = |name| {
+        host.object("trafficpolicies", "shop", name).expect(name)["metadata"]["annotations"]["mcdns.io/version"].clone()
+    };
+    let stamps = || ["pay", "routers"].map(stamp);
+    let sequence = || host.object("sitereports", SYSTEM, "mcdns").expect("an index")["spec"]["sequence"].as_u64();
+    let (saved_stamps, saved_sequence) = (stamps(), sequence());
+
+    let program = fixture.start();
+    until(&program, "the replica is ready", || program.page("/readyz").0 == 200);
+    fixture.assert_answers(&program);
+    host.put(json!({"apiVersion": "mcdns.io/v1alpha1", "kind": "TrafficPolicy",
+        "metadata": {"name": "unused", "namespace": "shop"},
+        "spec": {"targetRefs": [{"kind": "Service", "name": "unused"}]}}));
+    until(&program, "it takes the leader lease and stamps the new policy", || stamp("unused").is_string());
+    until(&program, "it continues the report", || sequence() > saved_sequence);
+    fixture.assert_answers(&program);
+    assert_eq!(stamps(), saved_stamps);
+}
+
+/// The fixture with a kubeconfig for an empty host, which answers until the runtime is dropped.
+pub(super) fn site(release: &str) -> (SavedRelease, ApiServer, Runtime) {
+    let (fixture, host, runtime) = (SavedRelease::new(release), ApiServer::host(), Runtime::new().expect("a runtime"));
+    let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a free port");
+    let url = format!("http://{}", listener.local_addr().expect("an address"));
+    let kubeconfig = json!({"current-context": "ohio", "clusters": [{"name": "ohio", "cluster": {"server": url}}],
+        "contexts": [{"name": "ohio", "context": {"cluster": "ohio"}}]});
+    fs::write(fixture.directory.join("kubeconfig"), kubeconfig.to_string()).expect("a writable file");
+    runtime.spawn(mcdns_sources::listener::serve(listener, host.router()));
+    (fixture, host, runtime)
+}
+
+/// Waits longer than other tests, because the replica itself waits 12 s for the silent sites and 15 s for its member.
+#[track_caller]
+fn until(program: &Program, what: &str, holds: impl Fn() -> bool) {
+    let deadline = Instant::now() + Duration::from_mins(2);
+    while !holds() {
+        assert!(Instant::now() < deadline, "timed out waiting until {what}\n{}", program.log());
+        thread::sleep(Duration::from_millis(100));
+    }
+}
