@@ -30,13 +30,12 @@ fn replacing_pods_loses_no_query() {
         terminal.run(&format!("helm install mcdns '{}' -f values.yaml --set image.tag=previous", chart.display()));
         cluster.provision_load_balancers();
         until_served(&cluster, &[OHIO.web]);
-        // The Pods of the last release stay ready until they exit, so they lose queries.
-        measure(&cluster, "upgrade from the last release", &format!("{UPGRADE}\n{AWAIT_ROLLOUT}"), 2);
 
         let assert_lossless = |operation: &str, script: &str, replaced| {
             let report = measure(&cluster, operation, script, replaced);
             assert!(report.lost.is_empty(), "{operation}: {report}\n{}", report.lost.join("\n"));
         };
+        assert_lossless("upgrade from the last release", &format!("{UPGRADE}\n{AWAIT_ROLLOUT}"), 2);
         assert_lossless("rollout", RESTART, 2);
         for log in terminal.run("ls pod/*").lines().map(|file| terminal.run(&format!("cat {file}"))) {
             assert!(log.split_once("shutting down").is_some_and(|(_, rest)| !rest.contains("WARN")), "{log}");
