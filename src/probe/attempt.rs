@@ -2,6 +2,7 @@
 
 use std::{
     collections::HashMap,
+    net::SocketAddr,
     pin::pin,
     sync::{Arc, LazyLock, Mutex, Weak},
 };
@@ -36,6 +37,8 @@ pub(crate) struct Client {
     configs: Mutex<HashMap<(Trust, &'static str), Weak<ClientConfig>>>,
     /// Hanging targets must leave descriptors for DNS and the state directory. Lazy, because the server raises the limit.
     pub(crate) connections: LazyLock<Semaphore>,
+    /// Where to connect instead of a probed address.
+    pub(crate) redirects: HashMap<SocketAddr, SocketAddr>,
 }
 
 /// A probe that the limits allow, with everything that is the same for each attempt.
@@ -57,6 +60,7 @@ impl Client {
             user_agent: named.unwrap_or(HeaderValue::from_static(USER_AGENT)),
             configs: Mutex::default(),
             connections: LazyLock::new(connections),
+            redirects: HashMap::new(),
         }
     }
 
@@ -104,7 +108,8 @@ impl Client {
     /// Probes once, on a new connection. The caller holds a permit of `connections`.
     pub(crate) async fn probe(&self, target: &Target) -> Outcome {
         let attempt = pin!(async {
-            let stream = connection::connect(target.key.socket_address()).await?;
+            let address = target.key.socket_address();
+            let stream = connection::connect(*self.redirects.get(&address).unwrap_or(&address)).await?;
             match &target.tls {
                 None => self.ask(stream, target).await,
                 // Boxed, because the state of TLS is several times that of a plain probe.

@@ -114,7 +114,18 @@ struct Findings {
 impl Prober {
     /// Reads the files of the settings and opens the listener. Nothing is sent before the first commit.
     pub fn open(settings: &Settings) -> Result<(Self, ProbeSource), Error> {
+        Self::open_with_redirects(settings, &[])
+    }
+
+    /// Like [`Prober::open`], but probes of the first address of a pair connect to the second. Only for the demo.
+    #[doc(hidden)]
+    pub fn open_with_redirects(
+        settings: &Settings,
+        redirects: &[(SocketAddr, SocketAddr)],
+    ) -> Result<(Self, ProbeSource), Error> {
         let name = settings.probes.vantage_point.value.as_deref();
+        let mut client = Client::new(settings.traffic_options().limits, name);
+        client.redirects.extend(redirects.iter().copied());
         let shared = Arc::new(Shared {
             table: Mutex::new(Table::new(name)),
             findings: Mutex::default(),
@@ -125,7 +136,7 @@ impl Prober {
         let thread = Builder::new_multi_thread().worker_threads(1).thread_name("probes").enable_all().build();
         let prober = Self {
             shared: shared.clone(),
-            client: Arc::new(Client::new(settings.traffic_options().limits, name)),
+            client: Arc::new(client),
             thread: Some(thread.map_err(Error::Thread)?),
             tasks: HashMap::new(),
             exchange,

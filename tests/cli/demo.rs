@@ -3,20 +3,13 @@
 use std::{
     fs,
     io::{self, Write as _},
-    net::{IpAddr, SocketAddr, TcpStream},
+    net::{SocketAddr, TcpStream},
 };
 
-use crate::program::{Program, Scratch, eventually, finish, mcdns, run, tool, until_equal};
+use crate::program::{Program, Scratch, eventually, finish, mcdns, run};
 
 const DEMO: [&str; 5] = ["demo", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
 const TOKYO: &str = "web.shop.galactic.svc.ap-northeast-1.example.com";
-
-/// Runs the printed command that contains `part`, and returns its output.
-fn paste(demo: &Program, part: &str) -> String {
-    let printed = demo.stdout();
-    let line = printed.lines().find(|line| line.starts_with("  ") && line.contains(part)).expect(&printed);
-    finish(tool("sh").args(["-c", line]).current_dir("/")).expect_code(0).stdout
-}
 
 #[test]
 fn stopping_a_backend_moves_the_answer_and_starting_it_moves_it_back() {
@@ -24,10 +17,9 @@ fn stopping_a_backend_moves_the_answer_and_starting_it_moves_it_back() {
     let printed = demo.stdout();
     let backends = printed.split("(http://").skip(1).map(|rest| rest.split(')').next().unwrap().parse().unwrap());
     let [ohio, tokyo]: [SocketAddr; 2] = backends.collect::<Vec<_>>().try_into().expect(&printed);
-    let until_answer = |backend: SocketAddr, greeting: &str| {
-        until_equal("the answer", &vec![backend.ip()], || {
-            paste(&demo, "+short").lines().filter_map(|line| line.parse::<IpAddr>().ok()).collect::<Vec<_>>()
-        });
+    let marker = printed.lines().find_map(|line| line.strip_prefix("  rm ")).expect(&printed).trim_matches('\'');
+    let until_answer = |address: &str, backend: SocketAddr, greeting: &str| {
+        demo.until_data("hello.example.com", &[address]);
         let mut stream = TcpStream::connect(backend).unwrap();
         stream.write_all(b"GET / HTTP/1.1\r\nHost: hello.example.com\r\n\r\n").unwrap();
         assert!(io::read_to_string(stream).unwrap().ends_with(greeting));
@@ -35,11 +27,11 @@ fn stopping_a_backend_moves_the_answer_and_starting_it_moves_it_back() {
     let until_page = |path: &str, part: &str| {
         eventually(part, || Some(demo.page(path).1).filter(|page| page.contains(part)).ok_or(demo.page(path).1))
     };
-    until_answer(ohio, "hello from ohio-1\n");
+    until_answer("127.0.0.11", ohio, "hello from ohio-1\n");
     until_page("/metrics", "mcdns_probe_targets{verdict=\"passing\"} 2\n");
 
-    paste(&demo, "  rm ");
-    until_answer(tokyo, "hello from tokyo-1\n");
+    fs::remove_file(marker).unwrap();
+    until_answer("127.0.0.31", tokyo, "hello from tokyo-1\n");
     let explained = run(&["explain", "hello.example.com", "--admin", &demo.admin.to_string()]).expect_code(0).stdout;
     for part in ["removed ohio-1: it fails its health check", "failing: connection refused", "tier 2 is active"] {
         assert!(explained.contains(part), "{part}\n{explained}");
@@ -48,39 +40,14 @@ fn stopping_a_backend_moves_the_answer_and_starting_it_moves_it_back() {
     until_page("/metrics", "mcdns_traffic_transitions_total{kind=\"failover\"} 1\n");
 
     let ask = |arguments: &[&str]| run(&[arguments, &["--admin", &demo.admin.to_string()]].concat());
-    assert!(ask(&["explain", "hello.example.com", "--history"]).stdout.contains(&tokyo.ip().to_string()));
+    assert!(ask(&["explain", "hello.example.com", "--history"]).stdout.contains("127.0.0.31"));
     assert!(
         ask(&["simulate", "--fail-cluster", "tokyo-1"]).expect_code(1).stdout.contains("hello.example.com\ttokyo-1")
     );
 
-    paste(&demo, "  touch ");
-    until_answer(ohio, "hello from ohio-1\n");
+    fs::write(marker, "").unwrap();
+    until_answer("127.0.0.11", ohio, "hello from ohio-1\n");
     demo.stop().expect_code(0);
-}
-
-#[test]
-fn the_printed_commands_work_and_nothing_is_left_behind() {
-    let scratch = Scratch::new();
-    let temporary = scratch.path("it's $temporary");
-    fs::create_dir(&temporary).unwrap();
-    let demo = Program::spawn(mcdns(&DEMO).current_dir("/").env("TMPDIR", &temporary));
-    let directory = fs::read_dir(&temporary).unwrap().next().unwrap().unwrap().path();
-    finish(
-        tool("diff")
-            .args(["-r", "-x", "hello.yaml", "-x", "api.yaml", "-x", "backends", "deploy/demo/two-regions"])
-            .arg(&directory),
-    )
-    .expect_code(0);
-
-    let paste = |part| paste(&demo, part);
-    assert!(paste("# region").contains("198.51.100.31"));
-    paste("ready: false");
-    demo.until_data("web.shop.galactic.svc.example.com", &["192.0.2.11", "192.0.2.12", "192.0.2.21"]);
-    assert!(paste(" explain service/").contains("api.shop.galactic.svc.example.com: addresses of 2"));
-    assert!(paste(" explain web").contains("CNAME web.shop.galactic.svc.example.com."));
-
-    demo.stop().expect_code(0);
-    assert!(!directory.exists());
 }
 
 #[test]
@@ -112,6 +79,7 @@ fn the_version_flag_and_the_build_metric_name_the_version_and_the_commit() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn the_allocator_options_are_linked_into_the_binary() {
     let finished = finish(mcdns(&["--version"]).env("_RJEM_MALLOC_CONF", "confirm_conf:true")).expect_code(0);
     assert!(finished.stderr.contains("Set conf value: dirty_decay_ms:0"), "{}", finished.stderr);

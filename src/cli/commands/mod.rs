@@ -169,7 +169,7 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
     match &arguments.command {
         Command::Demo(_) => demo::run(arguments.flags(), output),
         Command::Run(_) if settings.is_agent() => agent::run(settings, output),
-        Command::Run(_) => run::run(settings, output, |_, _| Vec::new()),
+        Command::Run(_) => run::run(settings, output, &[], |_, _| Vec::new()),
         Command::Serve(serve) => serve::serve(&serve.files, settings, output),
         Command::Records(records) => records::print(&records.command, records.view.as_deref(), settings, output),
         Command::Check(check) => check::check(&check.command, check.view.as_deref(), settings, output),

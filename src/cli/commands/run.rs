@@ -34,13 +34,14 @@ use crate::{
 pub(super) fn run(
     settings: &Settings,
     output: Output,
+    probe_redirects: &[(SocketAddr, SocketAddr)],
     hints: impl FnOnce(Option<SocketAddr>, Option<SocketAddr>) -> Vec<String>,
 ) -> Result<Outcome> {
     tokio::runtime::Runtime::new()?.block_on(async {
         let mut builder = Builder::new(settings)?;
         let progress = output.progress("reading the sources");
         let (leadership, ignored) = add_sources(&mut builder, settings).await?;
-        add_prober(&mut builder, settings)?;
+        add_prober(&mut builder, settings, probe_redirects)?;
         let keys = PublisherKeys::new(settings);
         // The findings are empty, because the settings have been validated.
         let (destinations, _) = destinations_with(settings, &keys);
@@ -185,8 +186,8 @@ pub(super) fn uses_kubernetes(settings: &Settings, has_host: bool) -> Result<boo
 }
 
 /// Adds the health checker, which every server runs, whatever its sources are.
-fn add_prober(builder: &mut Builder, settings: &Settings) -> Result<()> {
-    let (prober, results) = Prober::open(settings)?;
+fn add_prober(builder: &mut Builder, settings: &Settings, redirects: &[(SocketAddr, SocketAddr)]) -> Result<()> {
+    let (prober, results) = Prober::open_with_redirects(settings, redirects)?;
     builder.components.setup.renews_state = true;
     builder.components.subscribers.push(Box::new(prober));
     builder.components.sources.push(Box::new(results.clone()));

@@ -3,7 +3,7 @@
 use std::{
     fs,
     io::{self, BufRead as _, BufReader, Read as _, Write as _},
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream},
+    net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream},
     path::{Path, PathBuf},
     thread,
     time::Duration,
@@ -11,11 +11,8 @@ use std::{
 
 /// The clusters that have a backend: the preferred one, then the standby.
 pub(super) const CLUSTERS: [&str; 2] = ["ohio-1", "tokyo-1"];
-/// A check has one port, so each backend needs its own address. macOS has only the second pair.
-const ADDRESSES: [[IpAddr; 2]; 2] = [
-    [IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11)), IpAddr::V4(Ipv4Addr::new(127, 0, 0, 31))],
-    [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)],
-];
+/// A check has one port, so each backend needs its own address.
+const ADDRESSES: [Ipv4Addr; 2] = [Ipv4Addr::new(127, 0, 0, 11), Ipv4Addr::new(127, 0, 0, 31)];
 /// Ports to try; one that is free at the first address may be in use at the second.
 const ATTEMPTS: usize = 20;
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
@@ -23,37 +20,40 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_REQUEST_BYTES: u64 = 16 * 1024;
 
 /// A server that listens while its marker file exists.
+#[derive(Clone)]
 pub(super) struct Backend {
+    /// The address in DNS answers, with the port of the health check.
+    pub(super) published: SocketAddr,
+    /// Where it listens. This differs from `published` on a machine that lacks that address.
     pub(super) address: SocketAddr,
     pub(super) marker: PathBuf,
 }
 
 /// Starts a backend for each of [`CLUSTERS`], with their markers in `directory`. They end with the process.
 pub(super) fn start(directory: &Path) -> io::Result<[Backend; 2]> {
-    let [first, second] = bind(&ADDRESSES)?;
+    let [first, second] = bind(ADDRESSES)?;
+    let port = first.local_addr()?.port();
     fs::create_dir_all(directory)?;
-    let spawn = |cluster: &'static str, listener: TcpListener| {
-        let (address, marker) = (listener.local_addr()?, directory.join(cluster));
-        fs::write(&marker, format!("The backend at {address} runs while this file exists.\n"))?;
-        let backend = Backend { address, marker: marker.clone() };
-        thread::Builder::new().name(format!("backend {cluster}")).spawn(move || backend.serve(cluster, listener))?;
-        io::Result::Ok(Backend { address, marker })
+    let spawn = |index: usize, listener: TcpListener| {
+        let (cluster, address) = (CLUSTERS[index], listener.local_addr()?);
+        let backend = Backend { published: (ADDRESSES[index], port).into(), address, marker: directory.join(cluster) };
+        fs::write(&backend.marker, format!("The backend at {address} runs while this file exists.\n"))?;
+        let server = backend.clone();
+        thread::Builder::new().name(format!("backend {cluster}")).spawn(move || server.serve(cluster, listener))?;
+        io::Result::Ok(backend)
     };
-    Ok([spawn(CLUSTERS[0], first)?, spawn(CLUSTERS[1], second)?])
+    Ok([spawn(0, first)?, spawn(1, second)?])
 }
 
-/// Listens on one free port at both addresses of the first pair that this machine has.
-fn bind(pairs: &[[IpAddr; 2]]) -> io::Result<[TcpListener; 2]> {
-    let attempt = |[first, second]: &[IpAddr; 2]| {
-        let first = listen((*first, 0).into())?;
-        let second = listen((*second, first.local_addr()?.port()).into())?;
-        Ok([first, second])
+/// Listens on one free port at both addresses, or else on two ports of 127.0.0.1, the only IPv4 loopback of macOS.
+fn bind([first, second]: [Ipv4Addr; 2]) -> io::Result<[TcpListener; 2]> {
+    let attempt = |_| {
+        let first = listen((first, 0).into()).ok()?;
+        let second = listen((second, first.local_addr().ok()?.port()).into()).ok()?;
+        Some([first, second])
     };
-    let mut result: io::Result<[TcpListener; 2]> = Err(io::ErrorKind::AddrNotAvailable.into());
-    for pair in pairs.iter().flat_map(|pair| std::iter::repeat_n(pair, ATTEMPTS)) {
-        result = result.or_else(|_| attempt(pair));
-    }
-    result
+    let any_port = (Ipv4Addr::LOCALHOST, 0).into();
+    (0..ATTEMPTS).find_map(attempt).map_or_else(|| Ok([listen(any_port)?, listen(any_port)?]), Ok)
 }
 
 fn listen(address: SocketAddr) -> io::Result<TcpListener> {
@@ -97,11 +97,8 @@ mod tests {
     #[test]
     fn a_pair_that_cannot_be_bound_is_skipped() {
         // One address cannot have two listeners on a port.
-        let unusable = [ADDRESSES[1][0]; 2];
-        assert_eq!(bind(&[unusable]).unwrap_err().kind(), io::ErrorKind::AddrInUse);
-        let [first, second] =
-            bind(&[unusable, ADDRESSES[0], ADDRESSES[1]]).unwrap().map(|one| one.local_addr().unwrap());
-        assert_eq!(first.port(), second.port());
-        assert_ne!(first.ip(), second.ip());
+        let [first, second] = bind([ADDRESSES[0]; 2]).unwrap().map(|one| one.local_addr().unwrap());
+        assert_eq!([first.ip(), second.ip()], [Ipv4Addr::LOCALHOST; 2]);
+        assert_ne!(first.port(), second.port());
     }
 }

@@ -59,7 +59,8 @@ pub(super) fn run(flags: Flags, output: Output) -> Result<Outcome> {
     }
     let flags = Flags { directory: Some(directory.path().to_owned()), ..flags };
     let settings = Settings::resolve(None, VARIABLES.map(|(name, value)| (name.into(), value.into())), &flags)?;
-    super::run::run(&settings, output, |dns, admin| next_steps(directory.path(), &backends, dns, admin))
+    let redirects = backends.each_ref().map(|backend| (backend.published, backend.address));
+    super::run::run(&settings, output, &redirects, |dns, admin| next_steps(directory.path(), &backends, dns, admin))
 }
 
 fn write_files(directory: &Path) -> io::Result<()> {
@@ -72,8 +73,8 @@ fn write_files(directory: &Path) -> io::Result<()> {
 
 /// Writes the objects of the service that has the backends as its load balancers.
 fn write_hello(directory: &Path, backends: &[Backend; 2]) -> io::Result<()> {
-    let fill = |template: &str, Backend { address, .. }: &Backend| {
-        template.replace("$PORT", &address.port().to_string()).replace("$ADDRESS", &address.ip().to_string())
+    let fill = |template: &str, Backend { published, .. }: &Backend| {
+        template.replace("$PORT", &published.port().to_string()).replace("$ADDRESS", &published.ip().to_string())
     };
     for (cluster, backend) in backends::CLUSTERS.iter().zip(backends) {
         fs::write(
@@ -96,10 +97,17 @@ fn next_steps(
     let endpoints = quote(&directory.join("members/tokyo-1/web.yaml"));
     let ([ohio, tokyo], marker) = (backends, quote(&backends[0].marker));
     let server = dns.map_or_else(String::new, |dns| format!("@{} -p {} ", dns.ip(), dns.port()));
-    let standby = if tokyo.address.is_ipv6() { format!(" {HELLO} AAAA") } else { String::new() };
+    let note = if ohio.address == ohio.published {
+        String::new()
+    } else {
+        format!(", which stand in for {} and {}", ohio.published.ip(), tokyo.published.ip())
+    };
     let mut lines = vec![
-        format!("{HELLO} has HTTP backends in Ohio (http://{}) and Tokyo (http://{}):", ohio.address, tokyo.address),
-        format!("  dig {server}+short {HELLO} A{standby}"),
+        format!(
+            "{HELLO} has HTTP backends in Ohio (http://{}) and Tokyo (http://{}){note}:",
+            ohio.address, tokyo.address
+        ),
+        format!("  dig {server}+short {HELLO} A"),
         "stop the backend in Ohio, wait 2 s and repeat the query; then start it again:".to_owned(),
         format!("  rm {marker}"),
         format!("  touch {marker}"),
