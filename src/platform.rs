@@ -4,6 +4,7 @@
 
 use std::env;
 
+#[expect(clippy::print_stdout, reason = "Cargo reads the output of a build script")]
 fn main() {
     println!("cargo::rerun-if-changed=../platform.rs");
     println!("cargo::rustc-check-cfg=cfg(linux)");
