@@ -25,7 +25,7 @@ if [ "$triple" != "$(rustc --print host-tuple)" ]; then
     export "CARGO_TARGET_${variable}_LINKER=${triple%%-*}-linux-gnu-gcc"
 fi
 
-# Only the last step differs from `cargo build`, so the two share all libraries. Since 2.34, a static glibc resolves
+# Only the last step differs from `cargo install`, so the two share all libraries. Since 2.34, a static glibc resolves
 # names without loading modules.
 cargo rustc --locked --package mcdns --bin mcdns --profile "$profile" ${cross:+--target "$cross"} \
     -- -C target-feature=+crt-static

@@ -44,7 +44,7 @@ fn build() -> anyhow::Result<f64> {
     cargo(&top, &["fetch", "--quiet"], target.path())?;
     progress(format_args!("building from nothing, which takes some minutes"));
     let start = Instant::now();
-    cargo(&top, &["build", "--release", "--quiet"], target.path())?;
+    cargo(&top, &["build", "--release", "--package", "mcdns", "--quiet"], target.path())?;
     Ok(start.elapsed().as_secs_f64())
 }
 

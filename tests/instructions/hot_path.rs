@@ -1,7 +1,7 @@
 //! Measures the answer path in process, without sockets: building, answering and counting, changing, memory.
 //!
 //! ```text
-//! cargo run --release -p mcdns-serve --example hot_path [SERVICES [QUERIES [CASE]]]
+//! cargo run --release -p hot-path [SERVICES [QUERIES [CASE]]]
 //! ```
 //!
 //! The zone has the shape of a federation: a global name with four addresses per service, two regions with two
