@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use crate::program::{Killed, Program, Scratch, eventually, repository, run, text, tool};
+use crate::program::{Process, Program, Scratch, eventually, repository, run, text, tool};
 use hickory_proto::{
     op::{Message, MessageType, OpCode, Query, ResponseCode},
     rr::{Name, Record, RecordType},
@@ -113,7 +113,7 @@ fn ask(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Seen,
 }
 
 /// NSD with this zone, once it answers. Another program may take the port first; then another port is tried.
-fn start_nsd(scratch: &Scratch, zone: &str, apex: &str) -> (Killed, SocketAddr) {
+fn start_nsd(scratch: &Scratch, zone: &str, apex: &str) -> (Process, SocketAddr) {
     let file = scratch.path("zone");
     fs::write(&file, zone).expect("written");
     let question = Name::from_ascii(format!("{apex}.")).expect("a name");
@@ -123,10 +123,10 @@ fn start_nsd(scratch: &Scratch, zone: &str, apex: &str) -> (Killed, SocketAddr) 
         fs::write(&settings, nsd_settings(free.port(), scratch.path("").as_path(), &file, apex)).expect("written");
         let mut command = tool("nsd");
         command.args(["-d", "-c", text(&settings)]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        let mut nsd = Killed(command.spawn().expect("NSD starts"));
+        let mut nsd = Process::spawn(&mut command);
         let mut gone = false;
         eventually("NSD answers or gives up", || {
-            gone = nsd.0.try_wait().is_ok_and(|status| status.is_some());
+            gone = nsd.ended().is_some();
             if gone { Ok(()) } else { quick(free, &question) }
         });
         if !gone {

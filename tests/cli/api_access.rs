@@ -23,6 +23,15 @@ fn start(scratch: &Scratch, admin: &str) -> Program {
     Program::run_with(&[DEMO, "--settings", text(&scratch.path("settings.yaml"))])
 }
 
+/// Like [`Program::api_with`], through curl with `more` arguments.
+#[track_caller]
+fn curl_api(program: &Program, request: &str, more: &[&str]) -> (u16, serde_json::Value) {
+    let (method, route) = request.split_once(' ').expect("a method and a route");
+    let (code, body) =
+        curl(&[&["--request", method, &format!("http://{}/api/v1/{route}", program.admin)], more].concat());
+    (code, serde_json::from_str(&body).expect(&body))
+}
+
 #[test]
 fn an_action_needs_a_token_of_the_file_and_is_logged_with_its_holder() {
     let scratch = Scratch::new();
@@ -30,11 +39,11 @@ fn an_action_needs_a_token_of_the_file_and_is_logged_with_its_holder() {
     for more in
         [&[][..], &["--header", "Authorization: Bearer 0123456789abcdef0124"], &["--user", "me:0123456789abcdef0123"]]
     {
-        assert_eq!(program.api_with(CORDON, more).0, 401, "{more:?}");
+        assert_eq!(curl_api(&program, CORDON, more).0, 401, "{more:?}");
     }
     assert_eq!(curl(&["--request", "POST", &format!("http://{}/cordon/ohio-1", program.admin)]).0, 403);
     assert_eq!(program.api("GET clusters")[0]["cordoned"], false);
-    assert_eq!(program.api_with(CORDON, &BEARER).0, 200);
+    assert_eq!(curl_api(&program, CORDON, &BEARER).0, 200);
     assert_eq!(program.api("GET clusters")[0]["cordoned"], true);
     program.until_log_has("admin action caller=\"on call\"");
     assert!(program.log().contains("admin action refused") && !program.log().contains("0123456789abcdef"));
@@ -45,9 +54,9 @@ fn an_action_needs_a_token_of_the_file_and_is_logged_with_its_holder() {
     program.until_log_has("admin action caller=\"token in line 2\"");
 
     replace(&scratch.path("tokens"), "another-token-of-this-file\n");
-    assert_eq!(program.api_with(CORDON, &BEARER).0, 401, "a removed token is revoked");
+    assert_eq!(curl_api(&program, CORDON, &BEARER).0, 401, "a removed token is revoked");
     fs::remove_file(scratch.path("tokens")).unwrap();
-    assert_eq!(program.api_with(CORDON, &BEARER).0, 503, "an unreadable file admits nobody");
+    assert_eq!(curl_api(&program, CORDON, &BEARER).0, 503, "an unreadable file admits nobody");
 }
 
 #[test]
@@ -63,7 +72,7 @@ fn a_setting_protects_all_reads_except_probes_and_metrics() {
     for path in ["/healthz", "/readyz", "/metrics", "/ui/console.js"] {
         assert_eq!(program.page(path).0, 200, "{path}");
     }
-    assert_eq!(program.api_with("GET names", &BEARER).0, 200);
+    assert_eq!(curl_api(&program, "GET names", &BEARER).0, 200);
 }
 
 #[test]
@@ -78,13 +87,13 @@ fn cross_origin_requests_are_refused_even_with_a_token() {
         ("GET clusters", "Host: page.example"),
     ] {
         assert_eq!(
-            program.api_with(request, &[&BEARER[..], &["--header", header]].concat()).0,
+            curl_api(&program, request, &[&BEARER[..], &["--header", header]].concat()).0,
             403,
             "{request}, {header}"
         );
     }
     assert_eq!(program.api("GET clusters")[0]["cordoned"], false);
-    assert_eq!(program.api_with(CORDON, &["--header", &format!("Origin: http://{}", program.admin)]).0, 200);
+    assert_eq!(curl_api(&program, CORDON, &["--header", &format!("Origin: http://{}", program.admin)]).0, 200);
     program.until_log_has("admin action caller=\"loopback\"");
 }
 

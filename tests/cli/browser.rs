@@ -8,7 +8,7 @@ use data_encoding::BASE64;
 use serde_json::{Value, json};
 use support::free_address;
 
-use crate::program::{Killed, Scratch, curl, eventually, text, tool};
+use crate::program::{Process, Scratch, curl, eventually, text, tool};
 
 /// The key of an element's ID in WebDriver.
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
@@ -20,7 +20,7 @@ const READ_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) struct Browser {
     /// The URL of the WebDriver session.
     url: String,
-    _driver: Killed,
+    _driver: Process,
     _profile: Scratch,
 }
 
@@ -29,7 +29,7 @@ impl Browser {
         let (address, profile) = (free_address(), Scratch::new());
         let mut driver = tool("chromedriver");
         driver.arg(format!("--port={}", address.port())).env("HOME", profile.path(""));
-        let driver = Killed(driver.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+        let driver = Process::spawn(driver.stdout(Stdio::null()).stderr(Stdio::null()));
         eventually("chromedriver listens", || std::net::TcpStream::connect(address));
         let directory = format!("--user-data-dir={}", text(&profile.path("profile")));
         let mut arguments = vec![

@@ -7,7 +7,7 @@ use std::{
     process::Stdio,
 };
 
-use crate::program::{Finished, Killed, Program, Scratch, eventually, run, text, tool};
+use crate::program::{Finished, Process, Program, Scratch, eventually, run, text, tool};
 
 const CHILD: &str = "\
 $ORIGIN child.example.
@@ -196,7 +196,7 @@ fn the_parent_is_found_with_a_resolver() {
 }
 
 /// NSD with the zone `example`, once it answers. Another program may take the port first; then another port is tried.
-fn start_nsd(scratch: &Scratch, zone: &str) -> (Killed, SocketAddr) {
+fn start_nsd(scratch: &Scratch, zone: &str) -> (Process, SocketAddr) {
     let file = scratch.path("parent.zone");
     fs::write(&file, zone).expect("written");
     for attempt in 0..10 {
@@ -215,10 +215,10 @@ fn start_nsd(scratch: &Scratch, zone: &str) -> (Killed, SocketAddr) {
         fs::write(&settings, content).expect("written");
         let mut command = tool("nsd");
         command.args(["-d", "-c", text(&settings)]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        let mut nsd = Killed(command.spawn().expect("NSD starts"));
+        let mut nsd = Process::spawn(&mut command);
         let mut gone = false;
         eventually("NSD answers or gives up", || {
-            gone = nsd.0.try_wait().is_ok_and(|status| status.is_some());
+            gone = nsd.ended().is_some();
             if gone || answers(free) { Ok(()) } else { Err("no answer yet") }
         });
         if !gone {

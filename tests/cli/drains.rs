@@ -6,8 +6,7 @@ use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault};
 
 use crate::{
-    durability::request,
-    program::{Finished, Program, Scratch, edit, eventually, replace, repository, run, text},
+    program::{Finished, Program, Scratch, edit, eventually, replace, repository, request, run, text},
     traffic::{item, outcome, parsed},
 };
 
@@ -220,7 +219,7 @@ fn an_empty_or_unknown_parameter_never_widens_an_action() {
     let send = |line: &str, body| request(program.admin, line, "", body).0;
     // Earlier releases of the command send this. Other clients have a User-Agent.
     let earlier = "clusters/tokyo-1/drain?namespaces=shop&records=&scope=replica";
-    assert_eq!(program.api_with(&format!("POST {earlier}"), &[]).1["parameter"], "records");
+    assert_eq!(program.api_with(&format!("POST {earlier}"), "").1["parameter"], "records");
     assert_eq!(send(&format!("POST /api/v1/{earlier}"), ""), 200);
     for route in ["/api/v1/clusters/tokyo-1/drain", "/drain/tokyo-1"] {
         for method in ["POST", "DELETE"] {

@@ -2,15 +2,14 @@
 
 use std::{
     fs,
-    io::{Read as _, Write as _},
-    net::{SocketAddr, TcpStream},
+    net::TcpStream,
     path::PathBuf,
     process::{Command, Stdio},
 };
 
 use serde_json::json;
 
-use crate::program::{PATIENCE, Program, Scratch, mcdns, text};
+use crate::program::{PATIENCE, Program, Scratch, mcdns, request, text};
 
 /// A server with a webhook, a state directory and one cluster.
 struct Fixture {
@@ -45,18 +44,6 @@ impl Fixture {
         shell.arg(program.get_program()).args(program.get_args()).arg(text(&self.scratch.path("settings.yaml")));
         Program::spawn(&mut shell)
     }
-}
-
-/// Status and body of the response. Each of `headers` ends with CRLF.
-pub(crate) fn request(address: SocketAddr, line: &str, headers: &str, body: &str) -> (u16, String) {
-    let mut stream = TcpStream::connect(address).expect("a connection");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
-    let length = body.len();
-    let request = format!("{line} HTTP/1.1\r\n{headers}Connection: close\r\nContent-Length: {length}\r\n\r\n{body}");
-    stream.write_all(request.as_bytes()).expect("sent");
-    let mut response = String::new();
-    stream.read_to_string(&mut response).expect("a response");
-    (response[9..12].parse().expect("a status"), response.split_once("\r\n\r\n").expect("a body").1.to_owned())
 }
 
 fn creation(label: &str) -> String {

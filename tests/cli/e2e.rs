@@ -6,5 +6,6 @@ mod external_dns;
 mod program;
 mod rollover;
 mod signed_file_proofs;
+mod takeover;
 mod update_clients;
 mod validators;

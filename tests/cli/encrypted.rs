@@ -14,7 +14,7 @@ use std::{
 };
 
 use crate::program::{
-    Killed, Program, Scratch,
+    Process, Program, Scratch,
     certificate::{SERVER, certify},
     edit, eventually, finish, text, tool, until_equal,
 };
@@ -263,7 +263,7 @@ fn who_is_connected_when_the_program_is_told_to_stop_is_answered() {
     let clients = transports.map(|(server, options)| {
         let mut kdig = served.kdig_command(server, &[options, &["www.example.com"]].concat());
         kdig.stdout(Stdio::piped());
-        let client = Killed(kdig.spawn().expect("kdig starts"));
+        let client = Process::spawn(&mut kdig);
         until_equal("a connection with something to read", &1, || with_input(server.port()));
         client
     });
@@ -271,7 +271,7 @@ fn who_is_connected_when_the_program_is_told_to_stop_is_answered() {
     served.program.signal(Signal::CONT);
     for (mut client, (_, options)) in clients.into_iter().zip(transports) {
         let mut told = String::new();
-        client.0.stdout.take().expect("a pipe").read_to_string(&mut told).expect("text");
+        client.child().stdout.take().expect("a pipe").read_to_string(&mut told).expect("text");
         assert!(told.contains("status: NOERROR") && told.contains("192.0.2.1"), "{options:?}\n{told}");
     }
     served.program.until_end().expect_code(0);
@@ -324,7 +324,7 @@ fn fingerprint(certificate: &Path) -> String {
 
 /// A connection over TLS that openssl holds open.
 struct OpenConnection {
-    child: Killed,
+    child: Process,
     answers: ChildStdout,
 }
 
@@ -338,13 +338,13 @@ impl OpenConnection {
         openssl.args(["s_client", "-quiet", "-connect", &served.tls.to_string(), "-servername", SERVER]).args(options);
         openssl.args(["-CAfile", text(&served.certificate)]);
         openssl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-        let mut child = Killed(openssl.spawn().expect("openssl starts"));
-        let answers = child.0.stdout.take().expect("a pipe");
+        let mut child = Process::spawn(&mut openssl);
+        let answers = child.child().stdout.take().expect("a pipe");
         Self { child, answers }
     }
 
     fn send(&mut self, message: &[u8]) {
-        let input = self.child.0.stdin.as_mut().expect("a pipe");
+        let input = self.child.child().stdin.as_mut().expect("a pipe");
         let length = u16::try_from(message.len()).expect("a short message").to_be_bytes();
         input.write_all(&[&length, message].concat()).expect("a question that can be sent");
         input.flush().expect("a question that can be sent");
@@ -367,7 +367,7 @@ impl OpenConnection {
     }
 }
 
-fn start_bind(served: &Served, address: SocketAddr) -> Killed {
+fn start_bind(served: &Served, address: SocketAddr) -> Process {
     let home = served.scratch.path("bind");
     fs::create_dir(&home).expect("a folder");
     let (folder, port, primary) = (home.display(), address.port(), served.tls.port());
@@ -384,7 +384,7 @@ fn start_bind(served: &Served, address: SocketAddr) -> Killed {
     start_server(served, "bind", "named", &["-g", "-n", "1", "-c"], &settings)
 }
 
-fn start_nsd(served: &Served, address: SocketAddr) -> Killed {
+fn start_nsd(served: &Served, address: SocketAddr) -> Process {
     let home = served.scratch.path("nsd");
     fs::create_dir(&home).expect("a folder");
     let (folder, port, primary) = (home.display(), address.port(), served.tls.port());
@@ -402,11 +402,11 @@ fn start_nsd(served: &Served, address: SocketAddr) -> Killed {
     start_server(served, "nsd", "nsd", &["-d", "-c"], &settings)
 }
 
-fn start_server(served: &Served, name: &str, program: &str, arguments: &[&str], settings: &str) -> Killed {
+fn start_server(served: &Served, name: &str, program: &str, arguments: &[&str], settings: &str) -> Process {
     let file = served.scratch.path(&format!("{name}.conf"));
     fs::write(&file, settings).expect("settings");
     let log = fs::File::create(served.scratch.path(&format!("{name}.log"))).expect("a log");
     let mut command = tool(program);
     command.args(arguments).arg(&file).stdout(log.try_clone().expect("a log")).stderr(log);
-    Killed(command.spawn().expect("a server starts"))
+    Process::spawn(&mut command)
 }

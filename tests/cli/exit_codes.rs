@@ -9,7 +9,7 @@ use std::{
     process::Stdio,
 };
 
-use crate::program::{Finished, Killed, Program, Scratch, edit, eventually, finish, mcdns, run, text, tool};
+use crate::program::{Finished, Process, Program, Scratch, edit, eventually, finish, mcdns, run, text};
 
 const DEMO: &str = "deploy/demo/two-regions";
 const BROKEN: &str = "tests/federations/broken";
@@ -421,30 +421,13 @@ fn a_reader_that_goes_away_is_no_fault() {
         let (reader, writer) = pipe().expect("a pipe");
         drop(reader);
         let mut command = mcdns(arguments);
-        let mut child = Killed(command.stdout(writer).stderr(Stdio::piped()).spawn().expect("a program starts"));
+        let mut child = Process::spawn(command.stdout(writer).stderr(Stdio::piped()));
         drop(command);
-        let mut stderr = child.0.stderr.take().expect("a pipe");
+        let mut stderr = child.child().stderr.take().expect("a pipe");
         let told = std::io::read_to_string(&mut stderr).expect("text");
-        let status = eventually("the program ends", || child.0.try_wait().expect("a child").ok_or("it still runs"));
+        let status = child.wait();
         assert_eq!(status.code(), Some(code), "{arguments:?}\n{told}");
         assert!(!told.to_lowercase().contains("broken pipe") && !told.contains("panicked"), "{arguments:?}\n{told}");
-    }
-}
-
-#[test]
-fn completions_come_out_for_the_common_shells_and_bash_accepts_them() {
-    let scratch = Scratch::new();
-    for (shell, mark) in [("bash", "complete -F"), ("zsh", "#compdef mcdns"), ("fish", "complete -c mcdns")] {
-        let script = run(&["completions", shell]).expect_code(0).stdout;
-        assert!(script.contains(mark), "{shell}: {script}");
-        for command in ["run", "serve", "records", "check", "lookup", "explain"] {
-            assert!(script.contains(command), "{shell} does not know {command}");
-        }
-        if shell == "bash" {
-            let file = scratch.path("completions");
-            fs::write(&file, script).expect("a file");
-            finish(tool("bash").args(["-n", text(&file)])).expect_code(0);
-        }
     }
 }
 

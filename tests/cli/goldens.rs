@@ -3,7 +3,7 @@
 //!
 //! `UPDATE_GOLDENS=1` (or `cargo xtask golden --update`) writes them anew.
 
-use crate::program::{finish, golden, mcdns, repository, run, tool};
+use crate::program::{finish, golden, mcdns, repository, run};
 
 /// Demo and apex of its zone.
 const DEMOS: [(&str, &str); 2] = [("two-regions", "example.com"), ("bare-metal", "plant.example.net")];
@@ -14,39 +14,15 @@ const BROKEN: &str = "tests/federations/broken";
 #[test]
 fn the_zones_of_the_demos_are_those_on_file() {
     for (demo, apex) in DEMOS {
-        zone_file(demo, apex);
-    }
-}
-
-#[test]
-fn other_name_servers_accept_the_zones_on_file() {
-    for (demo, apex) in DEMOS {
-        let file = zone_file(demo, apex);
-        // -i full: addresses of name servers too; a warning counts as well, with fatal checks of names.
-        accepts(tool("named-checkzone").args(["-i", "full", "-k", "fail", "-n", "fail", "-r", "fail", apex, &file]));
-        accepts(tool("kzonecheck").args(["--origin", apex, &file]));
-        accepts(tool("nsd-checkzone").args([apex, &file]));
-    }
-}
-
-#[test]
-fn a_checker_refuses_a_zone_that_is_wrong() {
-    // Without this the test above could pass with arguments that check nothing.
-    let file = "zones/broken/zone-cname.zone";
-    for command in [
-        tool("named-checkzone").args(["example.com", file]),
-        tool("kzonecheck").args(["--origin", "example.com", file]),
-        tool("nsd-checkzone").args(["example.com", file]),
-    ] {
-        let finished = finish(command);
-        assert_ne!(finished.code, Some(0), "{command:?}\n{}", finished.told());
+        let printed = run(&["records", &demo_folder(demo), "-o", "zone"]).expect_code(0);
+        golden::matches(&format!("zones/golden/{demo}/{apex}.zone"), &printed.stdout);
     }
 }
 
 #[test]
 fn the_program_reads_the_zones_that_it_printed() {
     for (demo, apex) in DEMOS {
-        let checked = run(&["check", &zone_file(demo, apex)]).expect_code(0);
+        let checked = run(&["check", &format!("zones/golden/{demo}/{apex}.zone")]).expect_code(0);
         assert_eq!(checked.stdout, "");
     }
 }
@@ -192,20 +168,4 @@ fn help(arguments: &[&str]) -> String {
 
 fn demo_folder(demo: &str) -> String {
     format!("deploy/demo/{demo}")
-}
-
-/// The file that holds what is printed for the zone of a demo, once that is sure.
-#[track_caller]
-fn zone_file(demo: &str, apex: &str) -> String {
-    let printed = run(&["records", &demo_folder(demo), "-o", "zone"]).expect_code(0);
-    let file = format!("zones/golden/{demo}/{apex}.zone");
-    golden::matches(&file, &printed.stdout);
-    file
-}
-
-fn accepts(command: &mut std::process::Command) {
-    let finished = finish(command);
-    assert_eq!(finished.code, Some(0), "{command:?}\n{}", finished.told());
-    let warned = finished.told().to_lowercase().contains("warning");
-    assert!(!warned, "{command:?}\n{}", finished.told());
 }

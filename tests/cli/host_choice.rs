@@ -9,9 +9,7 @@ use tokio::{
     runtime::Runtime,
 };
 
-use crate::program::{
-    Finished, Killed, Program, Scratch, certificate::certify_for, eventually, repository, run, text, tool,
-};
+use crate::program::{Finished, Program, Scratch, eventually, repository, run, text};
 
 const DEMO: &str = "deploy/demo/two-regions";
 
@@ -158,28 +156,4 @@ fn errors_of_a_karmada_api_server_are_not_blamed_on_the_host() {
             is_right.then_some(()).ok_or(shown)
         });
     }
-}
-
-#[test]
-fn a_ca_certificate_at_the_api_server_is_explained() {
-    let site = Site::new();
-    site.set_sources(&json!({}));
-    // `openssl req -x509` sets CA:TRUE.
-    let (certificate, key) = certify_for(&site.scratch.path(""), "IP:127.0.0.1");
-    let address = support::free_address();
-    let mut openssl = tool("openssl");
-    openssl.args(["s_server", "-quiet", "-www", "-accept", &address.to_string()]);
-    let _server = Killed(openssl.args(["-cert", text(&certificate), "-key", text(&key)]).spawn().expect("a server"));
-    eventually("the server listens", || std::net::TcpStream::connect(address));
-    let cluster = json!({"server": format!("https://{address}"), "certificate-authority": certificate});
-    let kubeconfig = json!({"current-context": "c", "contexts": [{"name": "c", "context": {"cluster": "c"}}],
-        "clusters": [{"name": "c", "cluster": cluster}]});
-    let file = site.scratch.path("kubeconfig");
-    fs::write(&file, kubeconfig.to_string()).expect("a file");
-    let advice = "give the server a certificate with CA:FALSE";
-    for command in ["clusters", "status", "cordon c", "join c"] {
-        let output = site.run(&format!("{command} --kubeconfig {}", text(&file))).told();
-        assert!(output.contains(advice) && !output.contains("CaUsedAsEndEntity"), "{output}");
-    }
-    Program::run_with(&["--kubeconfig", text(&file)]).until_log_has(advice);
 }

@@ -275,11 +275,9 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
     let exposition = exposition.await.expect("no panic") + &demo.page("/metrics").1;
     demo.stop();
     // Those of updates and DNSSEC need zones that use them.
-    let signer = crate::program::dnssec::OfflineSigner::new("signed.example");
-    signer.sign(&crate::program::site::master_file("signed.example", 1, ""), &[]);
     let site = crate::program::site::Site::new(&[
         &format!("{{apex: example.com, {}, dnssec: {{enabled: true}}}}", crate::program::site::ADMIN_GRANT),
-        &format!("{{apex: signed.example, file: {}}}", crate::program::text(&signer.file)),
+        &format!("{{apex: signed.example, file: {}}}", top().join("tests/cli/signed.example.zone").display()),
     ]);
     let exposition = exposition + &site.start().page("/metrics").1;
     assert_generated("metrics.md", &[("metrics", &reference::metrics(&exposition))]);

@@ -30,7 +30,9 @@ fn a_master_file_is_served_with_everything_in_it() {
     assert_eq!(dig("docs.example.com A").answer, ["docs.example.com. 3600 IN CNAME example.github.io."]);
     assert_eq!(dig("any.thing.apps.example.com A").answer, ["any.thing.apps.example.com. 3600 IN A 192.0.2.90"]);
     assert_eq!(dig("below.fixed.apps.example.com A").status, "NXDOMAIN");
-    assert_eq!(dig("unknown.example.com TYPE65400").answer, ["unknown.example.com. 3600 IN TYPE65400 \\# 4 0A000001"]);
+    // Clients differ in the case of hexadecimal digits.
+    let unknown = dig("unknown.example.com TYPE65400").answer.concat().replace("0a", "0A");
+    assert_eq!(unknown, "unknown.example.com. 3600 IN TYPE65400 \\# 4 0A000001");
 
     // RFC 6672: the DNAME, and the CNAME made of it.
     let dname = dig("a.old.example.com A");
@@ -96,7 +98,7 @@ fn an_answer_that_does_not_fit_into_udp_is_truncated_and_whole_over_tcp() {
     for options in ["+ignore +bufsize=4096", "+ignore +noedns", "+ignore +bufsize=1232"] {
         let reply = program.dig(&format!("big.example.com A {options}"));
         assert!(reply.flags.split(' ').any(|flag| flag == "tc"), "{options}\n{}", reply.text);
-        let size: usize = reply.text.split("rcvd: ").nth(1).and_then(|size| size.trim().parse().ok()).expect("a size");
+        let size = reply.size;
         let limit = if options.contains("noedns") { 512 } else { 1232 };
         assert!(size <= limit, "{options}: {size} octets");
     }

@@ -79,7 +79,7 @@ fn a_restarted_container_keeps_the_first_valid_settings_of_its_pod() {
     finish(&mut container("workers: 0", &copy)).expect_code(2);
     for serve in ["identity: first", "workers: 0", "identity: second", "identity: first"] {
         let program = Program::spawn(&mut container(serve, &copy));
-        assert!(program.data("id.server TXT CH").concat().contains("first"), "{serve}");
+        assert!(program.data("id.server CH TXT").concat().contains("first"), "{serve}");
         let findings = program.api("GET findings").to_string();
         assert_eq!(findings.contains("kubectl rollout restart"), serve != "identity: first", "{findings}");
         program.kill();

@@ -14,7 +14,7 @@
 use std::{fmt::Write as _, fs, net::SocketAddr, path::Path};
 
 use crate::program::{
-    Killed, Program, Scratch,
+    Process, Program, Scratch,
     certificate::{SERVER, certify},
     dig::Dig,
     eventually, repository, text, tool,
@@ -34,7 +34,7 @@ const MANY: usize = 200;
 /// Who answers behind Unbound, and Unbound.
 struct Resolved {
     _programs: [Program; 3],
-    _unbound: Killed,
+    _unbound: Process,
     _scratch: Scratch,
     resolver: SocketAddr,
 }
@@ -203,7 +203,7 @@ fn start(scratch: &Scratch, apex: &str, command: &str, source: &Path, tls: Socke
 }
 
 #[track_caller]
-fn start_unbound(scratch: &Scratch, address: SocketAddr, stubs: &str) -> Killed {
+fn start_unbound(scratch: &Scratch, address: SocketAddr, stubs: &str) -> Process {
     let (folder, authority, port) = (scratch.path(""), scratch.path("tls.crt"), address.port());
     let settings = format!(
         "server:\n  interface: 127.0.0.1\n  port: {port}\n  num-threads: 1\n  do-daemonize: no\n  username: \"\"\n  \
@@ -221,5 +221,5 @@ fn start_unbound(scratch: &Scratch, address: SocketAddr, stubs: &str) -> Killed 
     let log = fs::File::create(scratch.path("unbound.log")).expect("a log");
     let mut unbound = tool("unbound");
     unbound.args(["-d", "-c"]).arg(&file).stdout(log.try_clone().expect("a log")).stderr(log);
-    Killed(unbound.spawn().expect("Unbound starts"))
+    Process::spawn(&mut unbound)
 }

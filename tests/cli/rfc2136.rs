@@ -6,11 +6,9 @@ use rustix::process::Signal;
 use serde_json::json;
 use support::primary::{KEY_NAME, Kind, Options, Primary, SECOND_KEY, SECRET_BASE64};
 
-use crate::program::{Program, Scratch, replace, run, text, until_equal};
+use crate::program::{Program, Scratch, replace, run, site::DOMAIN, text, until_equal};
 
 const APEX: &str = "example.com";
-pub(crate) const DOMAIN: &str = "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: Domain, domain: example.com, \
-                      metadata: {name: fed, namespace: kube-federation-system}}";
 
 #[test]
 fn changes_reach_bind_and_a_restart_writes_nothing() {

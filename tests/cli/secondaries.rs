@@ -18,13 +18,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::program::{Killed, Program, Scratch, replace, text, tool};
+use crate::program::{Process, Program, Scratch, replace, text, tool};
 use conformance::{
     client,
     secondaries::{Duty, KINDS, Kind, Secondary, key},
     tsig::Key,
 };
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use support::free_address;
 
 const APEX: &str = "follow.test";
@@ -68,7 +68,7 @@ fn four_secondaries_hold_the_zone_of_mcdns_after_a_thousand_changes() {
 fn four_secondaries_hold_the_zone_of_knot_after_a_thousand_changes() {
     follow(|folder, file, primary, secondaries| {
         let knot = start_knot(folder, file, primary, secondaries);
-        Box::new(move || kill_process(Pid::from_child(&knot.0), Signal::HUP).expect("a signal"))
+        Box::new(move || knot.signal(Signal::HUP))
     });
 }
 
@@ -231,7 +231,7 @@ impl Chance {
 }
 
 /// Knot as a primary that makes differences of what changes in its master file.
-fn start_knot(folder: &Path, file: &Path, primary: SocketAddr, secondaries: &[SocketAddr]) -> Killed {
+fn start_knot(folder: &Path, file: &Path, primary: SocketAddr, secondaries: &[SocketAddr]) -> Process {
     let Key { name, algorithm, secret } = *key();
     let (home, port) = (folder.display(), primary.port());
     let mut settings = format!(
@@ -259,5 +259,5 @@ fn start_knot(folder: &Path, file: &Path, primary: SocketAddr, secondaries: &[So
     fs::write(&path, settings).expect("settings");
     let mut command = tool("knotd");
     command.args(["-c", text(&path)]).stdout(Stdio::null()).stderr(Stdio::null());
-    Killed(command.spawn().expect("Knot starts"))
+    Process::spawn(&mut command)
 }

@@ -197,7 +197,7 @@ fn the_api_and_the_console_show_each_view() {
     until_equal("the publisher", &json!("vpc"), || detail("view=internal")["publishers"][0]["publisher"].take());
     assert_eq!(detail("view=public")["publishers"], json!([]));
     for route in ["overview?", "clusters?", "names?", "names/a?", "explain?name=a&"] {
-        let (code, error) = program.api_with(&format!("GET {route}view=other"), &[]);
+        let (code, error) = program.api_with(&format!("GET {route}view=other"), "");
         assert_eq!((code, &error["parameter"]), (422, &json!("view")), "{route}");
     }
 

@@ -1,7 +1,7 @@
 //! Keys of SkyDNS in a real etcd, as an operator meets them.
 
 use crate::program::{Program, eventually, run, until_equal};
-use interop::Etcd;
+use support::etcd::Etcd;
 
 /// What the finding tells the operator to do.
 fn command(program: &Program) -> String {

@@ -32,7 +32,7 @@ fn configure(scratch: &Scratch, address: &str, to: &Value) -> [String; 3] {
         "apiVersion": "externaldns.k8s.io/v1alpha1", "kind": "DNSEndpoint",
         "metadata": {"name": "all", "namespace": "shop"}, "spec": {"endpoints": entries},
     });
-    replace(&directory.join("host/domain.yaml"), crate::rfc2136::DOMAIN);
+    replace(&directory.join("host/domain.yaml"), crate::program::site::DOMAIN);
     replace(&directory.join("host/all.json"), &object.to_string());
     let keys = [json!({"name": KEY_NAME, "secret": SECRET_BASE64})];
     replace(

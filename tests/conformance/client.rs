@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     fmt::Write as _,
     io::{self, Read, Write},
-    net::{Ipv4Addr, Shutdown, SocketAddr, TcpStream, UdpSocket},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr, TcpStream, UdpSocket},
     time::{Duration, Instant},
 };
 
@@ -15,9 +15,10 @@ use crate::{
     compare::{self, Asked, Outcome},
     draft::{ClientSerial, Draft, QR, Query, Sent, soa_query},
     name,
+    question::question,
     reply::{HEADER, Reply},
     script::{Case, Step, Transport},
-    tsig::{Signature, Signer},
+    tsig::Signature,
 };
 
 /// How long an answer may take; a server that is late by this is not there.
@@ -89,24 +90,28 @@ pub fn serial(address: SocketAddr, apex: &str) -> anyhow::Result<u32> {
 /// # Errors
 /// A refusal, a transfer that is not whole, a wrong signature.
 pub fn transfer(address: SocketAddr, apex: &str, key: Option<&str>) -> anyhow::Result<Vec<String>> {
-    let mut query = soa_query(apex)?;
-    query.question.record_type = AXFR;
-    query.signer = key.map(Signer::new);
-    let step = Step {
-        line: 0,
-        text: Vec::new(),
-        drafts: vec![Draft::Query(Box::new(query))],
-        transport: Transport::Tcp { slowly: false, half_close: false },
-        expected: Vec::new(),
-    };
-    match ask(address, &step, &Given::new(), PATIENCE)?.1 {
-        Outcome::Answer(reply, None | Some(Ok(()))) if reply.rcode == 0 && reply.answer.len() > 1 => {
-            let mut records = reply.answer;
-            records.pop();
-            records[1..].sort();
-            Ok(records)
-        }
-        Outcome::Answer(reply, signature) => bail!("{signature:?}\n{reply}"),
+    let key = key.map(|key| format!("+key={key}")).unwrap_or_default();
+    let reply = query(address, &format!("{apex} AXFR +tcp {key}"))?;
+    if reply.rcode != 0 || reply.answer.len() < 2 {
+        bail!("{reply}");
+    }
+    let mut records = reply.answer;
+    records.pop();
+    records[1..].sort();
+    Ok(records)
+}
+
+/// Sends one query, written as in a case: `name [class] type +options`.
+///
+/// # Errors
+/// No response, a malformed one, or a successful one with a wrong signature.
+pub fn query(address: SocketAddr, text: &str) -> anyhow::Result<Reply> {
+    let mut transport = Transport::Udp;
+    let drafts = vec![Draft::Query(Box::new(question(text, &mut transport)?))];
+    let step = Step { line: 0, text: Vec::new(), drafts, transport, expected: Vec::new() };
+    match ask(address, &step, &Given::new(), 3 * PATIENCE)?.1 {
+        Outcome::Answer(reply, Some(Err(error))) if reply.rcode == 0 => bail!("{error}\n{reply}"),
+        Outcome::Answer(reply, _) => Ok(*reply),
         Outcome::Silence(how) | Outcome::Broken(how) => bail!("{how}"),
     }
 }
@@ -195,7 +200,8 @@ fn exchange(address: SocketAddr, message: &[u8], patience: Duration) -> anyhow::
 
 /// Connected, so that a port where nobody listens is told at once.
 fn connected(address: SocketAddr) -> io::Result<UdpSocket> {
-    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
+    let local: IpAddr = if address.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() };
+    let socket = UdpSocket::bind((local, 0))?;
     socket.connect(address)?;
     Ok(socket)
 }

@@ -7,7 +7,7 @@
 //! | `+edns`, `+bufsize=600`, `+version=1`, `+do`, `+eflags=7fff`, `+copies=2` | an OPT record |
 //! | `+option=COOKIE:0102`, `+option=COOKIE:again` | an EDNS option: octets, or what the server gave before |
 //! | `+soa=7`, `+soa=current` | the SOA of a question for IXFR |
-//! | `+key=NAME`, then `+algorithm=`, `+wrong-secret`, `+skew=SECONDS`, `+mac=OCTETS` | a TSIG record |
+//! | `+key=NAME`, then `+algorithm=`, `+secret=`, `+wrong-secret`, `+skew=SECONDS`, `+mac=OCTETS` | a TSIG record |
 //! | `+extra=HEX` | a record behind all others |
 
 use anyhow::{Context, bail};
@@ -68,10 +68,11 @@ fn set(query: &mut Query, transport: &mut Transport, option: &str, value: &str) 
         }
         "+extra" => query.extra.push(HEXLOWER_PERMISSIVE.decode(value.as_bytes())?),
         "+key" => query.signer = Some(Signer::new(value)),
-        "+algorithm" | "+wrong-secret" | "+skew" | "+mac" => {
+        "+algorithm" | "+secret" | "+wrong-secret" | "+skew" | "+mac" => {
             let signer = query.signer.as_mut().context("comes after +key")?;
             match option {
                 "+algorithm" => signer.algorithm = Some(value.to_owned()),
+                "+secret" => value.clone_into(&mut signer.secret),
                 "+wrong-secret" => signer.wrong_secret = true,
                 "+skew" => signer.skew = value.parse()?,
                 _ => signer.mac_octets = Some(value.parse()?),

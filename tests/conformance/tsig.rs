@@ -54,6 +54,8 @@ pub struct Signer {
     pub key: String,
     /// Algorithm in the record, where it is not the key's own.
     pub algorithm: Option<String>,
+    /// The secret of a key that is not in [`KEYS`], in base 64.
+    pub secret: String,
     /// True to sign with another secret than the key's.
     pub wrong_secret: bool,
     /// Seconds that the client's clock is ahead.
@@ -100,7 +102,14 @@ pub struct Seen {
 impl Signer {
     /// One that signs as it should.
     pub fn new(key: &str) -> Self {
-        Self { key: key.to_owned(), algorithm: None, wrong_secret: false, skew: 0, mac_octets: None }
+        Self {
+            key: key.to_owned(),
+            algorithm: None,
+            secret: "c2VjcmV0".to_owned(),
+            wrong_secret: false,
+            skew: 0,
+            mac_octets: None,
+        }
     }
 
     /// The message with its signature as last record.
@@ -108,7 +117,7 @@ impl Signer {
         let key = KEYS.iter().find(|key| key.name == self.key);
         let own = key.map_or("hmac-sha256", |key| key.algorithm);
         let algorithm = self.algorithm.as_deref().unwrap_or(own);
-        let mut secret = BASE64.decode(key.map_or("c2VjcmV0", |key| key.secret).as_bytes())?;
+        let mut secret = BASE64.decode(key.map_or(self.secret.as_str(), |key| key.secret).as_bytes())?;
         if self.wrong_secret {
             secret.push(1);
         }

@@ -1,8 +1,8 @@
-//! `dig`, as a user runs it, and its output as data.
+//! DNS queries in the syntax of `dig`, and their responses as data.
 
 use std::net::SocketAddr;
 
-use super::{finish, tool};
+use super::{finish, has_tools, tool};
 
 /// A reply as `dig` shows it. Records have single spaces between their fields: `owner ttl class type data`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -18,14 +18,20 @@ pub(crate) struct Dig {
     pub(crate) answer: Vec<String>,
     pub(crate) authority: Vec<String>,
     pub(crate) additional: Vec<String>,
+    /// Length of the message.
+    pub(crate) size: usize,
     /// The whole text.
     pub(crate) text: String,
 }
 
 impl Dig {
     /// Asks `question`, which is what stands on dig's command line behind the server: `name type +options`.
+    /// Under `cargo test`, a built-in client takes the place of `dig`.
     #[track_caller]
     pub(crate) fn ask(server: SocketAddr, question: &str) -> Self {
+        if !has_tools() {
+            return Self::ask_built_in(server, question);
+        }
         let mut dig = tool("dig");
         // -r: without the ~/.digrc of whoever runs the tests.
         dig.arg("-r").arg(format!("@{}", server.ip())).args(["-p", &server.port().to_string()]);
@@ -37,6 +43,48 @@ impl Dig {
         }
         assert_eq!(finished.code, Some(0), "dig {question}\n{}", finished.told());
         Self::read(&finished.stdout)
+    }
+
+    /// Translates the options for the client of the conformance suite, which rejects unknown ones.
+    #[track_caller]
+    fn ask_built_in(server: SocketAddr, question: &str) -> Self {
+        let (question, key) = question.split_once(" -y hmac-sha256:").unwrap_or((question, ""));
+        let (options, mut words): (Vec<_>, Vec<_>) = question.split(' ').partition(|word| word.starts_with('+'));
+        if words.len() == 1 {
+            words.push("A");
+        }
+        words.extend(["+rd", "+edns"]);
+        for option in &options {
+            match *option {
+                "+norecurse" => words.retain(|word| *word != "+rd"),
+                "+noedns" => words.retain(|word| *word != "+edns"),
+                "+dnssec" => words.push("+do"),
+                "+edns=1" => words.push("+version=1"),
+                "+ignore" | "+keepopen" | "+noednsnegotiation" => {}
+                other => words.push(other),
+            }
+        }
+        let key = key.split_once(':').map(|(name, secret)| format!(" +key={name} +secret={secret}"));
+        let query = words.join(" ") + &key.unwrap_or_default();
+        let mut reply = conformance::client::query(server, &query).expect(&query);
+        if reply.flag_names().contains(&"tc") && !options.contains(&"+ignore") {
+            reply = conformance::client::query(server, &format!("{query} +tcp")).expect(&query);
+        }
+        let text = reply.to_string();
+        let line = |start: &str| spaced(text.lines().find_map(|line| line.strip_prefix(start)).unwrap_or_default());
+        let [answer, authority, additional] =
+            [0, 1, 2].map(|section| reply.section(section).iter().map(|record| with_class(record)).collect());
+        Self {
+            status: line("rcode "),
+            flags: spaced(&format!("qr {}", line("flags "))),
+            udp_size: reply.edns.map(|edns| edns.size),
+            question: line("question "),
+            answer,
+            authority,
+            additional,
+            size: reply.length,
+            text,
+        }
     }
 
     /// Data of the answer section without CNAMEs, sorted.
@@ -94,6 +142,8 @@ impl Dig {
                 reply.udp_size = after("udp: ").and_then(|size| size.trim().parse().ok());
             } else if let Some(name) = line.strip_prefix(";; ").and_then(|rest| rest.strip_suffix(" SECTION:")) {
                 section = name;
+            } else if let Some(size) = line.strip_prefix(";; MSG SIZE  rcvd: ") {
+                reply.size = size.parse().expect("a size");
             } else if line.is_empty() {
                 section = "";
             } else if let Some(question) = line.strip_prefix(';').filter(|_| section == "QUESTION") {
@@ -113,4 +163,13 @@ impl Dig {
 
 fn spaced(line: &str) -> String {
     line.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// The conformance suite omits the class IN.
+fn with_class(record: &str) -> String {
+    let mut fields: Vec<_> = record.split(' ').collect();
+    if fields[2] != "CH" {
+        fields.insert(2, "IN");
+    }
+    fields.join(" ")
 }

@@ -10,7 +10,7 @@ use std::{
 use support::free_address;
 
 use super::{
-    Killed, Scratch,
+    Process, Scratch,
     dig::Dig,
     finish, replace, repository,
     site::{records_of, start_server},
@@ -28,7 +28,7 @@ pub(crate) enum Security {
 #[derive(Debug)]
 pub(crate) struct Unbound {
     pub(crate) address: SocketAddr,
-    _child: Killed,
+    _child: Process,
     scratch: Scratch,
 }
 

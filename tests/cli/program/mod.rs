@@ -20,39 +20,18 @@ mod vitals;
 
 use std::{
     fs,
-    io::Read,
+    io::{Read as _, Write as _},
+    net::{SocketAddr, TcpStream},
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
+    process::{Command, Stdio},
+    time::Duration,
 };
 
 pub(crate) use running::Program;
+pub(crate) use support::process::{Finished, Process, run as finish};
 
 /// How long anything may take before a test gives up; far longer than it takes.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
-
-/// How a command ended.
-#[derive(Debug)]
-pub(crate) struct Finished {
-    pub(crate) code: Option<i32>,
-    pub(crate) stdout: String,
-    pub(crate) stderr: String,
-}
-
-impl Finished {
-    /// Both streams, for messages of assertions.
-    pub(crate) fn told(&self) -> String {
-        format!("exit code {:?}\n--- stdout\n{}--- stderr\n{}", self.code, self.stdout, self.stderr)
-    }
-
-    /// Standard output of a command that must have ended with `code`.
-    #[track_caller]
-    pub(crate) fn expect_code(self, code: i32) -> Self {
-        assert_eq!(self.code, Some(code), "{}", self.told());
-        self
-    }
-}
 
 /// The top of the repository; commands run there, so that paths in messages are those of the documentation.
 pub(crate) fn repository() -> &'static Path {
@@ -74,36 +53,10 @@ pub(crate) fn run<S: AsRef<std::ffi::OsStr>>(arguments: &[S]) -> Finished {
     finish(&mut mcdns(arguments))
 }
 
-/// Runs a command to its end, and kills it when that takes too long.
+/// Polls until `probe` succeeds. Panics with its last error after [`PATIENCE`].
 #[track_caller]
-pub(crate) fn finish(command: &mut Command) -> Finished {
-    let mut child = Killed(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("a program starts"));
-    let read = |mut stream: Box<dyn Read + Send>| {
-        thread::spawn(move || {
-            let mut octets = Vec::new();
-            stream.read_to_end(&mut octets).expect("a pipe can be read");
-            String::from_utf8(octets).expect("output is UTF-8")
-        })
-    };
-    let stdout = read(Box::new(child.0.stdout.take().expect("a pipe")));
-    let stderr = read(Box::new(child.0.stderr.take().expect("a pipe")));
-    let ended =
-        eventually(&format!("{command:?} ends"), || child.0.try_wait().expect("a child").ok_or("it still runs"));
-    let join = |reader: thread::JoinHandle<String>| reader.join().expect("a reader");
-    Finished { code: ended.code(), stdout: join(stdout), stderr: join(stderr) }
-}
-
-/// Asks again and again until there is a result; fails with the last reason when patience is over.
-#[track_caller]
-pub(crate) fn eventually<T, E: std::fmt::Display>(what: &str, mut probe: impl FnMut() -> Result<T, E>) -> T {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        match probe() {
-            Ok(result) => return result,
-            Err(reason) if Instant::now() >= deadline => panic!("{what}: not within {PATIENCE:?}\n{reason}"),
-            Err(_) => thread::sleep(Duration::from_millis(10)),
-        }
-    }
+pub(crate) fn eventually<T, E: std::fmt::Display>(what: &str, probe: impl FnMut() -> Result<T, E>) -> T {
+    support::process::wait_within(PATIENCE, what, probe)
 }
 
 /// Looks at something again and again until it is as expected.
@@ -157,18 +110,30 @@ pub(crate) fn text(path: &Path) -> &str {
     path.to_str().expect("a path in UTF-8")
 }
 
-/// A tool that a test needs; `cargo xtask test` sees to it that it is there.
+/// Whether this test binary may run other programs. The one that `cargo test` runs may not.
+fn has_tools() -> bool {
+    env!("CARGO_CRATE_NAME") != "integration"
+}
+
+/// A program that `cargo xtask test` has installed.
 #[track_caller]
 pub(crate) fn tool(name: &str) -> Command {
-    // Name servers and their tools stand in folders that are often only in the path of root.
-    let path = std::env::var("PATH").unwrap_or_default() + ":/usr/sbin:/usr/local/sbin:/sbin";
-    let found = std::env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.is_file());
-    let Some(found) = found else {
-        panic!("the tool `{name}` is missing; `cargo xtask test` installs what the tests need");
-    };
-    let mut command = Command::new(found);
-    command.current_dir(repository()).stdin(Stdio::null());
+    assert!(has_tools(), "`cargo test` must pass without `{name}`; move this test to tests/cli/peers.rs");
+    let mut command = support::process::tool(name);
+    command.current_dir(repository());
     command
+}
+
+/// Status and body of the response. Each of `headers` ends with CRLF.
+pub(crate) fn request(address: SocketAddr, line: &str, headers: &str, body: &str) -> (u16, String) {
+    let mut stream = TcpStream::connect(address).expect("a connection");
+    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    let length = body.len();
+    let request = format!("{line} HTTP/1.1\r\n{headers}Connection: close\r\nContent-Length: {length}\r\n\r\n{body}");
+    stream.write_all(request.as_bytes()).expect("sent");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("a response");
+    (response[9..12].parse().expect("a status"), response.split_once("\r\n\r\n").expect("a body").1.to_owned())
 }
 
 /// Status code and body of an HTTP request.
@@ -194,14 +159,21 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// A process that does not outlive the test.
-#[derive(Debug)]
-pub(crate) struct Killed(pub(crate) Child);
+/// A list of `count` DNSEndpoints, as JSON.
+pub(crate) fn endpoints(count: usize) -> String {
+    let endpoint = |index| {
+        serde_json::json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "DNSEndpoint",
+            "metadata": {"name": format!("n{index}"), "namespace": "shop"},
+            "spec": {"endpoints": [{"dnsName": format!("n{index}.example.com"), "recordType": "TXT", "targets": ["a"]}]}})
+    };
+    serde_json::json!({"apiVersion": "v1", "kind": "List", "items": (0..count).map(endpoint).collect::<Vec<_>>()})
+        .to_string()
+}
 
-impl Drop for Killed {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// Runs all conformance cases.
+#[track_caller]
+pub(crate) fn assert_conforms(target: &conformance::Target) {
+    let cases = conformance::cases().expect("cases that can be read");
+    let report = conformance::run(target, &cases);
+    assert!(report.failures.is_empty(), "{}\n{report}", target.who);
 }

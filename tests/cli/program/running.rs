@@ -1,30 +1,18 @@
 //! The program while it serves.
 
-use std::{
-    io::{Read, Write},
-    net::{SocketAddr, TcpStream},
-    path::Path,
-    process::{Command, Stdio},
-    sync::{Arc, Mutex, PoisonError},
-    thread,
-};
+use std::{net::SocketAddr, path::Path, process::Command};
 
-use super::{Finished, Killed, PATIENCE, curl, dig::Dig, eventually, mcdns, text, until_equal};
+use super::{Finished, PATIENCE, Process, dig::Dig, eventually, mcdns, request, text, until_equal};
 
 /// A program that serves, on ports that it chose itself.
 #[derive(Debug)]
 pub(crate) struct Program {
-    child: Killed,
-    stdout: Stream,
-    stderr: Stream,
+    process: Process,
     /// Where it answers questions, over UDP and TCP.
     pub(crate) server: SocketAddr,
     /// Where health, readiness and metrics are.
     pub(crate) admin: SocketAddr,
 }
-
-/// What a process has written so far.
-type Stream = Arc<Mutex<String>>;
 
 impl Program {
     /// `mcdns run` over a federation directory.
@@ -64,21 +52,14 @@ impl Program {
     /// Starts a prepared command and waits until it prints its addresses.
     #[track_caller]
     pub(crate) fn spawn(command: &mut Command) -> Self {
-        let mut child =
-            Killed(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("a program starts"));
-        let stdout = follow(child.0.stdout.take().expect("a pipe"));
-        let stderr = follow(child.0.stderr.take().expect("a pipe"));
-        let (server, admin) = eventually(&format!("{command:?} says where it answers"), || {
-            let (out, err) = (so_far(&stdout), so_far(&stderr));
-            if let Some(status) = child.0.try_wait().expect("a child") {
-                panic!("{command:?} ended with {status}\n{out}\n{err}");
-            }
-            addresses(&out, &err).ok_or(format!("--- stdout\n{out}\n--- stderr\n{err}"))
+        let mut process = Process::start(command);
+        let (server, admin) = process.wait_until("mcdns prints its addresses", |process| {
+            addresses(&process.stdout(), &process.stderr()).ok_or("not yet")
         });
-        Self { child, stdout, stderr, server, admin }
+        Self { process, server, admin }
     }
 
-    /// Asks with `dig`.
+    /// See [`Dig::ask`].
     #[track_caller]
     pub(crate) fn dig(&self, question: &str) -> Dig {
         Dig::ask(self.server, question)
@@ -108,30 +89,22 @@ impl Program {
     /// Status code and body of a page of the admin port.
     #[track_caller]
     pub(crate) fn page(&self, path: &str) -> (u16, String) {
-        let mut stream = TcpStream::connect(self.admin).expect("an admin port");
-        stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
-        let request = format!("GET {path} HTTP/1.1\r\nHost: mcdns\r\nConnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).expect("a request that can be sent");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).expect("an answer");
-        let (head, body) = answer.split_once("\r\n\r\n").expect("head and body");
-        let code = head.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("a status code");
-        (code, body.to_owned())
+        request(self.admin, &format!("GET {path}"), "Host: mcdns\r\n", "")
     }
 
-    /// Status code and JSON body of `METHOD route` below `/api/v1/`, with more arguments for curl.
+    /// Status code and JSON body of the response to `METHOD route` below `/api/v1/`.
     #[track_caller]
-    pub(crate) fn api_with(&self, request: &str, more: &[&str]) -> (u16, serde_json::Value) {
-        let (method, route) = request.split_once(' ').expect("a method and a route");
-        let (code, body) =
-            curl(&[&["--request", method, &format!("http://{}/api/v1/{route}", self.admin)], more].concat());
-        (code, serde_json::from_str(&body).unwrap_or_else(|_| panic!("{request}: {code} {body}")))
+    pub(crate) fn api_with(&self, line: &str, json: &str) -> (u16, serde_json::Value) {
+        let content_type = if json.is_empty() { "" } else { "Content-Type: application/json\r\n" };
+        let headers = format!("Host: {}\r\nUser-Agent: test\r\n{content_type}", self.admin);
+        let (code, body) = request(self.admin, &line.replacen(' ', " /api/v1/", 1), &headers, json);
+        (code, serde_json::from_str(&body).unwrap_or_else(|_| panic!("{line}: {code} {body}")))
     }
 
     /// The body of a request to the API that must succeed.
     #[track_caller]
     pub(crate) fn api(&self, request: &str) -> serde_json::Value {
-        let (code, body) = self.api_with(request, &[]);
+        let (code, body) = self.api_with(request, "");
         assert_eq!(code, 200, "{request}: {body}");
         body
     }
@@ -150,12 +123,12 @@ impl Program {
 
     /// What stands on standard output so far.
     pub(crate) fn stdout(&self) -> String {
-        so_far(&self.stdout)
+        self.process.stdout()
     }
 
     /// What stands in the log so far.
     pub(crate) fn log(&self) -> String {
-        so_far(&self.stderr)
+        self.process.stderr()
     }
 
     /// Waits until the log has this in it.
@@ -171,38 +144,31 @@ impl Program {
     #[track_caller]
     pub(crate) fn stop(self) -> Finished {
         self.signal(rustix::process::Signal::TERM);
-        self.wait()
+        self.until_end()
     }
 
     /// Waits until it ends by itself.
     #[track_caller]
-    pub(crate) fn until_end(self) -> Finished {
-        self.wait()
+    pub(crate) fn until_end(mut self) -> Finished {
+        self.process.wait_within(PATIENCE);
+        self.process.finish()
     }
 
     /// Number of the process.
     pub(crate) fn id(&self) -> u32 {
-        self.child.0.id()
+        self.process.id()
     }
 
     /// Sends a signal.
     #[track_caller]
     pub(crate) fn signal(&self, signal: rustix::process::Signal) {
-        rustix::process::kill_process(rustix::process::Pid::from_child(&self.child.0), signal).expect("a signal");
+        self.process.signal(signal);
     }
 
     /// Ends it at once, as a power failure does.
     #[track_caller]
     pub(crate) fn kill(mut self) {
-        self.child.0.kill().expect("a process that can be killed");
-        self.child.0.wait().expect("a process that ended");
-    }
-
-    #[track_caller]
-    fn wait(mut self) -> Finished {
-        let status =
-            eventually("the program ends", || self.child.0.try_wait().expect("a child").ok_or("it still runs"));
-        Finished { code: status.code(), stdout: self.stdout(), stderr: self.log() }
+        self.process.kill();
     }
 }
 
@@ -216,21 +182,4 @@ fn addresses(stdout: &str, stderr: &str) -> Option<(SocketAddr, SocketAddr)> {
         Some((server.parse().ok()?, admin.parse().ok()?))
     };
     told(stdout).or_else(|| told(stderr))
-}
-
-fn follow(mut stream: impl Read + Send + 'static) -> Stream {
-    let text = Stream::default();
-    let written = text.clone();
-    thread::spawn(move || {
-        let mut octets = [0; 4096];
-        while let Ok(length @ 1..) = stream.read(&mut octets) {
-            let more = String::from_utf8_lossy(&octets[..length]).into_owned();
-            written.lock().unwrap_or_else(PoisonError::into_inner).push_str(&more);
-        }
-    });
-    text
-}
-
-fn so_far(stream: &Stream) -> String {
-    stream.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }

@@ -10,6 +10,9 @@ use super::{Finished, Program, Scratch, finish, replace, run, text, tool};
 
 /// The apex of the demo federation.
 pub(crate) const APEX: &str = "example.com";
+/// A Domain for [`APEX`].
+pub(crate) const DOMAIN: &str = "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: Domain, domain: example.com, \
+                      metadata: {name: fed, namespace: kube-federation-system}}";
 /// The secret of the TSIG keys `acme` and `admin`, both HMAC-SHA256.
 pub(crate) const SECRET: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
 /// A field of a zone that lets the key `admin` change everything.
@@ -117,7 +120,9 @@ impl Program {
 /// The records of a transfer as `dig` prints them, with single spaces. `kind` is `AXFR` or `IXFR=serial`.
 #[track_caller]
 pub(crate) fn transfer(server: SocketAddr, apex: &str, kind: &str) -> Vec<String> {
-    records_of(&super::dig::Dig::ask(server, &format!("{apex} {kind} +tcp")).text)
+    let reply = super::dig::Dig::ask(server, &format!("{apex} {kind} +tcp"));
+    // `dig` prints a transfer without section headings.
+    if super::has_tools() { records_of(&reply.text) } else { reply.answer }
 }
 
 /// The lines of `text` that are not comments, with single spaces.
@@ -128,10 +133,8 @@ pub(crate) fn records_of(text: &str) -> Vec<String> {
 
 /// Starts a server with its output in `log`, and waits until it accepts connections at `address`.
 #[track_caller]
-pub(crate) fn start_server(command: &mut std::process::Command, log: &Path, address: SocketAddr) -> super::Killed {
-    let file = fs::File::create(log).expect("a log");
-    let child = command.stdout(file.try_clone().expect("a log")).stderr(file).spawn().expect("a server starts");
-    let child = super::Killed(child);
+pub(crate) fn start_server(command: &mut std::process::Command, log: &Path, address: SocketAddr) -> super::Process {
+    let child = super::Process::spawn(support::process::logged(command, log));
     super::eventually(&format!("{command:?} listens"), || {
         std::net::TcpStream::connect(address).map_err(|_| fs::read_to_string(log).unwrap_or_default())
     });
