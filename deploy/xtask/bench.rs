@@ -101,7 +101,7 @@ pub(crate) fn measure(top: &Path, wanted: &Benchmarks) -> anyhow::Result<()> {
     if with_servers || includes(Benchmark::ClusterSet) {
         folders.extend(tools::COREDNS.provide()?.parent().map(Path::to_owned));
     }
-    run(&mut cargo(top, &["build", "--release", "--workspace"]))?;
+    run(&mut cargo(top, &["build", "--release", "--package", "mcdns", "--package", "bench"]))?;
     let program = Path::new(&target(top)?).join("release/bench");
     let mut bench = command(top, &program.to_string_lossy(), &[]);
     bench.args(wanted.arguments()).env("PATH", env::join_paths(folders)?);

@@ -99,7 +99,7 @@ fn compile(top: &Path, profile: &str) -> Result<PathBuf> {
     if cfg!(target_os = "linux") {
         return image::build_static(top, profile);
     }
-    run(&mut cargo(top, &["build", "--locked", "--profile", profile]))?;
+    run(&mut cargo(top, &["build", "--locked", "--package", "mcdns", "--profile", profile]))?;
     Ok(Path::new(&target(top)?).join(if profile == "dev" { "debug" } else { profile }).join("mcdns"))
 }
 

@@ -1,6 +1,9 @@
 //! `cargo xtask e2e`: tests against real API servers, etcd, CoreDNS, external-dns and moto.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use anyhow::Context as _;
 use clap::Args;
@@ -13,7 +16,8 @@ use crate::{
     console::say,
     node,
     process::{self, cargo},
-    suite::{self, Counts},
+    results::Results,
+    suite,
 };
 
 /// The tests that need network namespaces. They run only by name.
@@ -37,7 +41,7 @@ pub(crate) struct Options {
     /// The kube-apiserver of another Kubernetes version.
     #[arg(long, value_name = "FILE")]
     api_server: Option<PathBuf>,
-    /// Make each outage last a minute.
+    /// Make each outage last a minute, and keep the default timers of mcdns.
     #[arg(long)]
     long_outages: bool,
     /// Also run the tests in `registries::`, which build r-nacos.
@@ -46,6 +50,9 @@ pub(crate) struct Options {
     /// Also run the test in `karmada::`, which builds Karmada.
     #[arg(long)]
     karmada: bool,
+    /// Also run the tests in `traces::`, which build the OpenTelemetry Collector.
+    #[arg(long)]
+    traces: bool,
     /// List the tests and run none.
     #[arg(long)]
     list: bool,
@@ -59,6 +66,7 @@ impl Options {
             long_outages: true,
             nacos: true,
             karmada: true,
+            traces: true,
             ..Self::default()
         })
     }
@@ -77,39 +85,25 @@ impl Options {
         self.names.iter().any(|name| name.starts_with(NODE))
     }
 
-    /// The upgrade tests need a build of the last release, so they run only on request.
-    fn skips_upgrades(&self) -> bool {
-        self.names.is_empty() && self.other_version.is_none()
+    /// The groups of tests that a run without names leaves out. Each takes minutes to run, or to build its program.
+    fn skipped(&self) -> impl Iterator<Item = &'static str> {
+        let groups = [
+            (SITE_PROOFS, false),
+            ("traces::", self.traces),
+            ("karmada::", self.karmada),
+            ("registries::", self.nacos),
+            ("versions::", self.other_version.is_some()),
+        ];
+        groups.into_iter().filter(|(_, requested)| self.names.is_empty() && !requested).map(|(group, _)| group)
     }
 
-    /// Building r-nacos takes minutes.
-    fn skips_nacos(&self) -> bool {
-        self.names.is_empty() && !self.nacos
-    }
-
-    /// Building Karmada takes minutes.
-    fn skips_karmada(&self) -> bool {
-        self.names.is_empty() && !self.karmada
-    }
-
-    fn command(&self, top: &Path) -> anyhow::Result<std::process::Command> {
-        let mut tests =
-            suite::cargo_test(top, &["--test", "e2e"], self.at_once.map_or_else(suite::threads, usize::from));
+    fn configure(&self, tests: &mut Command) -> anyhow::Result<()> {
+        tests.envs(self.at_once.map(|threads| ("RUST_TEST_THREADS", threads.to_string())));
         // The tests on a node print how many queries each operation lost.
-        tests.arg("--").args(if self.selects_node() { &["--show-output"][..] } else { &["--skip", NODE] });
-        tests.args(&self.names).envs(self.long_outages.then_some(("MCDNS_E2E_LONG_OUTAGES", "1")));
-        if self.names.is_empty() {
-            tests.args(["--skip", SITE_PROOFS]);
-        }
-        if self.skips_karmada() {
-            tests.args(["--skip", "karmada::"]);
-        }
-        if self.skips_nacos() {
-            tests.args(["--skip", "registries::"]);
-        }
-        if self.skips_upgrades() {
-            tests.args(["--skip", "versions::"]);
-        }
+        tests.args(if self.selects_node() { &["--show-output"][..] } else { &["--skip", NODE] });
+        let has_full_timers = self.long_outages || self.names.iter().any(|name| name.starts_with(SITE_PROOFS));
+        tests.args(&self.names).envs((!has_full_timers).then_some(("MCDNS_E2E_SHORT_TIMERS", "1")));
+        tests.args(self.skipped().flat_map(|group| ["--skip", group]));
         for (variable, file) in
             [("MCDNS_E2E_OTHER_VERSION", &self.other_version), ("MCDNS_E2E_API_SERVER", &self.api_server)]
         {
@@ -117,15 +111,32 @@ impl Options {
                 tests.env(variable, file.canonicalize().with_context(|| format!("cannot find {}", file.display()))?);
             }
         }
-        Ok(tests)
+        Ok(())
     }
 }
 
 /// Runs the selected tests.
-pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<Counts> {
-    let mut tests = options.command(top)?;
+pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<Results> {
+    let mut binaries = prepare(top, options)?;
     if options.list {
-        return process::run(tests.arg("--list")).map(|()| Counts::default());
+        binaries.iter_mut().try_for_each(|binary| process::run(binary.arg("--list")))?;
+        return Ok(Results::default());
+    }
+    let results = suite::run(binaries, if options.at_once.is_some() { 1 } else { suite::BINARIES_AT_ONCE });
+    for group in options.skipped().chain(options.names.is_empty().then_some(NODE)) {
+        say(format_args!("not included: cargo xtask e2e {group}"));
+    }
+    results
+}
+
+/// Builds the selected tests, and installs their tools.
+pub(crate) fn prepare(top: &Path, options: &Options) -> anyhow::Result<Vec<Command>> {
+    let mut binaries = suite::build(top, &["--workspace", "--test", "e2e"])?;
+    // The scenarios take longer than all other binaries together, so they start first.
+    binaries.sort_by_key(|binary| binary.get_current_dir() != Some(&top.join("tests/e2e")));
+    binaries.iter_mut().try_for_each(|binary| options.configure(binary))?;
+    if options.list {
+        return Ok(binaries);
     }
     tools::debian::provide(top)?;
     // A test installs the tools it needs. A full run needs all, and a Go build beside it would cause timeouts.
@@ -140,30 +151,22 @@ pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<Counts> {
             CURRENT_ETCD,
             COREDNS,
             EXTERNAL_DNS,
-            COLLECTOR,
             TRAEFIK,
         ];
-        let optional = [options.nacos.then_some(&RNACOS), options.karmada.then_some(&KARMADA)];
+        let optional = [
+            options.nacos.then_some(&RNACOS),
+            options.karmada.then_some(&KARMADA),
+            options.traces.then_some(&COLLECTOR),
+        ];
         all.iter().chain(optional.into_iter().flatten()).map(Tool::provide).collect::<Result<Vec<_>, _>>()?;
     }
     if options.selects_node() {
-        tests.env("MCDNS_E2E_NODE_ARTIFACTS", node::prepare(top, options.other_version.clone())?);
+        let artifacts = node::prepare(top, options.other_version.clone())?;
+        for binary in &mut binaries {
+            binary.env("MCDNS_E2E_NODE_ARTIFACTS", &artifacts);
+        }
     }
-    let counts = suite::count(&mut tests);
-    if options.names.is_empty() {
-        say(format_args!("partitions of linked sites are a separate step: `cargo xtask test --only sites`"));
-        say(format_args!("the tests on a real node are a separate step: `cargo xtask test --only node`"));
-    }
-    if options.skips_upgrades() {
-        say(format_args!("the upgrade from the last release was not tested; run `cargo xtask e2e versions::`"));
-    }
-    if options.skips_nacos() {
-        say(format_args!("Nacos was not tested; run `cargo xtask e2e registries::`"));
-    }
-    if options.skips_karmada() {
-        say(format_args!("Karmada's controllers were not tested; run `cargo xtask e2e karmada::`"));
-    }
-    counts
+    Ok(binaries)
 }
 
 /// Compares mcdns with CoreDNS on many more random queries than the end-to-end tier sends.
@@ -179,10 +182,12 @@ mod tests {
     #[test]
     fn options_reach_the_test_runner() {
         let options = Options { names: vec!["outages::".to_owned()], at_once: Some(3), ..Options::default() };
-        let command = options.command(Path::new("/")).unwrap();
+        let mut command = Command::new("tests");
+        options.configure(&mut command).unwrap();
         assert_eq!(command.get_args().last().unwrap(), "outages::");
         assert!(command.get_envs().any(|(name, value)| name == "RUST_TEST_THREADS" && value.unwrap() == "3"));
-        let command = Options::default().command(Path::new("/")).unwrap();
+        let mut command = Command::new("tests");
+        Options::default().configure(&mut command).unwrap();
         let arguments: Vec<_> = command.get_args().map(|argument| argument.to_str().unwrap()).collect();
         assert!(arguments.ends_with(&["--skip", "karmada::", "--skip", "registries::", "--skip", "versions::"]));
     }

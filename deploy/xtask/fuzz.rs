@@ -26,8 +26,8 @@ use crate::{
 
 /// Packages that have targets.
 const PACKAGES: [&str; 4] = ["mcdns-answer", "mcdns-authority", "mcdns-serve", "mcdns-state"];
-/// The test binary whose module `fuzz` has the targets.
-const PROGRAM: &str = "integration";
+/// The test binaries whose module `fuzz` has the targets.
+const PROGRAMS: [&str; 2] = ["integration", "peers"];
 /// How they are built; see the workspace's manifest.
 const PROFILE: &str = "fuzz";
 /// How long a slice shall take, so that there is something new to read now and then.
@@ -169,7 +169,7 @@ impl Target {
         say(format_args!("  FINDING, with its input in {}", finding.file.display()));
         let seed = finding.seed.as_ref().map_or_else(String::new, |seed| format!("{SEED}={seed} "));
         say(format_args!(
-            "  again: {seed}BOLERO_RANDOM_ITERATIONS=1 cargo test --profile {PROFILE} -p {} --test {PROGRAM} -- --exact {}",
+            "  again: {seed}BOLERO_RANDOM_ITERATIONS=1 cargo test --profile {PROFILE} -p {} --test '*' -- --exact {}",
             self.package, self.test
         ));
     }
@@ -186,7 +186,8 @@ impl Target {
 
 /// Builds the programs and asks each for its targets.
 fn targets(top: &Path) -> anyhow::Result<Vec<Target>> {
-    let mut arguments = vec!["test", "--profile", PROFILE, "--test", PROGRAM, "--no-run", "--message-format", "json"];
+    let mut arguments = vec!["test", "--profile", PROFILE, "--no-run", "--message-format", "json"];
+    arguments.extend(PROGRAMS.iter().flat_map(|program| ["--test", program]));
     for package in PACKAGES {
         arguments.extend(["--package", package]);
     }
@@ -206,7 +207,7 @@ fn targets(top: &Path) -> anyhow::Result<Vec<Target>> {
 /// The test program that a message of cargo is about.
 fn program(message: &str) -> Option<PathBuf> {
     let message: serde_json::Value = serde_json::from_str(message).ok()?;
-    let is_ours = message["target"]["name"] == PROGRAM;
+    let is_ours = PROGRAMS.iter().any(|program| message["target"]["name"] == *program);
     message["executable"].as_str().filter(|_| is_ours).map(PathBuf::from)
 }
 

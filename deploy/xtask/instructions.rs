@@ -1,7 +1,7 @@
 //! Instructions that the answer path spends on a query, counted by callgrind and held against the number on file.
 //!
 //! Unlike times, they hardly differ from machine to machine and from run to run, so that a change which makes every
-//! query dearer is seen where it is made. The kernel's are not among them. The example `hot_path` is run with two
+//! query dearer is seen where it is made. The kernel's are not among them. The program `hot_path` is run with two
 //! numbers of queries, and the difference divided, so that building the zone does not count.
 
 use std::{fs, path::Path, thread};
@@ -17,13 +17,13 @@ use crate::{
 const ON_FILE: &str = "tests/bench/instructions.txt";
 /// Services in the zone; they have 7,000 names.
 const SERVICES: u64 = 1_000;
-/// Queries of the short run and of the long one. All 20,000 questions of the example are asked in between.
+/// Queries of the short run and of the long one. All 20,000 questions of `hot_path` are asked in between.
 const QUERIES: [u64; 2] = [10_000, 250_000];
 /// Pairs of runs that are averaged. Each process has random hash seeds, which move its count by up to 1 %.
 const SAMPLES: u32 = 5;
 /// A rise above this share fails (and a fall below it asks for a new number on file).
 const TOLERANCE: f64 = 0.03;
-/// The other cases of the example, each with the most instructions that it may take. The target for steered
+/// The other cases of `hot_path`, each with the most instructions that it may take. The target for steered
 /// answers is 1,400; `affinity` and `geoip` miss it, and their ceilings are 3 % above their counts.
 const CEILINGS: [(&str, f64); 5] =
     [("beside", 1_070.0), ("weighted", 1_400.0), ("affinity", 1_500.0), ("proximity", 1_400.0), ("geoip", 1_600.0)];
@@ -66,13 +66,13 @@ pub(crate) fn check(top: &Path, update: bool) -> anyhow::Result<()> {
 
 /// Instructions per plain query.
 pub(crate) fn counted(top: &Path) -> anyhow::Result<f64> {
-    run(&mut cargo(top, &["build", "--release", "--package", "mcdns-serve", "--example", "hot_path"]))?;
+    run(&mut cargo(top, &["build", "--release", "--package", "hot-path"]))?;
     counted_for(top, "plain")
 }
 
-/// Mean instructions per query in one case of the example, which must have been built.
+/// Mean instructions per query in one case of `hot_path`, which must have been built.
 fn counted_for(top: &Path, case: &str) -> anyhow::Result<f64> {
-    let program = Path::new(&target(top)?).join("release/examples/hot_path");
+    let program = Path::new(&target(top)?).join("release/hot_path");
     let sample = || {
         let [short, long] = QUERIES.map(|queries| count(top, &program, queries, case));
         Ok(per_query(short?, long?))

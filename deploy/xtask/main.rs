@@ -1,13 +1,14 @@
-//! The project's own chores: `cargo xtask test` is the test command, and the other commands are its parts and the
-//! things that one does less often.
+//! `cargo xtask`: the checks that need more than `cargo test`, the generators, and the release tasks.
 //!
 //! Everything runs from a clean clone with nothing but Rust; what else is needed is named in [`tools`] and installed
 //! where that is allowed. No step is ever skipped: a missing tool is a failure that says what to do.
 
 mod bench;
+mod ci;
 mod dist;
 mod docs;
 mod e2e;
+mod features;
 mod fuzz;
 mod generate;
 mod grafana;
@@ -15,8 +16,10 @@ mod helm;
 mod image;
 mod instructions;
 mod node;
+mod platforms;
 mod publish;
 mod registry;
+mod results;
 mod rooms;
 mod scan;
 mod script;
@@ -46,19 +49,21 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Check formatting, lints and generated files, and run the unit and integration tests.
+    /// Check formatting, lints and generated files, and run `cargo test` and the comparisons with other servers.
     #[command(after_help = "Example:\n  cargo xtask test --only clippy --only rooms")]
     Test {
         /// Run this step alone; may be given several times.
         #[arg(long, value_enum, value_name = "STEP")]
         only: Vec<Step>,
-        /// Run every step: also end-to-end, load and upgrade tests, rustdoc, licences, instruction counts and the image.
+        /// Run every step: also end-to-end, load and upgrade tests, rustdoc, licences, instruction results and the image.
         #[arg(long, conflicts_with = "only")]
         all: bool,
     },
     /// Test against real API servers, CoreDNS, external-dns and moto, which are installed if missing.
     #[command(after_help = "Examples:\n  cargo xtask e2e\n  cargo xtask e2e outages::\n  cargo xtask e2e --list")]
     E2e(e2e::Options),
+    /// Run `test` and `e2e` side by side, without the tests of plain `cargo test`.
+    Ci,
     /// Run mcdns beside CoreDNS on the same keys in a real etcd, with many random questions.
     Interop,
     /// Write the generated parts anew: CRDs, Kustomize, what the chart renders, dashboard and alert rules.
@@ -85,6 +90,8 @@ enum Command {
     Publish(publish::Options),
     /// Hold the packages' dependencies against the rules of the rooms.
     CheckRooms,
+    /// Type-check the program and its tests for macOS. Installs that target with rustup.
+    CheckMacos,
     /// Build for release, measure speed and memory, and compare with other name servers.
     #[command(after_help = "Examples:\n  cargo xtask bench\n  cargo xtask bench dns --rounds 5 --markdown")]
     Bench(Benchmarks),
@@ -121,7 +128,8 @@ fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let top = top()?;
     match &arguments.command {
         Command::Test { only, all } => steps::test(&top, only, *all),
-        Command::E2e(wanted) => e2e::run(&top, wanted).map(|counts| console::say(format_args!("\n{counts}"))),
+        Command::E2e(wanted) => e2e::run(&top, wanted).map(|results| console::say(format_args!("\n{results}"))),
+        Command::Ci => ci::run(&top),
         Command::Dist(options) => dist::build(&top, options),
         Command::Publish(options) => publish::run(&top, options),
         Command::Docs(options) => docs::build(&top, options),
@@ -129,6 +137,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Command::Generate { check } => generate::run(&top, *check),
         Command::Image { options, push } => image::build(&top, options, push.as_deref()),
         Command::CheckRooms => rooms::run(&top),
+        Command::CheckMacos => platforms::check_macos(&top),
         Command::Bench(wanted) => bench::measure(&top, wanted),
         Command::Fuzz(wanted) => fuzz::run(&top, wanted),
         Command::Instructions { update } => instructions::check(&top, *update),

@@ -11,16 +11,14 @@ use crate::{
     dist::Binary,
     image,
     process::{command, run, target},
-    suite,
 };
 
-/// Returns a directory with the image `current.tar` of the debug build, and with the image `previous.tar` and the chart
+/// Returns a directory with the image `current.tar` of the existing debug build, and with the image `previous.tar` and the chart
 /// `previous-chart.tgz` of the binary `previous`, which defaults to the last release.
 pub(crate) fn prepare(top: &Path, previous: Option<PathBuf>) -> Result<PathBuf> {
     tools::node::provide(top)?;
     tools::COREDNS.provide()?;
     let previous = previous.map_or_else(|| tools::LAST_RELEASE.provide(), |file| Ok(file.canonicalize()?))?;
-    run(&mut suite::cargo_test(top, &["--test", "e2e", "--no-run"], 1))?;
     let target = PathBuf::from(target(top)?);
     let folder = target.join("node");
     fs::create_dir_all(&folder)?;

@@ -3,22 +3,23 @@
 use std::{
     fmt,
     path::Path,
-    time::{Duration, Instant},
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
 use clap::ValueEnum;
 
 use crate::{
     console::{say, time},
-    dist, docs, e2e, generate, grafana, instructions,
+    dist, docs, e2e, features, generate, grafana, instructions, platforms,
     process::{cargo, command, run},
+    results::Results,
     rooms, scan, script,
-    suite::{self, Counts},
+    suite::{self, BINARIES_AT_ONCE},
     workflows,
 };
 
-/// One step of the test command. Steps after `Tests` need `--all` or `--only`.
+/// One step of the test command. Steps after `Peers` need `--all` or `--only`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum Step {
     /// Install missing Debian packages.
@@ -29,6 +30,8 @@ pub(crate) enum Step {
     Format,
     /// Check the dependency rules between crates.
     Rooms,
+    /// Check that all ways to run and test share one build of the dependencies.
+    Features,
     /// Check the CRDs, chart, Kustomize files and dashboard, and test the alert rules.
     Generated,
     /// Type-check and lint the script and style sheet of the web console.
@@ -39,12 +42,18 @@ pub(crate) enum Step {
     Workflows,
     /// Lint source and tests.
     Clippy,
-    /// Run unit, integration and documentation tests.
+    /// Compile the code for systems other than Linux.
+    Platforms,
+    /// Run the tests of plain `cargo test`.
     Tests,
+    /// Run the tests with other servers and clients, and those of the test harness.
+    Peers,
     /// Check the licences and sources of dependencies.
     Deny,
     /// Build the API documentation.
     Documentation,
+    /// Repeat the steps `tests` and `peers` with a new seed for the property tests.
+    NewSeed,
     /// Run the simulations of a site, of linked sites and of keys with many more seeds.
     Simulation,
     /// Run the load tests, one at a time.
@@ -61,17 +70,17 @@ pub(crate) enum Step {
     Image,
 }
 
-/// Runs the steps in `only`; without any, the first tier or `all` steps.
+/// Runs the steps in `only`; without any, the default or `all` steps.
 pub(crate) fn test(top: &Path, only: &[Step], all: bool) -> anyhow::Result<()> {
-    let selected = |step: &Step| if only.is_empty() { all || *step <= Step::Tests } else { only.contains(step) };
+    let selected = |step: &Step| if only.is_empty() { all || *step <= Step::Peers } else { only.contains(step) };
     let steps: Vec<Step> = Step::value_variants().iter().copied().filter(selected).collect();
     let started = Instant::now();
     let mut done: Vec<(Step, Duration)> = Vec::new();
-    let mut counts = Counts::default();
+    let mut results = Results::default();
     for (index, step) in steps.iter().enumerate() {
         say(format_args!("\n=== {}/{} {step}: {}", index + 1, steps.len(), step.purpose()));
         let began = Instant::now();
-        let result = step.run(top, &mut counts);
+        let result = step.run(top, &mut results);
         let took = began.elapsed();
         if let Err(error) = result {
             say(format_args!("=== {step} FAILED after {}: {error:#}\n", time(took)));
@@ -85,8 +94,8 @@ pub(crate) fn test(top: &Path, only: &[Step], all: bool) -> anyhow::Result<()> {
     }
     say(format_args!(""));
     summary(&done, started.elapsed());
-    if counts != Counts::default() {
-        say(format_args!("\n{counts}"));
+    if results != Results::default() {
+        say(format_args!("\n{results}"));
     }
     Ok(())
 }
@@ -96,13 +105,14 @@ impl Step {
         self.to_possible_value().and_then(|value| value.get_help().map(ToString::to_string)).unwrap_or_default()
     }
 
-    fn run(self, top: &Path, counts: &mut Counts) -> anyhow::Result<()> {
-        let add = |more| *counts += more;
+    fn run(self, top: &Path, results: &mut Results) -> anyhow::Result<()> {
+        let add = |more| *results += more;
         match self {
             Self::Tools => tools::debian::provide(top),
             Self::Scan => scan::run(top),
             Self::Format => run(&mut cargo(top, &["fmt", "--all", "--check"])),
             Self::Rooms => rooms::run(top),
+            Self::Features => features::check(top),
             Self::Generated => generate::run(top, true).and_then(|()| grafana::test_alerts(top)),
             Self::Script => script::run(top),
             Self::Docs => docs::build(top, &docs::Options::default()),
@@ -115,7 +125,7 @@ impl Step {
                     "warnings",
                 ]))?;
                 run(cargo(top, &["clippy", "--workspace", "--quiet"])
-                    .args(["--test", "e2e", "--test", "stress", "--", "--deny", "warnings"]))
+                    .args(["--test", "peers", "--test", "e2e", "--test", "stress", "--", "--deny", "warnings"]))
             }
             Self::Documentation => {
                 run(cargo(top, &["doc", "--no-deps", "--workspace", "--document-private-items", "--quiet"])
@@ -125,20 +135,31 @@ impl Step {
                 let check = ["--log-level", "error", "check", "licenses", "bans", "sources"];
                 run(&mut command(top, &tools::CARGO_DENY.provide()?.to_string_lossy(), &check))
             }
-            Self::Tests => suite::unit_and_integration(top).map(add),
-            Self::Simulation => {
-                let targets = [
-                    "--lib",
-                    "--test",
-                    "simulation",
-                    "--",
-                    "site::no_server",
-                    "sites::no_destination",
-                    "keeper::simulation",
-                ];
-                suite::count(suite::cargo_test(top, &targets, 2).env("MCDNS_SEEDS", "1500")).map(add)
+            Self::Platforms => platforms::check(top),
+            Self::Tests => suite::run(suite::self_contained(top)?, BINARIES_AT_ONCE).map(add),
+            Self::Peers => suite::run(suite::peers(top)?, BINARIES_AT_ONCE).map(add),
+            Self::NewSeed => {
+                let seed = UNIX_EPOCH.elapsed()?.as_secs().to_string();
+                say(format_args!("PROPTEST_RNG_SEED={seed}"));
+                let repeat = format!("to repeat this failure, run its test with PROPTEST_RNG_SEED={seed}");
+                suite::run_with(top, &[("PROPTEST_RNG_SEED", &seed)]).context(repeat).map(add)
             }
-            Self::Stress => suite::count(&mut suite::cargo_test(top, &["--test", "stress"], 1)).map(add),
+            Self::Simulation => {
+                let mut binaries = suite::build(top, &["--lib", "--test", "simulation"])?;
+                for binary in &mut binaries {
+                    binary
+                        .args(["site::no_server", "sites::no_destination", "keeper::simulation"])
+                        .env("MCDNS_SEEDS", "1500");
+                }
+                suite::run(binaries, BINARIES_AT_ONCE).map(add)
+            }
+            Self::Stress => {
+                let mut binaries = suite::build(top, &["--workspace", "--test", "stress"])?;
+                for binary in &mut binaries {
+                    binary.env("RUST_TEST_THREADS", "1");
+                }
+                suite::run(binaries, 1).map(add)
+            }
             Self::E2e => e2e::run(top, &e2e::Options::full()?).map(add),
             Self::Sites => e2e::run(top, &e2e::Options::site_proofs()).map(add),
             Self::Node => e2e::run(top, &e2e::Options::node()).map(add),

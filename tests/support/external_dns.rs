@@ -78,7 +78,7 @@ impl Endpoint {
     /// If the line is otherwise.
     pub fn parse(line: &str) -> Self {
         let words: Vec<&str> = line.split_whitespace().collect();
-        let [name, ttl, kind, targets @ ..] = &words[..] else { panic!("too few words: {line}") };
+        let ([name, ttl, kind], targets) = words.split_first_chunk().expect("a name, a TTL and a type");
         let ttl = if *ttl == "-" { 0 } else { ttl.parse().expect("a TTL") };
         Self::new(name, kind, ttl, targets)
     }

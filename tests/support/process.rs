@@ -36,7 +36,10 @@ pub fn wait_within<T, E: Display>(limit: Duration, what: &str, mut probe: impl F
         match probe() {
             Ok(result) => return result,
             Err(reason) if started.elapsed() >= limit => panic!("{what}: not within {limit:?}\n{reason}"),
-            Err(_) => thread::sleep((started.elapsed() / 4).clamp(Duration::from_millis(2), Duration::from_millis(20))),
+            // Many probes start a program, so a long wait polls less often.
+            Err(_) => {
+                thread::sleep((started.elapsed() / 8).clamp(Duration::from_millis(5), Duration::from_millis(200)))
+            }
         }
     }
 }

@@ -111,6 +111,9 @@ fn check_neighbour(
     used: &graph::Used,
     breaches: &mut Vec<Breach>,
 ) {
+    if neighbour.name == "features" && used.kind == Use::Development {
+        return;
+    }
     // A room without rules has its own breach.
     let Some(target) = room_of(&neighbour.folder) else { return };
     if target.folder == INTERFACE {

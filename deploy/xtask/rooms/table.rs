@@ -415,7 +415,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "tests/conformance",
-        may_use: NOBODY,
+        may_use: SUPPORT,
         tests_may_use: NOBODY,
         tests: Tests::Only,
         never: &[Never {

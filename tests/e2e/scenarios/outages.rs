@@ -309,10 +309,9 @@ fn a_member_that_has_lost_all_its_services_at_once_is_held_until_a_person_says_t
     mcdns.until_code(many, "NXDOMAIN");
 }
 
-/// Waits longer than the Lease (15 s), and than two failed probes (2 s each) plus the longest grace period (10 s).
+/// Waits longer than the Lease, and than two failed probes (2 s each) plus the longest grace period (10 s).
 fn wait_out_outage() {
-    let long = std::env::var_os("MCDNS_E2E_LONG_OUTAGES").is_some();
-    thread::sleep(Duration::from_secs(if long { 60 } else { 20 }));
+    thread::sleep(Duration::from_secs(if e2e::has_short_timers() { 16 } else { 60 }));
 }
 
 /// When a member that is Ready was last probed, as the host knows it; none while it is not Ready.
