@@ -2,6 +2,8 @@
 //!
 //! It defines `cfg(linux)`. The feature `portable` turns that off, so that Linux can compile the other code too.
 
+#![allow(clippy::print_stdout, reason = "Cargo reads the output of a build script")]
+
 use std::env;
 
 #[expect(clippy::print_stdout, reason = "Cargo reads the output of a build script")]

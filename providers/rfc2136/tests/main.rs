@@ -1,5 +1,7 @@
 //! The publisher against real servers.
 
+#![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
+
 mod battery;
 mod failures;
 mod other_writers;

@@ -62,6 +62,7 @@ fn serve(path: &Path) -> i32 {
 #[test]
 fn no_query_is_lost_from_process_to_process() {
     if let Some(path) = env::var_os(PATH) {
+        #[allow(clippy::disallowed_methods, reason = "the child reports to the test by its exit code")]
         std::process::exit(serve(path.as_ref()));
     }
     let _exclusive = SPAWNING.write();

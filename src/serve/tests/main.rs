@@ -26,4 +26,5 @@ mod support;
 mod taps;
 mod transfers;
 mod views;
+#[cfg(target_os = "linux")] // Other systems have no 127.0.0.2.
 mod wildcard;

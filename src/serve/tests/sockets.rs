@@ -197,6 +197,7 @@ fn a_stopped_server_gives_its_port_back() {
 }
 
 #[test]
+#[cfg(target_os = "linux")] // Other systems have no 127.0.0.2.
 fn several_addresses_of_both_families_are_served() {
     let store = Arc::new(SnapshotStore::new(snapshot(&[("example.com", "www A 192.0.2.1")])));
     let addresses = [ANY_PORT, (Ipv4Addr::new(127, 0, 0, 2), 0).into(), (Ipv6Addr::LOCALHOST, 0).into()];
