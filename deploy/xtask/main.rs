@@ -90,8 +90,6 @@ enum Command {
     Publish(publish::Options),
     /// Hold the packages' dependencies against the rules of the rooms.
     CheckRooms,
-    /// Type-check the program and its tests for macOS. Installs that target with rustup.
-    CheckMacos,
     /// Build for release, measure speed and memory, and compare with other name servers.
     #[command(after_help = "Examples:\n  cargo xtask bench\n  cargo xtask bench dns --rounds 5 --markdown")]
     Bench(Benchmarks),
@@ -137,7 +135,6 @@ fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Command::Generate { check } => generate::run(&top, *check),
         Command::Image { options, push } => image::build(&top, options, push.as_deref()),
         Command::CheckRooms => rooms::run(&top),
-        Command::CheckMacos => platforms::check_macos(&top),
         Command::Bench(wanted) => bench::measure(&top, wanted),
         Command::Fuzz(wanted) => fuzz::run(&top, wanted),
         Command::Instructions { update } => instructions::check(&top, *update),

@@ -50,6 +50,8 @@ pub(crate) enum Step {
     Peers,
     /// Check the licences and sources of dependencies.
     Deny,
+    /// Type-check the program and its tests for macOS. Installs that target with rustup.
+    Macos,
     /// Build the API documentation.
     Documentation,
     /// Repeat the steps `tests` and `peers` with a new seed for the property tests.
@@ -136,6 +138,7 @@ impl Step {
                 run(&mut command(top, &tools::CARGO_DENY.provide()?.to_string_lossy(), &check))
             }
             Self::Platforms => platforms::check(top),
+            Self::Macos => platforms::check_macos(top),
             Self::Tests => suite::run(suite::self_contained(top)?, BINARIES_AT_ONCE).map(add),
             Self::Peers => suite::run(suite::peers(top)?, BINARIES_AT_ONCE).map(add),
             Self::NewSeed => {

@@ -13,6 +13,7 @@ mod notify;
 mod privileges;
 mod quic;
 mod random;
+#[cfg(target_os = "linux")] // Other systems have only one IPv4 loopback address.
 mod rate_limit;
 mod record_types;
 mod service_bindings;

@@ -111,6 +111,7 @@ fn a_secondary_is_told_at_the_start_and_when_the_serial_has_moved() {
 }
 
 #[test]
+#[cfg(target_os = "linux")] // Other systems have no 127.0.0.2.
 fn a_secondary_is_told_from_the_address_that_is_set() {
     let source = Ipv4Addr::new(127, 0, 0, 2).into();
     let Pair { server, secondary, .. } = pair_with(None, Some(source));
