@@ -1,4 +1,4 @@
-# The first two test tiers, as in .ci/run. This workflow passes actionlint, but has not run on a hosting service.
+# The checks of .ci/run. This workflow passes actionlint, but has not run on a hosting service.
 name: Test
 
 on:
@@ -37,5 +37,6 @@ jobs:
         with:
           path: ~/.cache/mcdns/tools
           key: tools-${{ runner.arch }}-${{ hashFiles('tests/tools/**') }}
-      - run: cargo xtask test
-      - run: cargo xtask e2e
+      - run: cargo test --no-fail-fast
+      - run: cargo xtask ci
+      - run: cargo xtask test --only macos
