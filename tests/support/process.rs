@@ -38,7 +38,7 @@ pub fn wait_within<T, E: Display>(limit: Duration, what: &str, mut probe: impl F
             Err(reason) if started.elapsed() >= limit => panic!("{what}: not within {limit:?}\n{reason}"),
             // Many probes start a program, so a long wait polls less often.
             Err(_) => {
-                thread::sleep((started.elapsed() / 8).clamp(Duration::from_millis(5), Duration::from_millis(200)))
+                thread::sleep((started.elapsed() / 8).clamp(Duration::from_millis(5), Duration::from_millis(200)));
             }
         }
     }
