@@ -41,6 +41,8 @@ pub(crate) struct Options {
 #[derive(Debug)]
 pub(crate) struct Binary {
     pub(crate) path: PathBuf,
+    /// The version that it reports.
+    pub(crate) version: String,
     /// The commit that it reports.
     pub(crate) commit: String,
     /// Paths of the shared libraries to put beside it in the image.
@@ -54,15 +56,23 @@ impl Binary {
         // `ldd` lists no path, or fails, for a static binary.
         let listed = output(command(top, "ldd", &[]).arg(&path)).unwrap_or_default();
         let libraries = listed.split_whitespace().filter(|word| word.starts_with('/')).map(str::to_owned).collect();
-        Ok(Self { commit: commit_of(&path)?, path, libraries })
+        let (version, commit) = version_and_commit(&path)?;
+        Ok(Self { path, version, commit, libraries })
     }
 
     /// Builds the binary with the Cargo profile `profile`, unless `options` ask for another.
     pub(crate) fn provide(top: &Path, options: &Options, profile: &str) -> Result<Self> {
-        match &options.binary {
+        let binary = match &options.binary {
             Some(file) => Self::of(top, file),
             None => Self::of(top, &compile(top, if options.check { "dev" } else { profile })?),
-        }
+        }?;
+        anyhow::ensure!(
+            binary.version == VERSION,
+            "{} has version {}, not {VERSION}",
+            binary.path.display(),
+            binary.version
+        );
+        Ok(binary)
     }
 }
 
@@ -80,7 +90,7 @@ pub(crate) fn build(top: &Path, options: &Options) -> Result<()> {
     run(&mut command(&out, "tar", &["-czf", &archive, &name]))?;
     fs::remove_dir_all(&content)?;
     run(&mut command(&out, "tar", &["-xzf", &archive]))?;
-    commit_of(&content.join("kubectl-mcdns")).context("the unpacked binary does not run")?;
+    version_and_commit(&content.join("kubectl-mcdns")).context("the unpacked binary does not run")?;
     fs::remove_dir_all(&content)?;
 
     package_chart(top, &out, &binary.commit, "mcdns")?;
@@ -103,12 +113,11 @@ fn compile(top: &Path, profile: &str) -> Result<PathBuf> {
     Ok(Path::new(&target(top)?).join(if profile == "dev" { "debug" } else { profile }).join("mcdns"))
 }
 
-/// The commit that `binary` reports. Its version must be that of the workspace.
-fn commit_of(binary: &Path) -> Result<String> {
+fn version_and_commit(binary: &Path) -> Result<(String, String)> {
     let line = output(&mut command(Path::new("/"), &binary.to_string_lossy(), &["--version"]))?;
-    let commit = line.trim().strip_prefix(&format!("mcdns {VERSION} (")).and_then(|rest| rest.strip_suffix(')'));
-    let unexpected = || format!("{} reports {:?}, not `mcdns {VERSION} (COMMIT)`", binary.display(), line.trim());
-    commit.map(str::to_owned).with_context(unexpected)
+    let parts = line.trim().strip_prefix("mcdns ").and_then(|rest| rest.strip_suffix(')')?.split_once(" ("));
+    let unexpected = || format!("{} reports {:?}, not `mcdns VERSION (COMMIT)`", binary.display(), line.trim());
+    parts.map(|(version, commit)| (version.to_owned(), commit.to_owned())).with_context(unexpected)
 }
 
 /// Writes the content of the archive to `folder`.

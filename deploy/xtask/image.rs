@@ -107,6 +107,7 @@ pub(crate) fn write(top: &Path, binary: &Binary, folder: &Path) -> Result<PathBu
         fs::write(layout.join(kind), content.to_string())?;
         add_blob(&layout, kind, &format!("{kind}.v1+json"))
     };
+    let version = &binary.version;
     let ports: BTreeMap<_, _> = stage.ports.iter().map(|port| (port, json!({}))).collect();
     let config = json!({
         "architecture": architecture()?,
@@ -117,7 +118,7 @@ pub(crate) fn write(top: &Path, binary: &Binary, folder: &Path) -> Result<PathBu
             // Container engines add this when they build; `kubectl exec POD -- mcdns` relies on it.
             "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],
             "ExposedPorts": ports,
-            "Labels": {"org.opencontainers.image.version": VERSION, REVISION: binary.commit},
+            "Labels": {"org.opencontainers.image.version": version, REVISION: binary.commit},
         },
         "rootfs": {"type": "layers", "diff_ids": [format!("sha256:{uncompressed}")]},
     });
@@ -130,16 +131,16 @@ pub(crate) fn write(top: &Path, binary: &Binary, folder: &Path) -> Result<PathBu
     let mut manifest = add_json("manifest", manifest)?;
     manifest["platform"] = json!({"architecture": architecture()?, "os": "linux"});
     manifest["annotations"] = json!({
-        "org.opencontainers.image.ref.name": format!("mcdns:{VERSION}"),
+        "org.opencontainers.image.ref.name": format!("mcdns:{version}"),
         // containerd imports a name literally, and the kubelet asks for its long form.
-        "io.containerd.image.name": format!("docker.io/library/mcdns:{VERSION}"),
+        "io.containerd.image.name": format!("docker.io/library/mcdns:{version}"),
         REVISION: binary.commit,
     });
     fs::write(layout.join("index.json"), json!({"schemaVersion": 2, "manifests": [manifest]}).to_string())?;
     fs::write(layout.join("oci-layout"), json!({"imageLayoutVersion": "1.0.0"}).to_string())?;
 
     fs::create_dir_all(folder)?;
-    let archive = folder.join(format!("mcdns-{VERSION}-linux-{}{SUFFIX}", architecture()?));
+    let archive = folder.join(format!("mcdns-{version}-linux-{}{SUFFIX}", architecture()?));
     let mut tar = command(&layout, "tar", &TAR);
     tar.args(["--owner=0", "--group=0", "--sort=name", "-cf"]).arg(&archive);
     output(tar.args(["oci-layout", "index.json", "blobs"]))?;
@@ -259,7 +260,12 @@ mod tests {
     #[test]
     fn the_image_is_reproducible_and_its_user_owns_only_the_writable_directories() {
         let (top, scratch) = (crate::top().unwrap(), tempfile::tempdir().unwrap());
-        let binary = Binary { path: top.join("deploy/image/build.sh"), commit: "abc1234".into(), libraries: vec![] };
+        let binary = Binary {
+            path: top.join("deploy/image/build.sh"),
+            version: VERSION.into(),
+            commit: "abc1234".into(),
+            libraries: vec![],
+        };
         let [first, second] = ["a", "b"].map(|folder| write(&top, &binary, &scratch.path().join(folder)).unwrap());
         assert!(fs::read(&first).unwrap() == fs::read(second).unwrap(), "two builds differ");
 
