@@ -55,7 +55,7 @@ enum Command {
         /// Run this step alone; may be given several times.
         #[arg(long, value_enum, value_name = "STEP")]
         only: Vec<Step>,
-        /// Run every step: also end-to-end, load and upgrade tests, rustdoc, licences, instruction results and the image.
+        /// Run every step: also end-to-end, load and upgrade tests, rustdoc, licences, instruction counts and the image.
         #[arg(long, conflicts_with = "only")]
         all: bool,
     },
