@@ -195,6 +195,8 @@ impl Tool {
         let install = |folder: &Path, arguments: &[&str]| {
             let mut install = cargo(folder, &["install", "--locked", "--debug", "--root"]);
             install.envs([("CARGO_PROFILE_DEV_DEBUG", "false"), ("CARGO_INCREMENTAL", "0")]);
+            // A test inherits these, and a build with them would invalidate the dependencies of the workspace.
+            install.env_remove("CARGO_TARGET_DIR").env_remove("RUSTC_BOOTSTRAP");
             run(install.arg(prefix).args(arguments))
         };
         match self.recipe {
