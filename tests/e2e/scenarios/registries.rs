@@ -55,7 +55,14 @@ impl Nacos {
         let log = fs::File::create(self.scratch.file("log")).expect("a file");
         self.process = Some(Process::spawn_group(command.stdout(log.try_clone().expect("a file")).stderr(log)));
         self.token = wait_for("r-nacos accepts a login", || {
-            let body = self.request("POST", "auth/login?username=mcdns&password=pass%26word%3D1")?;
+            let response = self.request("POST", "auth/login?username=mcdns&password=pass%26word%3D1");
+            // On a busy machine, an actor of r-nacos can die during the start, and the server never recovers.
+            if response.as_ref().is_err_and(|error| error.contains("Mailbox has closed")) {
+                self.kill();
+                fs::remove_dir_all(self.scratch.file("data")).expect("a removable directory");
+                self.process = Some(Process::spawn_group(&mut command));
+            }
+            let body = response?;
             let token = serde_json::from_str::<Value>(&body).unwrap_or_default()["accessToken"].take();
             token.as_str().map(str::to_owned).ok_or(body)
         });
