@@ -31,12 +31,12 @@ mod tests {
     use crate::{Arguments, dist::VERSION};
 
     #[test]
-    fn workflows_run_only_valid_xtask_commands() {
+    fn workflows_run_only_cargo_test_and_valid_xtask_commands() {
         for file in files(&crate::top().unwrap()).unwrap() {
             let text = fs::read_to_string(&file).unwrap().replace("$GITHUB_REF_NAME", &format!("v{VERSION}"));
             let commands: Vec<_> = text.lines().filter_map(|line| Some(line.split_once(" run: ")?.1)).collect();
             assert!(!commands.is_empty(), "{} runs nothing", file.display());
-            for line in commands {
+            for line in commands.into_iter().filter(|line| *line != "cargo test --no-fail-fast") {
                 assert!(line.starts_with("cargo xtask "), "{line}");
                 let words = line.split(' ').skip(1).map(|word| word.trim_matches('"'));
                 assert_eq!(Arguments::try_parse_from(words).err().map(|error| error.to_string()), None, "{line}");
