@@ -6,16 +6,11 @@ mod release_5db5daf1;
 mod release_d7b15b01;
 mod saved;
 
-use std::{
-    fs,
-    io::{Read as _, Write as _},
-    net::{SocketAddr, TcpStream},
-    path::PathBuf,
-};
+use std::{fs, path::PathBuf};
 
 use serde_json::Value;
 
-use crate::program::{PATIENCE, Program, Scratch, eventually, mcdns, repository, run, until_equal};
+use crate::program::{Program, Scratch, eventually, mcdns, repository, request, run, until_equal};
 
 const FIXTURES: &str = "tests/compatibility/976648e";
 const CHECKOUT: &str = "checkout.shop.galactic.svc.example.com";
@@ -111,9 +106,9 @@ fn admin_routes_answer() {
         let fields: Vec<_> = line.splitn(4, ' ').collect();
         let [method, path, status, part] = fields.try_into().expect("four fields");
         eventually(line, || {
-            let response = request(program.admin, method, path);
-            let (head, body) = response.split_once("\r\n\r\n").expect("an HTTP response");
-            if head.split(' ').nth(1) == Some(status) && body.contains(part) { Ok(()) } else { Err(response) }
+            let host = format!("Host: {}\r\n", program.admin);
+            let (code, body) = request(program.admin, &format!("{method} {path}"), &host, "");
+            if code.to_string() == status && body.contains(part) { Ok(()) } else { Err(format!("{code} {body}")) }
         });
     }
 }
@@ -127,7 +122,7 @@ fn run_exposes_its_metrics() {
         let mut lines = log.lines().filter(|line| line.contains("webhook"));
         lines.find_map(|line| line.split('"').find_map(|part| part.parse().ok())).ok_or_else(|| log.clone())
     });
-    request(webhook, "GET", "/records");
+    request(webhook, "GET /records", &format!("Host: {webhook}\r\n"), "");
     fixture.assert_metrics(&program);
 }
 
@@ -208,15 +203,4 @@ fn records(output: &str) -> Vec<String> {
         output.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
     records.split_mut(|record| record.contains(" IN SOA ")).for_each(<[String]>::sort);
     records
-}
-
-/// Sends an HTTP request without a body and returns the whole response.
-fn request(address: SocketAddr, method: &str, path: &str) -> String {
-    let mut stream = TcpStream::connect(address).expect("a connection");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
-    let request = format!("{method} {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).expect("the request is sent");
-    let mut response = String::new();
-    stream.read_to_string(&mut response).expect("a response");
-    response
 }

@@ -28,7 +28,7 @@ use std::{
 };
 
 pub(crate) use running::Program;
-pub(crate) use support::process::{Finished, Process, run as finish};
+pub(crate) use support::process::{Finished, Process};
 
 /// How long anything may take before a test gives up; far longer than it takes.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
@@ -51,6 +51,14 @@ pub(crate) fn mcdns<S: AsRef<std::ffi::OsStr>>(arguments: &[S]) -> Command {
 #[track_caller]
 pub(crate) fn run<S: AsRef<std::ffi::OsStr>>(arguments: &[S]) -> Finished {
     finish(&mut mcdns(arguments))
+}
+
+/// Runs a command that must end within [`PATIENCE`].
+#[track_caller]
+pub(crate) fn finish(command: &mut Command) -> Finished {
+    let mut process = Process::start(command);
+    process.wait_within(PATIENCE);
+    process.finish()
 }
 
 /// Polls until `probe` succeeds. Panics with its last error after [`PATIENCE`].

@@ -53,8 +53,11 @@ impl Program {
     #[track_caller]
     pub(crate) fn spawn(command: &mut Command) -> Self {
         let mut process = Process::start(command);
-        let (server, admin) = process.wait_until("mcdns prints its addresses", |process| {
-            addresses(&process.stdout(), &process.stderr()).ok_or("not yet")
+        let (server, admin) = eventually("mcdns prints its addresses", || {
+            let has_ended = process.ended().is_some();
+            let found = addresses(&process.stdout(), &process.stderr());
+            assert!(found.is_some() || !has_ended, "mcdns has ended:\n{}", process.stderr());
+            found.ok_or_else(|| process.stderr())
         });
         Self { process, server, admin }
     }
