@@ -61,6 +61,7 @@ impl From<TrafficPolicySpec> for PolicySpec {
             max_addresses,
             proximity,
             target_refs,
+            readiness: None,
             ttl: None,
             weights,
         }

@@ -31,6 +31,9 @@ pub struct PolicySpec {
     /// Write `{}` to prefer the pools that are nearest to the client.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proximity: Option<Proximity>,
+    /// How many ready endpoints a pool needs, and what happens without any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<ReadinessSpec>,
     /// The records that the policy applies to, in its own namespace. If several policies name a record, the oldest wins.
     pub target_refs: Vec<TargetRef>,
     /// TTL of the records' names in seconds, unless a record or a workload sets a lower one. Without any, it is 180.
@@ -39,6 +42,19 @@ pub struct PolicySpec {
     /// Picks one pool per answer, in proportion to the weights.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub weights: Option<Weights>,
+}
+
+/// `spec.readiness`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ReadinessSpec {
+    /// A pool with fewer ready endpoints gets traffic only if no healthy pool has this many. The default is 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min_endpoints: Option<i64>,
+    /// If no endpoint is ready, `Keep` still answers with addresses and `Deny` does not. The default is `Keep`, but
+    /// `Deny` for a ServiceDNSRecord.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub when_none: Option<String>,
 }
 
 /// `spec.healthCheck`.

@@ -8,6 +8,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    num::NonZeroU32,
     sync::Arc,
     time::Duration,
 };
@@ -20,7 +21,7 @@ use crate::{
     compat,
     discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress},
     resource::{Content, Sharing},
-    traffic::{Policy, PolicyStatus, RecordHealth, TierState},
+    traffic::{Policy, PolicyStatus, ReadinessPolicy, RecordHealth, TierState, WhenNone},
     view::ViewNames,
 };
 
@@ -63,7 +64,9 @@ pub struct StoredObject {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     origin: Option<Origin>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    ttl: Option<Ttl>,
+    ttl: Option<std::num::NonZeroU32>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    allows_unready: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     policy_ttl: Option<Ttl>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -85,6 +88,10 @@ pub struct StoredObject {
     sharing: Option<Arc<Sharing>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     views: Option<ViewNames>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    min_endpoints: Option<NonZeroU32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    when_none: Option<WhenNone>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -134,6 +141,7 @@ impl StoredObject {
             ref uid,
             ref origin,
             ttl,
+            allows_unready,
             policy_ttl,
             retry_interval,
             is_host,
@@ -144,11 +152,21 @@ impl StoredObject {
             ref status_views,
             ref sharing,
             ref views,
+            min_endpoints,
+            when_none,
         } = *self;
         let resource = match fact.successor(key) {
             Resource::TrafficPolicy(released) => {
                 let released = Arc::unwrap_or_clone(released);
-                let policy = Policy { targets: released.targets, ttl: policy_ttl, retry_interval, spec: released.spec };
+                let readiness = ReadinessPolicy { min_endpoints, when_none };
+                let policy = Policy {
+                    targets: released.targets,
+                    ttl: policy_ttl,
+                    retry_interval,
+                    readiness,
+                    spec: released.spec,
+                    last_valid: None,
+                };
                 Resource::TrafficPolicy(policy.into())
             }
             Resource::PolicyStatus(released) => {
@@ -174,15 +192,24 @@ impl StoredObject {
             other => other,
         };
         let (uid, origin, views, sharing) = (uid.clone(), origin.clone(), views.clone(), sharing.clone());
-        Arc::new(Object { resource, created, object_generation, uid, origin, ttl, views, sharing })
+        Arc::new(Object { resource, created, object_generation, uid, origin, ttl, allows_unready, views, sharing })
     }
 }
 
 #[deny(unused_variables)]
 impl From<&Object> for StoredObject {
     fn from(object: &Object) -> Self {
-        let Object { ref resource, created, object_generation, ref uid, ref origin, ttl, ref views, ref sharing } =
-            *object;
+        let Object {
+            ref resource,
+            created,
+            object_generation,
+            ref uid,
+            ref origin,
+            ttl,
+            allows_unready,
+            ref views,
+            ref sharing,
+        } = *object;
         let common = Self {
             fact: resource.into(),
             created,
@@ -190,6 +217,7 @@ impl From<&Object> for StoredObject {
             uid: uid.clone(),
             origin: origin.clone(),
             ttl,
+            allows_unready,
             policy_ttl: None,
             retry_interval: None,
             is_host: false,
@@ -200,12 +228,16 @@ impl From<&Object> for StoredObject {
             status_views: BTreeMap::new(),
             sharing: sharing.clone(),
             views: views.clone(),
+            min_endpoints: None,
+            when_none: None,
         };
-        // The fields that these patterns ignore are in `fact`.
+        // The fields that these patterns ignore are in `fact`, except for `last_valid`.
         match resource {
             Resource::TrafficPolicy(policy) => {
-                let Policy { targets: _, ttl: policy_ttl, retry_interval, spec: _ } = **policy;
-                Self { policy_ttl, retry_interval, ..common }
+                let Policy { targets: _, ttl: policy_ttl, retry_interval, readiness, spec: _, last_valid: _ } =
+                    **policy;
+                let ReadinessPolicy { min_endpoints, when_none } = readiness;
+                Self { policy_ttl, retry_interval, min_endpoints, when_none, ..common }
             }
             Resource::PolicyStatus(status) => {
                 let PolicyStatus { records, views } = &**status;
@@ -230,7 +262,7 @@ impl From<&Object> for StoredObject {
     }
 }
 
-/// The kind of a stored hold. Only the keys in the hold tell the kinds of discovery apart.
+/// The kind of a stored hold. Only the keys in the hold tell the kinds of discovery and traffic apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct HoldKind(compat::Kind);
@@ -238,7 +270,7 @@ pub struct HoldKind(compat::Kind);
 impl HoldKind {
     /// Returns the kind of the objects in a hold, given one of their keys.
     pub fn resolve(self, key: Option<&ObjectKey>) -> ResourceKind {
-        key.map(|key| key.kind).filter(|kind| kind.is_discovered()).unwrap_or(self.0.into())
+        key.map(|key| key.kind).filter(|kind| kind.is_discovered() || kind.is_traffic()).unwrap_or(self.0.into())
     }
 }
 

@@ -6,7 +6,7 @@
 use std::mem::take;
 
 use mcdns_engine::{DeletionGuard, Engine};
-use mcdns_model::{Observation, Timestamp};
+use mcdns_model::{Observation, ResourceKind, Timestamp};
 use mcdns_sites::{DrainSchedules, EngineChanges, PeerDeletions, RemoteChanges, Sites};
 
 /// The limit of rounds in [`settle`], so that a bug cannot block the event loop. Three are normally enough.
@@ -42,7 +42,8 @@ impl CommandState<'_> {
 pub fn load_sites(sites: &mut Sites, engine: &mut Engine, mut local: Vec<Observation>, now: Timestamp) {
     let namespace = &engine.facts().options().system_namespace;
     local.retain(|Observation { key, object }| {
-        key.is_shared(namespace) && object.as_ref().is_some_and(|object| object.stamp().is_some())
+        key.kind == ResourceKind::TrafficPolicy
+            || key.is_shared(namespace) && object.as_ref().is_some_and(|object| object.stamp().is_some())
     });
     // The merge replaces superseded copies in the engine. Nobody changed them, so the guard must not hold them.
     let guard = engine.guard().deletion_guard();
@@ -116,7 +117,7 @@ pub(crate) fn stage(engine: &mut Engine, changes: EngineChanges) -> Option<Vec<O
 mod tests {
     use mcdns_engine::Options;
     use mcdns_model::{
-        DomainFact, IngressRecordFact, Object, ObjectKey, Resource, ResourceKind,
+        DomainFact, IngressRecordFact, Object, ObjectKey, Resource,
         check::Reason,
         site::{
             Link, SiteOptions,

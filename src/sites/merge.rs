@@ -10,6 +10,7 @@ use mcdns_engine::{Engine, Update};
 use mcdns_model::{
     Observation, Resource, ResourceKind, Timestamp,
     check::Diagnostic,
+    holders::NameHolders,
     report::SiteReport,
     site::{Contact, CopyMode, Links, SiteHeader, SiteName, SiteOptions, SiteRole, Statement, StatementKey, config},
 };
@@ -17,7 +18,7 @@ use mcdns_report::{COPY_NAME, Objects, Reader, Version};
 
 use crate::{
     Digests, EngineChanges, Roster, SavedRoster,
-    config::{ReportedStatus, SharedConfig},
+    config::{PolicyEdits, ReportedStatus, SharedConfig},
     facts::{self, Facts},
     findings,
     operations::{self, Operations},
@@ -53,6 +54,8 @@ pub struct Sites {
     pub roster: Roster,
     /// The clusters of other sites.
     pub facts: Facts,
+    /// The refused edits of policies.
+    pub edits: PolicyEdits,
     /// The copies of configuration objects.
     pub config: SharedConfig,
     /// The SOA serials and health verdicts of objects that have no copy in this host.
@@ -181,6 +184,7 @@ impl Sites {
     pub fn resolve(&mut self, engine: &Engine, mut local: Vec<Observation>, now: Timestamp) -> EngineChanges {
         let (roster, is_dirty) = (&self.roster, take(&mut self.is_dirty));
         self.operations.observe_drains(&engine.facts().options().system_namespace, &local);
+        self.edits.filter(engine, &mut local);
         self.config.observe(roster, engine, &mut local, now);
         let mut changes = EngineChanges { observations: local, ..EngineChanges::default() };
         if is_dirty || self.config.is_due() {
@@ -229,8 +233,11 @@ impl Sites {
     pub fn needs_round(&mut self, engine: &Engine, leads: bool, now: Timestamp) -> bool {
         self.config.expire_fallbacks(now);
         let roster = &self.roster;
+        let has_all_sites = roster.is_known() && !roster.awaits_link() && !self.lacks_statements();
+        let has_edits = self.edits.review(engine, self.is_complete && has_all_sites);
         roster.is_linked() && (self.operations.review(roster, engine, leads, now) || self.facts.is_due(now))
             || self.config.is_due()
+            || has_edits
     }
 
     /// Records whether the rounds for one input ended with no work left. Returns true if that changes the findings.
@@ -268,6 +275,7 @@ impl Sites {
             unlinked: self.roster.unlinked.clone(),
             is_complete: self.is_complete,
             cordons: self.operations.cordon_edits().clone(),
+            holders: if self.roster.is_server() { engine.holders().clone() } else { NameHolders::default() },
             releases: engine.guard().release_count(),
             deletion_guard: (engine.guard().deletion_guard().min_objects, engine.guard().deletion_guard().percent),
         })
@@ -319,6 +327,7 @@ impl Sites {
         let mut all =
             [findings::about_links(roster), self.facts.findings(), self.config.findings(), self.records.findings()]
                 .concat();
+        all.extend(self.edits.findings().cloned());
         all.extend(self.convergence.is_unsettled.then(|| findings::unsettled(roster.name())));
         all
     }

@@ -84,6 +84,24 @@ fn the_last_valid_version_outlasts_an_invalid_edit_and_a_restart() {
     second.until_data(WEB, &["192.0.2.21"]);
 }
 
+#[test]
+fn a_misspelt_cluster_moves_no_traffic_even_after_a_restart() {
+    let scratch = Scratch::new();
+    let (directory, state) = (demo_with(&scratch, PREFER_TOKYO), scratch.path("state"));
+    let first = Program::run_with_state(&directory, &state);
+    first.until_data(WEB, &["198.51.100.31"]);
+    write_policy(&directory, "failover: {tiers: [{clusters: [tokio-1]}]}");
+    first.until_log_has("the edit drops tokyo-1");
+    assert_eq!(first.data(WEB), ["198.51.100.31"]);
+    first.stop().expect_code(0);
+
+    let second = Program::run_with_state(&directory, &state);
+    second.until_log_has("the edit drops tokyo-1");
+    assert_eq!(second.data(WEB), ["198.51.100.31"]);
+    write_policy(&directory, "failover: {tiers: [{clusters: [ohio-2]}]}");
+    second.until_data(WEB, &["192.0.2.21"]);
+}
+
 /// Runs a command in a demo of a source.
 fn in_demo(demo: &Path, command: &str) -> String {
     finish(mcdns(&[command, ".", "--settings", "settings.yaml"]).current_dir(demo)).told()

@@ -68,6 +68,21 @@ fn a_recreated_object_has_the_spec_and_the_stamp_of_the_original() {
 }
 
 #[test]
+fn readiness_is_copied_and_changes_the_hash_only_if_it_is_set() {
+    let copy = |readiness: &Value| {
+        let spec = json!({"targetRefs": [{"kind": "Service", "name": "web"}], "readiness": readiness});
+        reported(json!({"kind": "TrafficPolicy", "spec": spec}))
+    };
+    let empty = copy(&json!({}));
+    assert_eq!(manifest(&empty).expect("a manifest")["spec"].get("readiness"), None);
+    for readiness in [json!({"minEndpoints": 10}), json!({"whenNone": "Keep"}), json!({"whenNone": "Deny"})] {
+        let copy = copy(&readiness);
+        assert_eq!(manifest(&copy).expect("a manifest")["spec"]["readiness"], readiness);
+        assert_ne!(copy.stamp.hash, empty.stamp.hash);
+    }
+}
+
+#[test]
 fn a_federated_object_is_not_recreated_without_its_template() {
     let copy = reported(json!({"kind": "FederatedService", "spec": {"placement": {"clusters": [{"name": "ohio"}]}}}));
     assert!(manifest(&copy).expect_err("a refusal").ends_with("FederatedService; apply its manifest there first"));

@@ -5,7 +5,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-    mcdns.io/crd-version: "10"
+    mcdns.io/crd-version: "11"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -324,6 +324,26 @@ spec:
               proximity:
                 description: Write `{}` to prefer the pools that are nearest to the client.
                 type: object
+              readiness:
+                description: How many ready endpoints a pool needs, and what happens without any.
+                properties:
+                  minEndpoints:
+                    description: >-
+                      A pool with fewer ready endpoints gets traffic only if no healthy pool has this
+                      many. The default is 1.
+                    format: int64
+                    maximum: 1000000
+                    minimum: 1
+                    type: integer
+                  whenNone:
+                    description: >-
+                      If no endpoint is ready, `Keep` still answers with addresses and `Deny` does
+                      not. The default is `Keep`, but `Deny` for a ServiceDNSRecord.
+                    enum:
+                    - Keep
+                    - Deny
+                    type: string
+                type: object
               targetRefs:
                 description: >-
                   The records that the policy applies to, in its own namespace. If several
@@ -461,9 +481,7 @@ spec:
                         type: string
                       type: array
                     activeTiers:
-                      description: >-
-                        The tiers that receive traffic. Absent while checks and tiers are ignored, or
-                        no pool is eligible.
+                      description: The tiers that receive traffic. Absent if no pool is eligible.
                       properties:
                         first:
                           description: Index of the first tier, from 0.
@@ -575,9 +593,7 @@ spec:
                               type: string
                             type: array
                           activeTiers:
-                            description: >-
-                              The tiers that receive traffic. Absent while checks and tiers are ignored, or
-                              no pool is eligible.
+                            description: The tiers that receive traffic. Absent if no pool is eligible.
                             properties:
                               first:
                                 description: Index of the first tier, from 0.

@@ -99,8 +99,9 @@ impl HostObjects {
     /// Returns an engine with the objects and the report, and the findings about its options.
     fn engine(&self, host: &Host, settings: &Settings) -> (Engine, Sites, Vec<Diagnostic>) {
         let settings = self.installed.as_deref().unwrap_or(settings);
-        let (options, findings) = options(host, settings);
+        let (options, mut findings) = options(host, settings);
         let (engine, sites) = self.engine_with(options, settings);
+        findings.extend(sites.edits.findings().cloned());
         (engine, sites, findings)
     }
 

@@ -279,11 +279,12 @@ impl Subscriber for Controller {
         let role = Role { leads: leadership.may_write().is_some(), may_publish: self.gate.is_open_for_zones() };
         let replica = holds::Replica {
             revision: state.engine().guard().holds_revision(),
+            holders: state.engine().holders().clone(),
             may_write: self.writing.is_some() && role.may_publish && !state.is_paused(),
             leads: role.leads,
         };
         let holds_changed = self.replica.borrow().revision != replica.revision;
-        self.replica.send_if_modified(|before| std::mem::replace(before, replica) != replica);
+        self.replica.send_if_modified(|before| std::mem::replace(before, replica) != *before);
         if let Some(writing) = self.writing.as_mut().filter(|_| !self.is_agent) {
             // At once: the writer keeps the DNSEndpoints of a released record that it does not know was held.
             if holds_changed || commit.initial {
@@ -365,7 +366,7 @@ impl Writing {
 
     /// Queues the statuses of TrafficPolicies and Drains, and reports failovers, if this replica `writes` them.
     fn update_traffic(&mut self, commit: &Commit, state: &State, opened: bool, writes: bool) {
-        let (engine, findings) = (state.engine(), state.diagnostics_of(self.desired.source));
+        let (engine, findings) = (state.engine(), &traffic::host_findings(state, self.desired.source));
         let new = commit.new_findings.iter().filter_map(|(_, finding)| TrafficObject::refused_by(finding));
         let mut touched: BTreeSet<_> = new.collect();
         if !touched.is_empty() || !self.refused.is_empty() {

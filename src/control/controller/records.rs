@@ -186,7 +186,7 @@ impl DesiredState for DesiredRecords {
                 let has_names = view.records_governed_by(name).iter().any(|one| !view.names_by_zone(one).is_empty());
                 policy_limitations(&this.runtime, state.engine(), has_names && !this.groups.is_empty(), name)
             };
-            let (engine, findings) = (state.engine(), state.diagnostics_of(this.source));
+            let (engine, findings) = (state.engine(), &traffic::host_findings(state, this.source));
             let status = object.desired_status(engine, findings, limitations, mcdns_runtime::now());
             match superseded::condition(state, &object.key()) {
                 Some((local, condition)) => object.superseded_status(engine, status, local, condition),
@@ -197,7 +197,7 @@ impl DesiredState for DesiredRecords {
 
     fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
         let objects = self.view(|this, state| {
-            let mut objects = traffic::objects(state.engine(), state.diagnostics_of(this.source));
+            let mut objects = traffic::objects(state.engine(), &traffic::host_findings(state, this.source));
             objects.extend(superseded::keys(state).filter_map(TrafficObject::of).map(|one| (one, Urgency::Status)));
             objects
         });

@@ -6,7 +6,7 @@
 mod spec;
 pub(crate) mod wire;
 
-use std::{collections::BTreeSet, fmt, sync::Arc};
+use std::{borrow::Cow, collections::BTreeSet, fmt, sync::Arc};
 
 use mcdns_api::{Condition, internal::LastValid};
 use mcdns_engine::{Engine, RecordCondition, TrafficEvent, TrafficEventKind};
@@ -15,6 +15,7 @@ use mcdns_model::{
     check::Diagnostic,
     traffic::{DrainStatus, PolicyStatus},
 };
+use mcdns_runtime::{SourceId, State};
 use serde_json::{Value, json};
 
 #[allow(deprecated, reason = "the released path")]
@@ -84,7 +85,7 @@ impl TrafficObject {
     }
 
     /// Returns the status to write at `now`; `None` if the object is gone or does not come from the host. `findings` are
-    /// those of the host's source. `limitations` says what outputs cannot express of a policy.
+    /// the [`host_findings`]. `limitations` says what outputs cannot express of a policy.
     pub(crate) fn desired_status(
         &self,
         engine: &Engine,
@@ -290,7 +291,16 @@ pub(crate) fn for_any_crd(status: &Value, stored: &Value) -> Value {
     status
 }
 
-/// Returns every TrafficPolicy and Drain, refused ones included. `findings` are those of the host's source.
+/// Returns the findings that can refuse a spec: those of the host's `source`, and the refused edits of policies.
+pub(crate) fn host_findings(state: &State, source: SourceId) -> Cow<'_, [Diagnostic]> {
+    let mut findings = Cow::Borrowed(state.diagnostics_of(source));
+    for refusal in state.sites().edits.findings() {
+        findings.to_mut().push(refusal.clone());
+    }
+    findings
+}
+
+/// Returns every TrafficPolicy and Drain, refused ones included. `findings` are the [`host_findings`].
 pub(crate) fn objects(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficObject, Urgency)> {
     let mut objects: BTreeSet<_> = findings.iter().filter_map(TrafficObject::refused_by).collect();
     objects.extend(engine.traffic().policy_names().cloned().map(TrafficObject::Policy));
@@ -306,7 +316,7 @@ pub(crate) fn notice(engine: &Engine, record: &RecordId, event: &TrafficEvent) -
         TrafficEventKind::Failover => ("FailedOver", true, "failed over to a less preferred tier"),
         TrafficEventKind::Failback => ("FailedBack", false, "returned to a preferred tier"),
         TrafficEventKind::FailOpen => {
-            ("FailedOpen", true, "has no passing address in one family or both, so checks and tiers are ignored")
+            ("FailedOpen", true, "has no passing address in one family or both, so the check is ignored")
         }
         TrafficEventKind::Recovered => ("Recovered", false, "has a passing address again"),
     };

@@ -2,18 +2,21 @@
 
 use mcdns_api::{
     LabelSelector, LabelSelectorRequirement,
-    internal::{HealthCheckSpec, PolicySpec},
+    internal::{HealthCheckSpec, PolicySpec, ReadinessSpec},
     traffic as api,
 };
 use mcdns_config::parse::show_duration;
 use mcdns_model::{
     LabelOperator, LabelRequirement, RecordId,
-    traffic::{Affinity, ExternalTarget, Failover, HealthCheck, Policy, Protocol, Tier, TrafficPolicy, Weights},
+    traffic::{
+        Affinity, ExternalTarget, Failover, HealthCheck, Policy, Protocol, ReadinessPolicy, Tier, TrafficPolicy,
+        Weights, WhenNone,
+    },
 };
 use serde_json::{Value, json};
 
 /// Returns a `spec` that is parsed as this policy.
-pub(super) fn policy_spec(Policy { targets, ttl, retry_interval, spec }: &Policy) -> Value {
+pub(super) fn policy_spec(Policy { targets, ttl, retry_interval, readiness, spec, last_valid: _ }: &Policy) -> Value {
     let TrafficPolicy {
         target_refs: _,
         health_check,
@@ -38,6 +41,7 @@ pub(super) fn policy_spec(Policy { targets, ttl, retry_interval, spec }: &Policy
         health_check: health_check.as_deref().map(|one| HealthCheckSpec { max_stale, retry_interval, ..check(one) }),
         max_addresses: max_addresses.map(|most| most.get().into()),
         proximity: proximity.then_some(api::Proximity {}),
+        readiness: (*readiness != ReadinessPolicy::default()).then(|| readiness_spec(*readiness)),
         target_refs: targets.iter().map(target).collect(),
         ttl: ttl.map(Into::into),
         weights: weights.as_ref().map(|weights| match weights {
@@ -49,6 +53,14 @@ pub(super) fn policy_spec(Policy { targets, ttl, retry_interval, spec }: &Policy
             },
         }),
     })
+}
+
+fn readiness_spec(ReadinessPolicy { min_endpoints, when_none }: ReadinessPolicy) -> ReadinessSpec {
+    let when_none = when_none.map(|choice| match choice {
+        WhenNone::Keep => "Keep".to_owned(),
+        WhenNone::Deny => "Deny".to_owned(),
+    });
+    ReadinessSpec { min_endpoints: min_endpoints.map(|count| count.get().into()), when_none }
 }
 
 fn check(check: &HealthCheck) -> HealthCheckSpec {

@@ -63,7 +63,7 @@ impl Inspector<'_> {
     }
 
     /// Returns the existing records that a target of a policy refers to.
-    fn records_of_target(&self, target: &RecordId) -> Vec<RecordId> {
+    pub(super) fn records_of_target(&self, target: &RecordId) -> Vec<RecordId> {
         let records = Policy::selected_by(target).flat_map(|key| self.layer.model().records_of(&key));
         records.filter(|key| self.layer.records().contains_key(key)).collect()
     }
@@ -95,9 +95,10 @@ impl Inspector<'_> {
         let health = all.into_iter().filter_map(|(inspector, key, tracked)| {
             let (state, health) = (tracked.state(), &tracked.health);
             let (reason, message) = match state {
+                RecordHealthState::NoReadyEndpoints => ("NoReadyEndpoints", "no endpoint is ready".to_owned()),
                 RecordHealthState::FailedOpen => {
                     let address = Family::address_noun(tracked.failed_family);
-                    ("FailedOpen", format!("no {address} passes, so checks and tiers are ignored"))
+                    ("FailedOpen", format!("no {address} passes, so the check is ignored"))
                 }
                 RecordHealthState::FailedOver => {
                     let pools: Vec<&str> = health.active_pools.iter().map(|pool| &**pool).collect();
@@ -205,7 +206,10 @@ impl Inspector<'_> {
             if let Some(winner) = self.traffic.governing_policy(record).filter(|winner| *winner != name) {
                 let message = format!("{record} is governed by TrafficPolicy {winner}");
                 let finding = Diagnostic::new(Reason::PolicyConflict, message).field(field);
-                findings.push((CONFLICT, finding.help("the oldest policy wins; remove the record from one of them")));
+                let finding = finding.help("the oldest policy wins; remove the record from one of them");
+                // A deleted policy that yields needs no correction.
+                let key = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
+                findings.extend(self.guard.existing_object(&key).map(|_| (CONFLICT, finding)));
                 continue;
             }
             // Sharing a host is no conflict, so nothing else would report this.
@@ -242,14 +246,14 @@ impl Inspector<'_> {
         policy: &Policy,
         unread: &UnreadWorkloads,
     ) -> Vec<(&'static str, Diagnostic)> {
-        let (targets, policy) = (policy.targets.iter().enumerate(), &policy.spec);
+        let targets = policy.targets.iter().enumerate();
         let mut findings: Vec<_> = targets
             .flat_map(|(index, target)| {
                 self.findings_of_target(name, target, &format!("spec.targetRefs[{index}]"), unread)
             })
             .collect();
-        findings.extend(self.unmatched_references(name, policy));
-        for (index, target) in policy.external_targets.iter().enumerate() {
+        findings.extend(self.unmatched_references(policy));
+        for (index, target) in policy.spec.external_targets.iter().enumerate() {
             let field = |field: &str| format!("spec.externalTargets[{index}].{field}");
             if self.facts.clusters().states.contains_key(&target.name) {
                 let message = format!("{} is the name of a cluster, so the external target is ignored", target.name);

@@ -119,6 +119,8 @@ reasons! {
         NacosServiceUnreadable = "nacos-service-unreadable",
     }
     WrongObject {
+        /// An edit of a policy drops a cluster or region and adds an unknown one, so the previous version stays in force.
+        UnknownReplacement = "unknown-replacement",
         /// `mcdns.io/ttl`, `mcdns.io/view` or an external-dns annotation has an invalid value.
         InvalidAnnotation = "invalid-annotation",
         /// An annotation is unsupported, overridden, or on the wrong kind of object.
@@ -311,8 +313,10 @@ reasons! {
         GatewayServiceIgnored = "gateway-service-ignored",
         /// Several routers of OpenShift have admitted a host, and one is used.
         RouterIgnored = "router-ignored",
-        /// The status of an Ingress or a Route was cleared, and the last one stays in use.
+        /// The status of a Service, an Ingress or a Route was cleared, and the last one stays in use.
         StatusCleared = "status-cleared",
+        /// A new load balancer has no address yet, and the previous one stays in use.
+        LoadBalancerReplaced = "load-balancer-replaced",
         /// A hop before the application is down in the last clusters of a host.
         HopDown = "hop-down",
         /// A target that mcdns defines leads back to itself.

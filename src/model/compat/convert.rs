@@ -193,7 +193,7 @@ impl Extension {
         match self {
             Self::TrafficPolicy(spec) => {
                 let targets = spec.target_refs.iter().map(|target| target.record(namespace)).collect();
-                Resource::TrafficPolicy(Policy { targets, ttl: None, retry_interval: None, spec }.into())
+                Resource::TrafficPolicy(Policy { targets, spec, ..Policy::default() }.into())
             }
             Self::PolicyStatus(PolicyStatus { records }) => {
                 let records = records.into_iter();
@@ -245,6 +245,7 @@ impl Object {
             uid: uid.clone(),
             origin: origin.clone(),
             ttl: None,
+            allows_unready: false,
             views: None,
             sharing: None,
         })
@@ -271,7 +272,7 @@ impl From<&crate::Observation> for Observation {
 
 impl From<&HostWord> for InventoryReport {
     fn from(word: &HostWord) -> Self {
-        Self { reported: word.heard.clone(), unwatched: word.left.clone() }
+        Self { reported: word.heard.clone(), unwatched: word.left.clone(), ..Self::default() }
     }
 }
 

@@ -79,18 +79,21 @@ fn the_lines_of_a_checksum_have_the_released_order() {
 #[test]
 fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
     let retry_interval = Some(std::time::Duration::from_millis(300));
+    let when_none = Some(crate::traffic::WhenNone::Deny);
+    let readiness = crate::traffic::ReadinessPolicy { min_endpoints: std::num::NonZeroU32::new(3), when_none };
     let host = crate::ClusterFact { is_host: true, ..crate::ClusterFact::default() };
     for (kind, resource, ttl) in [
         (
             ResourceKind::TrafficPolicy,
-            Resource::TrafficPolicy(Policy { ttl: Some(7), retry_interval, ..Policy::default() }.into()),
+            Resource::TrafficPolicy(Policy { ttl: Some(7), retry_interval, readiness, ..Policy::default() }.into()),
             None,
         ),
         (ResourceKind::Cluster, Resource::Cluster(host.into()), None),
-        (ResourceKind::DiscoveredService, Resource::Service(std::sync::Arc::default()), Some(9)),
+        (ResourceKind::DiscoveredService, Resource::Service(std::sync::Arc::default()), std::num::NonZeroU32::new(9)),
     ] {
         let views = Some(crate::view::parse_annotation("internal"));
-        let object = Some(crate::Object { ttl, views, ..crate::Object::new(resource) }.into());
+        let object =
+            Some(crate::Object { ttl, allows_unready: ttl.is_some(), views, ..crate::Object::new(resource) }.into());
         let observation = crate::Observation { key: crate::ObjectKey::host(kind, "shop", "web"), object };
         assert_eq!(through_json(&observation), observation);
         let released: Observation = serde_json::from_str(&serde_json::to_string(&observation).unwrap()).unwrap();
@@ -109,7 +112,7 @@ fn a_policy_without_newer_fields_is_stored_in_the_released_form() {
 #[test]
 fn the_newer_fields_of_a_policy_follow_its_envelope_in_a_fixed_order() {
     let retry_interval = Some(std::time::Duration::from_secs(2));
-    let policy = Policy { targets: Vec::new(), ttl: Some(7), retry_interval, spec: std::sync::Arc::default() };
+    let policy = Policy { ttl: Some(7), retry_interval, ..Policy::default() };
     let object = crate::Object::new(Resource::TrafficPolicy(policy.into()));
     let text = serde_json::to_string(&stored::StoredObject::from(&object)).unwrap();
     assert!(text.ends_with(r#"]},"policy_ttl":7,"retry_interval":{"secs":2,"nanos":0}}"#), "{text}");

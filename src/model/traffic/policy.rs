@@ -1,6 +1,12 @@
 //! The TrafficPolicy, after validation.
 
-use std::{collections::BTreeMap, net::IpAddr, num::NonZeroU16, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    net::IpAddr,
+    num::{NonZeroU16, NonZeroU32},
+    sync::Arc,
+    time::Duration,
+};
 
 use mcdns_dns::Ttl;
 use serde::{Deserialize, Serialize};
@@ -17,8 +23,30 @@ pub struct Policy {
     pub ttl: Option<Ttl>,
     /// `spec.healthCheck.retryInterval`, if it is shorter than the interval.
     pub retry_interval: Option<Duration>,
+    /// `spec.readiness`.
+    pub readiness: ReadinessPolicy,
     /// The rest of its spec.
     pub spec: Arc<TrafficPolicy>,
+    /// `status.lastValid` and its generation. It is removed when the spec is compared with it, and is never stored.
+    pub last_valid: Option<(Arc<Self>, Option<i64>)>,
+}
+
+/// `spec.readiness`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ReadinessPolicy {
+    /// A pool with fewer ready endpoints yields to those that have this many. `None` means 1.
+    pub min_endpoints: Option<NonZeroU32>,
+    /// `None` selects the default, which depends on the kind of record.
+    pub when_none: Option<WhenNone>,
+}
+
+/// What happens to a name whose workload has no ready endpoint.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WhenNone {
+    /// The name keeps addresses.
+    Keep,
+    /// Pools without a ready endpoint are left out.
+    Deny,
 }
 
 /// `spec` of a TrafficPolicy.
@@ -142,7 +170,14 @@ impl Policy {
     /// A policy with these targets. They replace [`TrafficPolicy::target_refs`].
     pub fn new(targets: Vec<RecordId>, spec: TrafficPolicy) -> Self {
         let target_refs = targets.iter().map(TargetRef::from).collect();
-        Self { targets, ttl: None, retry_interval: None, spec: Arc::new(TrafficPolicy { target_refs, ..spec }) }
+        Self { targets, spec: Arc::new(TrafficPolicy { target_refs, ..spec }), ..Self::default() }
+    }
+
+    /// Returns it with the version in its status.
+    #[must_use]
+    pub fn with_last_valid(&self, policy: Arc<Self>, generation: Option<i64>) -> Self {
+        let spec = if policy.spec == self.spec { &policy.spec } else { &self.spec }.clone();
+        Self { spec, last_valid: Some((policy, generation)), ..self.clone() }
     }
 
     /// Returns [`Policy::selected_by`] of all its targets.

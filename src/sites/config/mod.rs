@@ -13,6 +13,7 @@
 //! without links tracks only Drains that were superseded while it was linked.
 
 mod conflict;
+mod edits;
 mod object;
 mod precedence;
 mod status;
@@ -38,6 +39,7 @@ use mcdns_model::{
 
 pub use self::{
     conflict::Conflict,
+    edits::PolicyEdits,
     precedence::{sole_copies, sole_tombstones},
     status::ReportedStatus,
 };

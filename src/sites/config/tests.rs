@@ -1,6 +1,7 @@
 //! Tests with three servers and real engines. The fixture simulates the hosts, and delivers the reports.
 
 mod drains;
+mod edits;
 mod selection;
 
 use mcdns_engine::Options;

@@ -105,6 +105,14 @@ pub(crate) fn read_one(
             findings.push(refusal);
             last_valid.map(|(fact, _)| fact)
         });
+        let fact = match fact {
+            Some(Resource::TrafficPolicy(policy))
+                if let Some((Resource::TrafficPolicy(valid), generation)) = last_valid(text, resource, &key, &meta) =>
+            {
+                Some(Resource::TrafficPolicy(policy.with_last_valid(valid, generation).into()))
+            }
+            other => other,
+        };
         let ttl = ttl::annotated(key.kind, &meta, &mut minor);
         let views = views::annotated(key.kind, &meta, &mut minor);
         let sharing = key.is_shared(&key.namespace).then(|| stamp::annotated(&meta, metadata)).flatten();
@@ -116,6 +124,7 @@ pub(crate) fn read_one(
                 uid: uid.clone(),
                 origin: None,
                 ttl,
+                allows_unready: meta.allows_unready(key.kind),
                 views,
                 sharing,
             })

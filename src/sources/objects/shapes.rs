@@ -128,6 +128,7 @@ const TRAFFIC_POLICY_SPEC: Shape = Only(&[
     ("targetRefs", Only(&[("kind", Any), ("name", Any)])),
     ("healthCheck", HEALTH_CHECK),
     ("failover", Only(&[("tiers", TIER), ("minHealthyPercent", Any), ("failbackDelay", Any)])),
+    ("readiness", Only(&[("minEndpoints", Any), ("whenNone", Any)])),
     ("proximity", Only(&[])),
     ("weights", Only(&[("from", Any), ("clusters", Any)])),
     ("affinity", Any),

@@ -33,6 +33,7 @@ fn the_crds_accept_every_field() {
         "weights": {"from": "Static", "clusters": {"ohio-1": 80, "ohio-2": 20, "*": 0}},
         "affinity": "ClientSubnet",
         "maxAddresses": 4,
+        "readiness": {"minEndpoints": 10},
         "ttl": 10,
         "externalTargets": [{"name": "vm-1", "addresses": ["192.0.2.90"], "region": "us-east-2", "weight": 10}],
     });
@@ -65,6 +66,8 @@ fn the_crds_refuse_invalid_specs_and_nothing_else() {
     let many: Vec<String> = (0..1000).map(|number| format!("{}{number}", "a".repeat(250))).collect();
     // Each case has a part of the error, which is empty for a valid spec.
     let policies = [
+        (json!({"readiness": {"minEndpoints": 0}}), "spec.readiness.minEndpoints"),
+        (json!({"readiness": {"whenNone": "keep"}}), "spec.readiness.whenNone"),
         (check(json!({"timeout": "5s"})), "timeout must not be longer than the interval"),
         (check(json!({"timeout": "1001ms", "interval": "1s"})), "timeout must not be longer than the interval"),
         (check(json!({"timeout": "0"})), "timeout must be a duration from 1ms"),
@@ -159,6 +162,7 @@ fn the_status_keeps_every_field_of_the_last_valid_spec() {
     let timing = json!({"interval": "3s", "retryInterval": "300ms", "timeout": "1s500ms",
         "failureThreshold": 4, "successThreshold": 5});
     let mut full = json!({"proximity": {}, "affinity": "ClientSubnet", "maxAddresses": 4, "ttl": 10,
+        "readiness": {"minEndpoints": 10, "whenNone": "Deny"},
         "healthCheck": {"protocol": "HTTPS", "port": 8443, "path": "/healthz", "host": "web.example.com",
             "expectedStatuses": ["200-299", "404-404"], "insecureSkipVerify": true, "maxStale": "2d"},
         "failover": {"minHealthyPercent": 50, "failbackDelay": "5m", "tiers": [{"clusters": ["a"], "regions": ["b"]},
@@ -233,6 +237,33 @@ fn new_servers_use_the_last_valid_policy(has_old_crd: bool, invalid_check: &Valu
         let has_condition = status["conditions"].to_string().contains("LastValid");
         json!([status["records"][0]["activePools"], status["lastValid"]["generation"], has_condition])
     });
+}
+
+#[test]
+fn a_misspelt_cluster_moves_no_traffic_at_any_replica() {
+    let world = galactic();
+    let edit = |order| world.host().patch(kinds::TRAFFIC_POLICY, POLICY, "", &json!({"spec": tiers(order)}));
+    let until_accepted =
+        |status, reason| world.until_condition(kinds::TRAFFIC_POLICY, POLICY, "Accepted", status, reason);
+    world.host().create(kinds::TRAFFIC_POLICY, &traffic_policy(POLICY, &tiers(&["c1", "c2"])));
+    let mut leader = replica(&world).start();
+    until_accepted("True", "Accepted");
+    edit(&["cl", "c2"]);
+    assert!(until_accepted("False", "WrongObject").starts_with("spec.failover.tiers[0].clusters"));
+    world.until_warning("nginx", &["the edit drops c1"]);
+    leader.until_data(GLOBAL, &[ONE]);
+    leader.stop();
+
+    let mut new = replica(&world).start();
+    new.until_ready();
+    assert_eq!(new.ask(GLOBAL).expect("an answer").data, [ONE]);
+    world.api(1).slice(POLICY, &["192.0.2.80"], false);
+    until_equal("a failover by the previous version", &json!([["c2"], 1]), || {
+        let status = world.status(kinds::TRAFFIC_POLICY, POLICY);
+        json!([status["records"][0]["activePools"], status["lastValid"]["generation"]])
+    });
+    edit(&["c1", "c2"]);
+    until_accepted("True", "Accepted");
 }
 
 #[test]

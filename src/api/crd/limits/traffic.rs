@@ -64,6 +64,8 @@ pub(super) fn policy() -> Limits {
         ("spec.failover.tiers.[].regions", list(0)),
         ("spec.failover.tiers.[].regions.[]", label.clone()),
         ("spec.failover.tiers.[].clusterSelector.matchExpressions.[]", requirement),
+        ("spec.readiness.minEndpoints", range(1, 1_000_000)),
+        ("spec.readiness.whenNone", json!({"enum": ["Keep", "Deny"]})),
         ("spec.weights.from", json!({"enum": ["Static", "ReadyEndpoints"]})),
         ("spec.weights.clusters", json!({"maxProperties": MAX_ENTRIES})),
         ("spec.weights.clusters.{}", range(0, MAX_WEIGHT)),

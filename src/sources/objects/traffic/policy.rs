@@ -1,14 +1,22 @@
 //! Validates the spec of a TrafficPolicy.
 
-use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    num::{NonZeroU16, NonZeroU32},
+    sync::Arc,
+    time::Duration,
+};
 
-use mcdns_api::{internal::PolicySpec, traffic as api};
+use mcdns_api::{
+    internal::{PolicySpec, ReadinessSpec},
+    traffic as api,
+};
 use mcdns_config::parse;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, RecordKind, Resource, WorkloadKind, WorkloadRef,
     check::{Reason, shorten},
     level_label,
-    traffic::{Affinity, ExternalTarget, Failover, Policy, Tier, TrafficPolicy, Weights},
+    traffic::{Affinity, ExternalTarget, Failover, Policy, ReadinessPolicy, Tier, TrafficPolicy, Weights, WhenNone},
 };
 
 use super::{
@@ -24,6 +32,8 @@ use crate::objects::{
 };
 
 const AFFINITIES: [(&str, Affinity); 2] = [("None", Affinity::None), ("ClientSubnet", Affinity::ClientSubnet)];
+const WHEN_NONE: [(&str, WhenNone); 2] = [("Keep", WhenNone::Keep), ("Deny", WhenNone::Deny)];
+const MAX_ENDPOINTS: u32 = 1_000_000;
 const MAX_WEIGHT: u32 = 1_000_000;
 /// The limit of `maxStale` and `failbackDelay`.
 const MAX_DELAY: Duration = Duration::from_hours(365 * 24);
@@ -39,6 +49,7 @@ pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
     let max_addresses = spec.max_addresses.map(|most| number("spec.maxAddresses", most, 1..=u16::MAX)).transpose()?;
     let affinity = spec.affinity.map(|text| one_of("spec.affinity", &text, &AFFINITIES)).transpose()?;
     let ttl = spec.ttl.map(|ttl| number("spec.ttl", ttl, 1..=MAX_TTL)).transpose()?;
+    let readiness = readiness(&spec.readiness.unwrap_or_default())?;
     let policy = TrafficPolicy {
         target_refs: Vec::new(),
         health_check: check.map(|check| health_check(check, input.warnings)).transpose()?.map(Arc::new),
@@ -55,7 +66,7 @@ pub(in crate::objects) fn policy(input: &mut Input<'_>) -> Parsed {
         _ => None,
     };
     input.warnings.extend(without_effect(&policy));
-    Ok(Some(Resource::TrafficPolicy(Policy { ttl, retry_interval, ..Policy::new(targets, policy) }.into())))
+    Ok(Some(Resource::TrafficPolicy(Policy { ttl, retry_interval, readiness, ..Policy::new(targets, policy) }.into())))
 }
 
 fn targets(namespace: &str, spec: &[api::TargetRef]) -> Result<Vec<RecordId>, FieldError> {
@@ -87,6 +98,15 @@ pub(super) fn record_id(
         .collect();
     let kinds: Vec<_> = objects.iter().chain(&workloads).map(|record| (record.kind_name(), record)).collect();
     one_of(field, kind, &kinds).cloned()
+}
+
+fn readiness(spec: &ReadinessSpec) -> Result<ReadinessPolicy, FieldError> {
+    let count = spec.min_endpoints.map(|count| number("spec.readiness.minEndpoints", count, 1..=MAX_ENDPOINTS));
+    let when_none = spec.when_none.as_deref().map(|text| one_of("spec.readiness.whenNone", text, &WHEN_NONE));
+    Ok(ReadinessPolicy {
+        min_endpoints: count.transpose()?.and_then(NonZeroU32::new),
+        when_none: when_none.transpose()?,
+    })
 }
 
 fn failover(spec: &api::Failover) -> Result<Failover, FieldError> {

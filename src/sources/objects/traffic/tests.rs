@@ -164,6 +164,10 @@ fn an_invalid_check_is_refused(#[case] fields: &str, #[case] field: &str, #[case
     "failover.tiers[0].clusterSelector.matchExpressions[0].values",
     "at least one value"
 )]
+#[case("readiness: {minEndpoints: 0}", "readiness.minEndpoints", "from 1 to")]
+#[case("readiness: {minEndpoints: 50%}", "readiness.minEndpoints", "number")]
+#[case("readiness: {minEndpoint: 2}", "readiness.minEndpoint", "minEndpoints")]
+#[case("readiness: {whenNone: keep}", "readiness.whenNone", "Keep")]
 #[case("maxAddresses: 0", "maxAddresses", "from 1 to")]
 #[case("affinity: ClientIP", "affinity", "ClientSubnet")]
 #[case("proximity: true", "proximity", "must be a map")]

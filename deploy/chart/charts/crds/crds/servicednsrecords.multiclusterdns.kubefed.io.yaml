@@ -5,7 +5,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-    mcdns.io/crd-version: "10"
+    mcdns.io/crd-version: "11"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -219,7 +219,7 @@ spec:
                           type: array
                       type: object
                     readyEndpoints:
-                      description: Ready endpoints of the Service. Set only if weights follow ready endpoints.
+                      description: Ready endpoints of the Service, as far as weights or `readiness` depend on them.
                       format: int64
                       type: integer
                     readyEndpointsByHost:
