@@ -39,7 +39,7 @@ pub use inspect::{
     NameRouting, PolicyReport, PoolExplanation, PoolSplit, RecordExplanation, RecordStatus, RecordSummary,
     StepExplanation, TrafficCounts, TrafficExplanation, UpdateTarget, WrittenConditions,
 };
-pub use layer::{DynamicRecords, NameState, PoolUsage, RecordUsage, WaitingNames};
+pub use layer::{DynamicRecords, HolderRole, NameState, PoolUsage, RecordUsage, WaitingNames};
 pub use options::{
     DEFAULT_TTL, EmptyLevels, INFRASTRUCTURE_TTL, NameServer, Options, SoaOptions, StaticZone, StatusEntries,
     ZoneOptions,

@@ -13,6 +13,7 @@ pub mod endpoint;
 pub mod export;
 pub mod health;
 pub mod hold;
+pub mod holders;
 mod identity;
 mod interner;
 mod inventories;

@@ -180,6 +180,12 @@ impl Journal {
         self.record_note(CORDONS_NOTE, json!(engine.facts().asked_cordons()));
     }
 
+    /// Saves the engine's memory between steps, unless the engine has never run.
+    pub(crate) fn update_memory(&mut self, engine: &Engine) {
+        let Some(state) = self.state.as_ref().filter(|_| self.has_baseline) else { return };
+        record_if_changed(state, MEMORY_NOTE, &mut self.memory, engine.memory());
+    }
+
     pub(crate) fn record_traffic(&mut self, engine: &Engine) {
         let Some(state) = &self.state else { return };
         record_if_changed(state, TRAFFIC_NOTE, &mut self.traffic, engine.traffic().memory());

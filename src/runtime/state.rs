@@ -426,6 +426,7 @@ impl State {
         }
         self.settle_sites(now, commit);
         self.advance_startup(now);
+        self.update_holder_role(now, commit);
         self.catalog.hold_local_transfers(!self.may(Action::Transfer));
         if sync.names && !self.has_no_address() {
             self.addresses = AddressWait::Over;

@@ -1,11 +1,11 @@
-//! Shares held deletions and their release between replicas, through one `ConfigMap`.
+//! Shares held deletions, their release and the holders of contested names between replicas, through one `ConfigMap`.
 //!
 //! ```text
 //!   read ──► adopt ──► compare with own holds ──► write if different ──► wait for either to change
 //! ```
 //!
 //! The leader makes the `ConfigMap` equal to its own holds. Unlike any other object, followers write it too, but only to
-//! add a release or a hold that the leader did not see. Every write names the version that was read.
+//! add a release, a hold or a holder that the leader did not see. Every write names the version that was read.
 
 mod store;
 
@@ -14,6 +14,7 @@ use std::{collections::BTreeSet, time::Duration};
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_engine::SharedHolds;
+use mcdns_model::holders::NameHolders;
 use mcdns_runtime::{
     RuntimeHandle, SourceId, changed,
     internal::{Change, Input, Source, SourceEvent},
@@ -40,10 +41,11 @@ const PAUSE: Duration = Duration::from_millis(500);
 const RETRY: Duration = Duration::from_secs(5);
 
 /// The state of this replica, as far as sharing depends on it.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Replica {
     /// Changes with the holds of the engine.
     pub(crate) revision: u64,
+    pub(crate) holders: NameHolders,
     /// It has read the whole federation, and is allowed to write.
     pub(crate) may_write: bool,
     pub(crate) leads: bool,
@@ -111,6 +113,8 @@ pub(crate) fn share<S>(
         has_read,
         known: BTreeSet::new(),
         has_synced: false,
+        offered: NameHolders::default(),
+        had_holders: false,
     };
     task.spawn(sharing.run());
     DelayedSource { source, has_read: Some(receiver), waiting: None, _task: task }
@@ -125,13 +129,17 @@ struct Sharing {
     /// Checksums that this replica does not add as a follower: the leader has seen them, or they date from its start.
     known: BTreeSet<String>,
     has_synced: bool,
+    /// The holders of this replica at its last exchange.
+    offered: NameHolders,
+    /// The last version that was read had holders, so the engine must learn that they are gone.
+    had_holders: bool,
 }
 
 impl Sharing {
     async fn run(mut self) {
         let mut problem = Problem::new(SourceId("shared holds"));
         loop {
-            let replica = *self.replica.borrow_and_update();
+            let replica = self.replica.borrow_and_update().clone();
             let result = timeout(TIMEOUT, self.exchange(replica)).await;
             let result = result.unwrap_or_else(|_| Err(StoreError::Unavailable("the host does not answer".to_owned())));
             if matches!(result, Err(StoreError::Refused(_) | StoreError::Damaged(_))) {
@@ -173,7 +181,8 @@ impl Sharing {
     async fn exchange(&mut self, replica: Replica) -> Result<String, StoreError> {
         let stored = self.store.read().await?;
         self.known.extend(stored.holds.checksums().map(str::to_owned));
-        if stored.holds != SharedHolds::default() {
+        let had_holders = std::mem::replace(&mut self.had_holders, !stored.holds.holders().is_empty());
+        if had_holders || stored.holds != SharedHolds::default() {
             let input = Input::SharedHolds(stored.holds.clone().for_server(self.host_only));
             self.runtime.execute(input, |_, _| ()).await;
         }
@@ -189,10 +198,12 @@ impl Sharing {
         if !std::mem::replace(&mut self.has_synced, true) {
             self.known.extend(checksums.iter().cloned());
         }
+        let holders = own.holders().clone();
         let wanted = if replica.leads {
             own.merged(stored.holds.clone(), |_| false)
         } else {
-            stored.holds.clone().merged(own, |checksum| !self.known.contains(checksum))
+            let shared = stored.holds.clone().with_new_holders(&holders, &self.offered);
+            shared.merged(own, |checksum| !self.known.contains(checksum))
         };
         if wanted != stored.holds {
             let result = self.store.write(&stored, &wanted).await;
@@ -206,6 +217,7 @@ impl Sharing {
             result?;
         }
         self.known.extend(checksums);
+        self.offered = holders;
         Ok(stored.version)
     }
 }

@@ -67,7 +67,7 @@ impl Engine {
 
     /// Adopts the holds and releases of other replicas. Call it after the first objects of the host are observed.
     pub fn adopt_shared_holds(&mut self, shared: SharedHolds, now: Option<Timestamp>) -> Update {
-        self.guard.adopt_holds_with_next_batch(shared);
+        self.adopt_holds_with_next_batch(shared);
         self.apply(&[], &InventoryReport::default(), now)
     }
 

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_model::{ClusterName, Locality, Timestamp};
+use mcdns_model::{ClusterName, Locality, Timestamp, holders::NameHolders};
 use serde::{Deserialize, Serialize};
 
 use super::Engine;
-use crate::{guard::Holds, traffic::TrafficMemory};
+use crate::{guard::Holds, layer::SavedReplacements, traffic::TrafficMemory};
 
-/// The state of clusters and held deletions that is saved across a restart.
+/// The state of clusters, held deletions and contested names that is saved across a restart.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Memory {
     /// When clusters were first seen unready.
@@ -18,6 +18,15 @@ pub struct Memory {
     /// The last known localities of clusters that no longer report one.
     #[serde(default)]
     localities: BTreeMap<ClusterName, Locality>,
+    /// The namespaces that keep contested names.
+    #[serde(default, skip_serializing_if = "NameHolders::is_empty")]
+    holders: NameHolders,
+    /// The saved objects show who had each name when the data was complete, so a later claim does not take it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    owners_confirmed: bool,
+    /// The replaced load balancers that stay in use.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    replaced: SavedReplacements,
 }
 
 impl Engine {
@@ -27,13 +36,19 @@ impl Engine {
             first_unready: self.facts.clusters().first_unready.clone(),
             holds: self.guard.memory(),
             localities: self.facts.clusters().last_localities.clone(),
+            holders: self.holders().clone(),
+            // Lists that are taken from the report are not among the saved objects.
+            owners_confirmed: self.layers.are_owners_confirmed() && self.facts.model().reported.lists.is_empty(),
+            replaced: self.layers.save_replacements(),
         }
     }
 
     /// Restores what [`Engine::memory`] returned before a restart. Call it before the first observation.
     pub fn remember(&mut self, memory: Memory) {
+        self.layers.restore_replacements(&memory.replaced);
         self.facts.recover_clusters(memory.first_unready, memory.localities);
         self.guard.recover(memory.holds);
+        self.layers.recover_holders(memory.holders, memory.owners_confirmed);
     }
 
     /// Restores local cordons before the first observation, so that no answer is ever computed without them.

@@ -13,7 +13,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{RecordId, discovery::DiscoveryOptions, view::View};
+use mcdns_model::{RecordId, discovery::DiscoveryOptions, holders::NameHolders, view::View};
 
 pub use self::memory::Memory;
 use crate::{
@@ -52,11 +52,13 @@ impl Engine {
 
     /// Copies the inputs that `records` need, or all. Nothing is computed until the copy takes a step.
     pub(crate) fn copy_for_simulation(&self, records: Option<&BTreeSet<RecordId>>) -> Self {
-        let records = records.filter(|_| !self.layers.has_own_targets());
+        let records = records.filter(|_| !self.layers.has_own_targets() && !self.layers.has_contested_endpoints());
         let traffic = self.traffic.copy_for_simulation(&self.facts);
         let mut copy = Self::from_parts(self.facts.copy_for_simulation(records), traffic);
         copy.guard = self.guard.copy_for_simulation();
         copy.layers.set_views(self.views().to_vec());
+        copy.layers.restore_replacements(&self.layers.save_replacements());
+        copy.layers.copy_holders(&self.layers);
         copy
     }
 
@@ -114,6 +116,12 @@ impl Engine {
     /// Returns findings, statuses and explanations for all views together.
     pub fn inspect(&self) -> Inspector<'_> {
         Inspector::new(&self.facts, self.guard(), &self.traffic, &self.layers)
+    }
+
+    /// Returns the namespaces that keep contested names.
+    #[doc(hidden)]
+    pub fn holders(&self) -> &NameHolders {
+        self.layers.holders()
     }
 
     /// Returns `serve.views`.

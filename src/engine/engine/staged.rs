@@ -14,6 +14,7 @@ use mcdns_model::{
 use super::Engine;
 use crate::{
     guard::{DeletionGuard, SharedHolds},
+    layer::HolderRole,
     store::{Remote, RemoteEntry},
     traffic::SharedDrain,
 };
@@ -26,7 +27,15 @@ impl Engine {
 
     /// Like [`Engine::adopt_shared_holds`], as part of the next update, so that no snapshot lacks the held objects.
     pub fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
+        self.layers.set_stored_holders(shared.holders().clone());
         self.guard.adopt_holds_with_next_batch(shared);
+    }
+
+    /// Says whether the data is complete, and whether this replica leads. Returns whether that has changed. An engine
+    /// that never had complete data only adopts the holders of others.
+    #[doc(hidden)]
+    pub fn set_holder_role(&mut self, role: HolderRole) -> bool {
+        self.layers.set_holder_role(role)
     }
 
     /// Sets the deletions that wait for another site's decision. Deletions that are already settling here continue.
@@ -75,6 +84,7 @@ impl Engine {
         if remote.holds != self.facts.model().reported.remote.holds {
             self.guard.note_remote_change();
         }
+        self.layers.set_reported_holders(remote.holders.clone());
         self.facts.set_remote(remote, entries);
     }
 }

@@ -11,13 +11,20 @@ use std::{
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, RecordId, Resource, ResourceKind,
-    Scope, Timestamp, stored::HoldKind, traffic::ReportedPool,
+    Scope, Timestamp, holders::NameHolders, stored::HoldKind, traffic::ReportedPool,
 };
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Guard, GuardReader, HoldReason, Holds, ObjectGroup, attached::owners, cluster_key, discovered::is_used,
-    edits::HeldVersion, group_of, originals::OriginalValues, rule::DraftModel, status_kind,
+    Guard, GuardReader, HoldReason, Holds, ObjectGroup,
+    attached::{owners, spec_of},
+    cluster_key,
+    discovered::is_used,
+    edits::HeldVersion,
+    group_of,
+    originals::OriginalValues,
+    rule::DraftModel,
+    status_kind,
 };
 use crate::{adapters::Discovery, store::Model};
 
@@ -38,6 +45,11 @@ pub struct SharedHolds {
     originals: OriginalValues,
     #[serde(default, rename = "domainVersions", skip_serializing_if = "Vec::is_empty")]
     versions: Vec<HeldVersion>,
+    #[serde(default, skip_serializing_if = "NameHolders::is_empty")]
+    holders: NameHolders,
+    /// The holds of policies and drains. In `holds`, an older release would take them for a hold of DNSEndpoints.
+    #[serde(default, rename = "trafficHolds", skip_serializing_if = "Vec::is_empty")]
+    traffic: Vec<SharedHold>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,12 +61,16 @@ pub(super) struct SharedHold {
     objects: Vec<Observation>,
     /// The objects that are held along with `objects`: those in a KubeFedCluster's member, or the status of a record.
     carried: Vec<Observation>,
-    /// The policies and drains that are attached to the held objects.
+    /// The policies and drains that are attached to the held objects, and their statuses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     attached: Vec<Observation>,
 }
 
 impl SharedHold {
+    fn is_traffic(&self) -> bool {
+        self.full_group().1.is_traffic()
+    }
+
     fn full_group(&self) -> ObjectGroup {
         (self.group.0.clone(), self.group.1.resolve(self.objects.first().map(|one| &one.key)))
     }
@@ -63,20 +79,26 @@ impl SharedHold {
 impl SharedHolds {
     /// The checksums of the holds.
     pub fn checksums(&self) -> impl Iterator<Item = &str> {
-        self.holds.iter().map(|hold| &*hold.checksum).chain(self.versions.iter().map(|held| &*held.checksum))
+        self.holds
+            .iter()
+            .chain(&self.traffic)
+            .map(|hold| &*hold.checksum)
+            .chain(self.versions.iter().map(|held| &*held.checksum))
     }
 
     /// One line for each hold: checksum, number, kind and cluster.
     pub fn lines(&self) -> impl Iterator<Item = String> {
         let edits = self.versions.iter().map(|held| format!("{} 1 edited Domain of the host", held.checksum));
-        let deletions = self.holds.iter().map(|hold @ SharedHold { group: (scope, _), checksum, objects, .. }| {
-            format!(
-                "{checksum} {} {} {}",
-                objects.len(),
-                hold.full_group().1.as_str(),
-                super::report::describe_scope(scope)
-            )
-        });
+        let deletions = self.holds.iter().chain(&self.traffic).map(
+            |hold @ SharedHold { group: (scope, _), checksum, objects, .. }| {
+                format!(
+                    "{checksum} {} {} {}",
+                    objects.len(),
+                    hold.full_group().1.as_str(),
+                    super::report::describe_scope(scope)
+                )
+            },
+        );
         deletions.chain(edits)
     }
 
@@ -93,6 +115,20 @@ impl SharedHolds {
         self
     }
 
+    /// Adds a follower's `own` holders for the names that have none. It skips those that it has `offered` before, so
+    /// that it does not keep adding what the leader removes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_new_holders(self, own: &NameHolders, offered: &NameHolders) -> Self {
+        Self { holders: NameHolders::new(self.holders.entries().chain(own.difference(offered))), ..self }
+    }
+
+    /// The namespaces that keep contested names.
+    #[doc(hidden)]
+    pub fn holders(&self) -> &NameHolders {
+        &self.holders
+    }
+
     /// Adds the releases of `other`, and its holds whose checksums are `wanted`. A hold is skipped if some of its
     /// objects have returned.
     #[must_use]
@@ -104,10 +140,17 @@ impl SharedHolds {
             }
         }
         self.versions.retain(|held| !self.released.contains(&held.checksum));
-        let added = other.holds.into_iter().filter(|hold| hold.until.is_none() && wanted(&hold.checksum));
-        let holds = self.holds.into_iter().chain(added).filter(|hold| !self.released.contains(&hold.checksum));
+        let added =
+            other.holds.into_iter().chain(other.traffic).filter(|hold| hold.until.is_none() && wanted(&hold.checksum));
+        let holds = self
+            .holds
+            .into_iter()
+            .chain(self.traffic)
+            .chain(added)
+            .filter(|hold| !self.released.contains(&hold.checksum));
         let by_group: BTreeMap<_, _> = holds.map(|hold| (hold.full_group(), hold)).collect();
-        Self { holds: by_group.into_values().collect(), ..self }
+        let (traffic, holds) = by_group.into_values().partition(SharedHold::is_traffic);
+        Self { holds, traffic, ..self }
     }
 }
 
@@ -116,7 +159,7 @@ impl Guard {
     /// objects.
     pub(crate) fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
         self.holds.released.extend(shared.released);
-        self.holds.transient.incoming = shared.holds;
+        self.holds.transient.incoming = shared.holds.into_iter().chain(shared.traffic).collect();
         self.holds.adopt_versions(shared.versions);
         self.holds.transient.restored.adopt(shared.originals);
     }
@@ -125,7 +168,12 @@ impl Guard {
 impl GuardReader<'_> {
     /// The holds and releases of this replica. Objects from files are left out, because each replica has its own files.
     /// `ranked` are the objects whose age decides a conflict.
-    pub(crate) fn shared_holds(&self, records: &dyn HeldRecords, ranked: Vec<ObjectKey>) -> SharedHolds {
+    pub(crate) fn shared_holds(
+        &self,
+        records: &dyn HeldRecords,
+        ranked: Vec<ObjectKey>,
+        holders: NameHolders,
+    ) -> SharedHolds {
         let (model, namespace) = (self.facts.model(), &self.facts.options().system_namespace);
         let mut in_members: BTreeMap<Scope, Vec<Observation>> = BTreeMap::new();
         if self.holds.held.keys().any(|(scope, kind)| *scope != Scope::Host || *kind == ResourceKind::Cluster) {
@@ -157,11 +205,14 @@ impl GuardReader<'_> {
             (!shared.objects.is_empty()).then_some(shared)
         });
         let versions = self.holds.versions.iter().filter(|held| !is_from_file(&held.key(namespace))).cloned().collect();
+        let (traffic, holds) = holds.partition(SharedHold::is_traffic);
         SharedHolds {
-            holds: holds.collect(),
+            holds,
+            traffic,
             versions,
             released: self.holds.released.clone(),
             originals: self.originals(ranked),
+            holders,
         }
     }
 
@@ -181,9 +232,10 @@ impl GuardReader<'_> {
     /// The deleted resources that these objects keep in effect, and the `status.pools` of the records among them.
     fn attached_to(&self, keys: &BTreeSet<ObjectKey>, records: &dyn HeldRecords) -> Vec<Observation> {
         let is_attached = |key: &&ObjectKey| {
-            owners(key, self.facts.model(), &self.facts.options().system_namespace)
-                .iter()
-                .any(|owner| keys.contains(owner))
+            key.kind.is_companion() && keys.contains(&spec_of(key))
+                || owners(key, self.facts.model(), &self.facts.options().system_namespace)
+                    .iter()
+                    .any(|owner| keys.contains(owner))
         };
         let deferred = self.holds.transient.deferred.keys().filter(is_attached);
         let deferred = deferred.filter_map(|key| Some((key.clone(), self.facts.model().resource_at(key)?.0.clone())));
@@ -245,8 +297,8 @@ impl Holds {
         }
     }
 
-    /// Holds the given objects that are missing or settling here. An object that exists is skipped: either it has
-    /// returned, or this replica has not seen its deletion yet.
+    /// Holds the given objects that are missing, settling or deferred here. An object that exists is skipped: either it
+    /// has returned, or this replica has not seen its deletion yet.
     fn hold_missing(
         &mut self,
         objects: impl Iterator<Item = Observation>,
@@ -261,6 +313,7 @@ impl Holds {
                 draft.accept(observation);
             } else if !self.transient.postponed.remove(&key)
                 && !self.transient.series.get_mut(&group_of(&key)).is_some_and(|series| series.keys.remove(&key))
+                && (!self.transient.deferred.contains_key(&key) || self.contains(&key))
             {
                 continue;
             }

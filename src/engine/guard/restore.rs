@@ -12,7 +12,7 @@ use std::{
 };
 
 use mcdns_model::{
-    ObjectKey, RecordId, ResourceKind, Restored, Scope, Timestamp,
+    EndpointId, ObjectKey, RecordId, ResourceKind, Restored, Scope, Timestamp,
     check::{Diagnostic, Reason, Severity, shorten},
     hold::restore_checksum,
 };
@@ -60,6 +60,12 @@ impl GuardReader<'_> {
         host.iter().chain(namespaces.values().filter(|_| lacks_federation)).any(|restore| restore.is_partial)
     }
 
+    /// Whether the deletion of a DNSEndpoint is held, and no restore may bring it back.
+    pub(crate) fn is_endpoint_held(&self, endpoint: &EndpointId) -> bool {
+        let key = endpoint.key();
+        self.holds.hold_of(&key).is_some() && !self.holds.restores.covers(&key)
+    }
+
     /// Whether a record is deleted, and so loses name conflicts with existing records. During a restore it keeps its
     /// rank, because it may still return.
     pub(crate) fn ranks_last(&self, key: &RecordId) -> bool {
@@ -103,17 +109,15 @@ impl Holds {
         self.rerank_deleted_records();
     }
 
-    /// Ends the restores that are released, or have been quiet for long enough. Returns true if any has ended.
-    pub(super) fn end_restores(&mut self, now: Option<Timestamp>) -> bool {
+    /// Ends the restores that are released, or have been quiet for long enough.
+    pub(super) fn end_restores(&mut self, now: Option<Timestamp>) {
         let is_over = |restore: &mut Restore| {
             now.is_none_or(|now| restore.until <= now) || self.released.contains(&restore_checksum(&restore.name))
         };
         let of_namespaces = self.restores.namespaces.extract_if(.., |_, restore| is_over(restore)).count();
-        let has_ended = self.restores.host.take_if(is_over).is_some() || of_namespaces > 0;
-        if has_ended {
+        if self.restores.host.take_if(is_over).is_some() || of_namespaces > 0 {
             self.rerank_deleted_records();
         }
-        has_ended
     }
 
     fn rerank_deleted_records(&mut self) {

@@ -19,7 +19,8 @@ impl Inspector<'_> {
     /// Returns findings about names that a record claims but does not get.
     pub(super) fn conflict_findings(&self) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
-        let contested = self.layer.claims().contested();
+        let mut contested = self.layer.claims().contested();
+        contested.extend(self.layer.kept_names().cloned());
         for name in &contested {
             for loser in self.layer.claimants(name) {
                 if let Some(winner) = self.conflicting_owner(loser, name) {
@@ -69,6 +70,14 @@ impl Inspector<'_> {
         if self.owner_of(name).is_some_and(|winner| !self.layer.is_present(&winner)) {
             let help = format!("confine that object to its own views with the annotation {VIEW_ANNOTATION}");
             return lost(Reason::NameClaimed, ", which keeps it for its namespace in every view").help(help);
+        }
+        let is_member = self
+            .layer
+            .model()
+            .shared_host_of(key)
+            .is_some_and(|shared| self.owner_of(name).as_ref() == Some(&shared.lead));
+        if let Some(help) = self.layer.holder_help(name, &key.name.namespace).filter(|_| !is_member) {
+            return lost(Reason::NameClaimed, "").help(help);
         }
         let older = "the older object takes precedence; use a different DNS name for this one";
         let rules = |key| self.layer.records().get(key).map(|state| state.rules);
@@ -126,7 +135,9 @@ impl Inspector<'_> {
         if layer.is_reserved(name) {
             return Some(SlotOwner::Zone.to_string());
         }
-        let winner = layer.winner(name)?.claimant().clone();
+        let Some(winner) = layer.winner(name).map(|winner| winner.claimant().clone()) else {
+            return layer.holding_endpoint(name).filter(|_| layer.is_present(&claimant.key()));
+        };
         (winner != *claimant && self.layer.is_present(&claimant.key()) && !self.shares(claimant, &winner, name))
             .then(|| winner.key().to_string())
     }
@@ -136,7 +147,8 @@ impl Inspector<'_> {
         let Some(state) = self.layer.records().get(key) else { return Vec::new() };
         let mut taken = Vec::new();
         for claim in state.claims() {
-            let beneath = self.layer.claims().level_names(&claim.name).filter(|_| claim.family);
+            let beneath = self.layer.claims().level_names(&claim.name);
+            let beneath = beneath.chain(self.layer.foreign().level_names(&claim.name)).filter(|_| claim.family);
             for name in std::iter::once(&claim.name).chain(beneath) {
                 taken.extend(self.conflicting_owner(&state.claimant, name).map(|winner| (name.clone(), winner)));
             }

@@ -1,5 +1,7 @@
 //! Runs each step in the union and in every view.
 
+mod holders;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -7,13 +9,14 @@ use std::{
 
 use mcdns_answer::{Patch, PatchError, ZonePatch};
 use mcdns_dns::{OwnerName, Soa};
-use mcdns_model::{ClusterName, Observation, RecordId, Scope, Timestamp, view::View};
+use mcdns_model::{ClusterName, Observation, RecordId, Scope, Timestamp, holders::NameHolders, view::View};
 
 use super::{
     AffectedNames, Layer, LayerReader, LayerScope,
     cluster_set::build_zones,
     dynamic::{DynamicRecords, DynamicZones},
     events::EventCollector,
+    holders::HolderInputs,
     recompute::{Recomputed, StepInputs},
     record_state::RecordState,
     sharing::HostRequesters,
@@ -39,6 +42,10 @@ pub(crate) struct Layers {
     signed_zones: BTreeSet<OwnerName>,
     dynamic: DynamicZones,
     requesters: HostRequesters,
+    holder_inputs: HolderInputs,
+    exported_holders: NameHolders,
+    /// The revision of the guard's holds in the last step.
+    holds_revision: u64,
 }
 
 impl Layers {
@@ -107,17 +114,33 @@ impl Layers {
 
     /// Returns when the next record stops waiting for a resolver.
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
-        self.views.iter().chain([&self.union]).filter_map(|layer| layer.waits.next_deadline()).min()
+        self.views
+            .iter()
+            .chain([&self.union])
+            .flat_map(|layer| [layer.waits.next_deadline(), layer.scope.replacements.next_deadline()])
+            .flatten()
+            .min()
     }
 
     /// Takes the records that stop waiting for a resolver now.
     pub(crate) fn take_ended_waits(&mut self, now: Option<Timestamp>) -> Vec<RecordId> {
-        self.all_mut().flat_map(|layer| layer.waits.take_ended(now)).collect()
+        self.all_mut()
+            .flat_map(|layer| layer.waits.take_ended(now).into_iter().chain(layer.scope.replacements.due(now)))
+            .collect()
     }
 
     /// Moves all deadlines along with a step of the clock.
     pub(crate) fn shift(&mut self, millis: i64) {
         self.all_mut().for_each(|layer| layer.waits.shift(|time| time.0 = time.0.saturating_add(millis)));
+        self.all_mut().for_each(|layer| layer.scope.replacements.shift(millis));
+    }
+
+    pub(crate) fn save_replacements(&self) -> super::SavedReplacements {
+        self.views.iter().chain([&self.union]).flat_map(|layer| layer.scope.save_replacements()).collect()
+    }
+
+    pub(crate) fn restore_replacements(&mut self, saved: &super::SavedReplacements) {
+        self.all_mut().for_each(|layer| layer.scope.restore_replacements(saved));
     }
 
     /// Frees the spare room in the large indices.
@@ -141,6 +164,9 @@ impl Layers {
             requesters: &self.requesters,
             has_views,
             union_targets: BTreeMap::new(),
+            holders: &self.holder_inputs,
+            union_holders: None,
+            is_rebuild: true,
         };
         for layer in [&mut self.union].into_iter().chain(&mut self.views) {
             layer.scope.zones = build_zones(facts, layer.scope.model(facts), self.signed_zones.clone());
@@ -161,6 +187,7 @@ impl Layers {
     ) -> Recomputed {
         let records = touched.iter().filter_map(Touched::record);
         self.requesters.update(records, facts.model());
+        self.follow_holds(guard);
         let has_views = !self.views.is_empty();
         let mut step = StepInputs {
             facts,
@@ -170,14 +197,19 @@ impl Layers {
             requesters: &self.requesters,
             has_views,
             union_targets: BTreeMap::new(),
+            holders: &self.holder_inputs,
+            union_holders: None,
+            is_rebuild: false,
         };
         let mut all = self.union.recompute(&mut step, touched, clusters);
+        step.union_holders = Some(&self.union.holders.recorded);
         for layer in &mut self.views {
             // A change of a record in the union may also affect a view in which the record has nothing yet.
             let touched = touched.iter().cloned().chain(all.records.iter().cloned().map(Touched::Record)).collect();
             all.add(layer.recompute(&mut step, &touched, clusters));
         }
         share_wanted(&mut self.views, all.records.iter().filter_map(|key| self.union.records.get_key_value(key)));
+        self.export_holders();
         all
     }
 
@@ -226,6 +258,10 @@ impl Layers {
             // In place, because a copy of the table of zones for each serial would take quadratic time.
             layer.snapshot.update(&Patch { zones: BTreeMap::from([(apex.clone(), zone)]), ..Patch::default() })
         })
+    }
+
+    fn all(&self) -> impl Iterator<Item = &Layer> {
+        [&self.union].into_iter().chain(&self.views)
     }
 
     fn all_mut(&mut self) -> impl Iterator<Item = &mut Layer> {

@@ -4,6 +4,8 @@
 //! the oldest creationTimestamp wins (a missing one is youngest), then namespace, name, kind. The lead of a [shared
 //! host](super::sharing) competes for all its routes and Ingresses.
 //!
+//! If the name has a [holder](super::holders), only the records of that namespace compete.
+//!
 //! In a view, a record without an address there leaves its names to the next record of its namespace that has one.
 //! A record object that matches nothing in any member leaves its names to a discovered record of its namespace.
 //!
@@ -11,7 +13,7 @@
 //! its region and availability-zone names as one *family*, so the number of claims does not grow with the number of
 //! levels.
 
-use std::{cmp::Ordering, collections::BTreeSet};
+use std::{cmp::Ordering, collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{RecordId, Timestamp};
@@ -20,6 +22,7 @@ use super::presence::Presence;
 use crate::{
     adapters::NameClaim,
     small::SmallSet,
+    store::SharedHost,
     wire::{NameMap, WireKey},
 };
 
@@ -28,10 +31,14 @@ use crate::{
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Claimant {
     is_held: bool,
-    yields: bool,
+    pub(super) yields: bool,
     follows: bool,
     created: Timestamp,
     record: RecordId,
+    /// The namespace that owns the shared host which it leads.
+    host_owner: Option<Arc<str>>,
+    /// It has service names, so any name that it claims individually is a CNAME.
+    pub(super) has_levels: bool,
     pub(crate) presence: Presence,
     /// It is a record object that matches nothing in any member.
     pub(crate) is_unmatched: bool,
@@ -64,9 +71,26 @@ impl Claimant {
             follows,
             created,
             record: record.clone(),
+            host_owner: None,
+            has_levels: claim.names.template().is_some(),
             presence,
             is_unmatched: !yields && !has_backends,
         }
+    }
+
+    /// Lets the lead of a shared host claim it for the namespace that owns it.
+    pub(super) fn sharing(self, shared: Option<&SharedHost>) -> Self {
+        let led = shared.filter(|shared| shared.lead == self.record);
+        Self { host_owner: led.map(|shared| shared.namespace.clone()), ..self }
+    }
+
+    pub(super) fn namespace(&self) -> &Arc<str> {
+        &self.record.name.namespace
+    }
+
+    /// Returns the namespace that has a name if this record wins it.
+    pub(super) fn claims_for(&self) -> &Arc<str> {
+        self.host_owner.as_ref().unwrap_or(self.namespace())
     }
 
     /// True if its deletion was held when it was computed.
@@ -87,6 +111,7 @@ impl Ord for Claimant {
             .then_with(|| self.record.compare_by_name(&other.record))
             .then(self.presence.cmp(&other.presence))
             .then(self.is_unmatched.cmp(&other.is_unmatched))
+            .then_with(|| self.host_owner.cmp(&other.host_owner))
     }
 }
 
@@ -153,12 +178,28 @@ impl Claims {
 
     /// The family that gets this global name (wire format).
     pub(crate) fn first_family(&self, global: &[u8]) -> Option<&Claimant> {
-        self.families.get(&WireKey(global)).and_then(winner)
+        self.first_family_for(global, None)
+    }
+
+    /// Like [`Claims::first_family`], among the records of `holder` if there is one.
+    pub(super) fn first_family_for(&self, global: &[u8], holder: Option<&Arc<str>>) -> Option<&Claimant> {
+        winner(self.families.get(&WireKey(global))?, holder)
     }
 
     /// The record that gets this name, unless a family does.
-    pub(super) fn first_single(&self, name: &OwnerName) -> Option<&Claimant> {
-        self.single.get(name).and_then(winner)
+    pub(super) fn first_single(&self, name: &OwnerName, holder: Option<&Arc<str>>) -> Option<&Claimant> {
+        winner(self.single.get(name)?, holder)
+    }
+
+    /// Returns the records that claim `name` itself, or as a level of one of `globals`.
+    pub(super) fn all(&self, name: &OwnerName, globals: &[OwnerName]) -> BTreeSet<&Claimant> {
+        let families = globals.iter().chain([name]).flat_map(|global| self.families(global));
+        self.single(name).chain(families).collect()
+    }
+
+    /// Returns the claimed names without their levels, in no particular order.
+    pub(super) fn names(&self) -> impl Iterator<Item = &OwnerName> {
+        self.single.keys().chain(self.families.keys())
     }
 
     /// Returns the level names of `global` that are claimed individually or reserved.
@@ -183,8 +224,11 @@ impl Claims {
     }
 }
 
-fn winner(claimants: &SmallSet<Claimant>) -> Option<&Claimant> {
-    let first = claimants.first()?;
+fn winner<'a>(claimants: &'a SmallSet<Claimant>, holder: Option<&Arc<str>>) -> Option<&'a Claimant> {
+    let first = match holder {
+        Some(holder) => claimants.into_iter().find(|one| one.claims_for() == holder)?,
+        None => claimants.first()?,
+    };
     let mut siblings = claimants.into_iter().filter(|one| one.record.name.namespace == first.record.name.namespace);
     match first.presence {
         Presence::Present if first.is_unmatched => {

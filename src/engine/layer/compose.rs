@@ -89,12 +89,14 @@ impl<'a> Winner<'a> {
 }
 
 impl<'a> LayerReader<'a> {
-    /// Returns the record with the highest precedence among those that claim `name`.
+    /// Returns the record with the highest precedence among those that claim `name`. There is none if another
+    /// namespace keeps the name with a DNSEndpoint.
     pub(crate) fn winner(&self, name: &OwnerName) -> Option<Winner<'a>> {
-        let single = self.layer.claims.first_single(name);
-        let mut family = self.layer.claims.first_family(name.as_wire());
+        let holder = self.holder(name);
+        let single = self.layer.claims.first_single(name, holder);
+        let mut family = self.layer.claims.first_family_for(name.as_wire(), holder);
         self.context.each_global_above(name.as_wire(), |global| {
-            let other = self.layer.claims.first_family(global);
+            let other = self.layer.claims.first_family_for(global, holder);
             family = [family, other].into_iter().flatten().min();
         });
         match (single, family) {
@@ -113,6 +115,9 @@ impl<'a> LayerReader<'a> {
         let mut slots = own_slots(zone, name, &own);
         match (!own.is_empty()).then(|| self.winner(name)).flatten() {
             Some(winner) => slots.any(|slot| slot.excludes(self.slot(name, &winner))),
+            None if self.holder(name).is_some() && !self.claimants(name).is_empty() => {
+                slots.any(|slot| slot.excludes(Slot::Addresses))
+            }
             None => slots.any(|slot| slot != Slot::Type(RecordType::NS)),
         }
     }

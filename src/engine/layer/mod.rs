@@ -11,9 +11,11 @@
 //! | `levels.rs`, `presence.rs`, `usage.rs` | its level names, its presence in a view, and its health |
 //! | `record_state.rs`, `host_users.rs`, `target_history.rs` | what is kept of records between steps |
 //! | `hops.rs`, `own_targets.rs` | the way from an address to the application; targets that are names of the layer |
+//! | `replaced.rs` | load balancers that stay until their successors resolve |
 //! | `events.rs` | the cause of each changed name |
 //! | `recompute.rs` | which records and names a change affects |
 //! | `claims.rs`, `sharing.rs` | precedence among records; routes and Ingresses that serve one host together |
+//! | `contest.rs`, `holders.rs` | the namespaces that compete for a name, and the one that keeps it |
 //! | `foreign/`, `dynamic.rs` | DNSEndpoints of other writers; records from dynamic updates |
 //! | `loss.rs` | the names that an edit of a Domain would remove |
 //! | `compose.rs` | the content of one name, from all of these |
@@ -26,11 +28,13 @@ mod claims;
 mod cluster_set;
 mod compose;
 mod compute;
+mod contest;
 mod difference;
 mod dynamic;
 mod events;
 mod findings;
 mod foreign;
+mod holders;
 mod hops;
 mod host_users;
 mod known_targets;
@@ -40,6 +44,7 @@ mod own_targets;
 mod presence;
 mod recompute;
 mod record_state;
+mod replaced;
 mod sharing;
 mod steering;
 mod target_history;
@@ -54,7 +59,7 @@ use std::{
 
 use mcdns_answer::{Snapshot, Views};
 use mcdns_dns::OwnerName;
-use mcdns_model::{RecordId, view::View};
+use mcdns_model::{RecordId, holders::ViewHolders, view::View};
 
 pub(crate) use self::{
     all::Layers,
@@ -67,15 +72,17 @@ pub(crate) use self::{
     presence::Presence,
     recompute::Recomputed,
     record_state::RecordState,
+    replaced::SavedReplacements,
     unsettled::UnsettledNames,
 };
 use self::{
-    claims::Claims, dynamic::DynamicZones, foreign::ForeignEndpoints, host_users::HostUsers,
+    claims::Claims, dynamic::DynamicZones, foreign::ForeignEndpoints, holders::Holders, host_users::HostUsers,
     known_targets::KnownTargets, own_targets::TargetUsers, target_history::TargetHistory, unsettled::ResolverWaits,
     zones::Zones,
 };
 pub use self::{
     dynamic::DynamicRecords,
+    holders::HolderRole,
     unsettled::WaitingNames,
     usage::{NameState, PoolUsage, RecordUsage},
 };
@@ -90,6 +97,9 @@ use crate::{
 struct Layer {
     scope: LayerScope,
     claims: Claims,
+    holders: Holders,
+    /// False until the first rebuild.
+    is_built: bool,
     records: BTreeMap<RecordId, RecordState>,
     foreign: ForeignEndpoints,
     host_users: HostUsers,
@@ -114,8 +124,11 @@ struct LayerScope {
     id: LayerId,
     view: Option<Arc<View>>,
     zones: Zones,
+    /// The holders that are in force.
+    holders: ViewHolders,
     shared_hosts: BTreeMap<Arc<str>, SharedHost>,
     own_targets: OwnTargets,
+    replacements: replaced::Replacements,
     /// The targets that lead back to themselves.
     target_loops: BTreeSet<Arc<str>>,
 }
@@ -148,7 +161,13 @@ pub(crate) enum AffectedNames {
 
 impl LayerScope {
     fn model<'a>(&'a self, facts: &'a Facts) -> ViewedModel<'a> {
-        ViewedModel::new(facts.model(), self.view.as_deref(), &self.shared_hosts, &self.own_targets)
+        ViewedModel::new(
+            facts.model(),
+            self.view.as_deref(),
+            &self.shared_hosts,
+            &self.own_targets,
+            &self.replacements.kept,
+        )
     }
 
     fn context<'a>(&'a self, facts: &'a Facts, traffic: &'a Traffic) -> Context<'a> {
@@ -239,11 +258,6 @@ impl<'a> LayerReader<'a> {
 
     /// Every record that claims `name`, as itself or as one of its levels; oldest first.
     pub(crate) fn claimants(&self, name: &OwnerName) -> BTreeSet<&Claimant> {
-        let mut claimants: BTreeSet<&Claimant> =
-            self.layer.claims.single(name).chain(self.layer.claims.families(name)).collect();
-        for global in self.context.globals_above(name) {
-            claimants.extend(self.layer.claims.families(&global));
-        }
-        claimants
+        self.layer.claims.all(name, &self.context.globals_above(name))
     }
 }

@@ -6,13 +6,14 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ClusterName, EndpointId, RecordId, steering::Target};
+use mcdns_model::{ClusterName, EndpointId, RecordId, holders::ViewHolders, steering::Target};
 
 use super::{
     Layer,
-    claims::{Claimant, Claims},
+    claims::Claimant,
     compute::{Claim, ComputedRecord},
     dynamic::DynamicZones,
+    holders::HolderInputs,
     own_targets::TargetUsers,
     presence::Presence,
     record_state::RecordState,
@@ -41,6 +42,10 @@ pub(super) struct StepInputs<'a> {
     pub(super) has_views: bool,
     /// For a view: the own targets of the union, with their claimants. No resolver may supply one that the view lacks.
     pub(super) union_targets: BTreeMap<Arc<str>, Vec<RecordId>>,
+    pub(super) holders: &'a HolderInputs,
+    /// For a view: the recorded holders of the union.
+    pub(super) union_holders: Option<&'a ViewHolders>,
+    pub(super) is_rebuild: bool,
 }
 
 /// The names and records that may have changed.
@@ -68,7 +73,7 @@ impl Recomputed {
 impl Layer {
     /// Computes all records and reads all DNSEndpoints.
     pub(super) fn rebuild(&mut self, step: &mut StepInputs<'_>) {
-        self.claims = Claims::default();
+        let claims = std::mem::take(&mut self.claims);
         for name in self.scope.zones.reserved_names() {
             self.claims.add_reserved(name, self.scope.context(step.facts, step.traffic).globals_above(name));
         }
@@ -94,6 +99,7 @@ impl Layer {
         }
         let exists = |key: &RecordId| self.records.contains_key(key) || later.contains(key);
         self.waits.retain(exists);
+        self.scope.replacements.retain(exists);
         self.target_history.retain(exists);
         step.traffic.retain(self.scope.id, exists);
         let context = self.scope.context(step.facts, step.traffic);
@@ -109,6 +115,7 @@ impl Layer {
         self.names_to_republish.extend(self.foreign.names().filter(|name| self.foreign.is_routed(name)).cloned());
         self.scope.own_targets.clear();
         self.follow_own_targets(step, later, Recomputed::default());
+        self.note_owners(step, &claims, &before);
     }
 
     /// Recomputes the records and DNSEndpoints that depend on `touched` and `clusters`.
@@ -136,7 +143,20 @@ impl Layer {
         let context = self.scope.context(step.facts, step.traffic);
         let (later, first) = records.into_iter().partition(|key| self.target_users.update(&context, key));
         let changed = self.recompute_records(step, first, &foreign);
-        self.follow_own_targets(step, later, changed)
+        let mut all = self.follow_own_targets(step, later, changed);
+        // A holder does not change who claims a name, so the second round finds nothing.
+        loop {
+            let mut names = self.decide_holders(step);
+            if names.is_empty() {
+                return all;
+            }
+            let reader = self.read(step.facts, step.traffic, step.dynamic);
+            let rivals: BTreeSet<_> = names.iter().flat_map(|name| reader.claimants(name)).map(Claimant::key).collect();
+            names.extend(rivals.iter().filter_map(|key| self.records.get(key)).flat_map(RecordState::names).cloned());
+            self.names_to_republish.extend(names.iter().cloned());
+            all.names.append(&mut names);
+            all = self.follow_own_targets(step, rivals, all);
+        }
     }
 
     /// Computes `pending`, and the users of the own targets that depend on `all`. Adds the results to `all`.
@@ -170,6 +190,10 @@ impl Layer {
         mut records: BTreeSet<RecordId>,
         foreign: &BTreeSet<EndpointId>,
     ) -> Recomputed {
+        let new = records.iter().filter(|key| !self.records.contains_key(key)).filter_map(RecordId::shareable_host);
+        for name in new.filter_map(|host| OwnerName::parse_host(host, true).ok()).collect::<Vec<_>>() {
+            self.note_owner(step, &name);
+        }
         let sharing = self.scope.share_hosts(step.facts, step.traffic, step.requesters, &records);
         records.extend(sharing);
 
@@ -188,6 +212,10 @@ impl Layer {
 
         let mut names = affected.names;
         for key in foreign {
+            let (context, before) = (self.scope.context(step.facts, step.traffic), self.foreign.names_of(key));
+            for name in [before, &context.written_names(key)].concat() {
+                self.note_owner(step, &name);
+            }
             self.foreign.update(
                 self.scope.context(step.facts, step.traffic),
                 key,
@@ -233,6 +261,12 @@ impl Layer {
         let mut state = state.map(|state| RecordState { unsettled, ..state });
         let keeps_claims =
             before.as_ref().zip(state.as_ref()).is_some_and(|(before, state)| before.has_same_claims(state));
+        if !keeps_claims && !step.is_rebuild {
+            let claims = before.iter().chain(&state).flat_map(|one| &one.claims);
+            for name in claims.flat_map(|claim| self.contestable_names(claim)).cloned().collect::<Vec<_>>() {
+                self.note_owner(step, &name);
+            }
+        }
         if let Some(before) = &before {
             if !keeps_claims {
                 self.remove_claims(step, before);
@@ -264,6 +298,7 @@ impl Layer {
     }
 
     fn compute_state(&mut self, step: &StepInputs<'_>, key: &RecordId) -> Option<RecordState> {
+        self.scope.review_replacements(step.facts, step.traffic, key);
         let context = self.scope.context(step.facts, step.traffic);
         let workload = context.model.workload(key)?;
         let claim = workload.claim()?;
@@ -274,7 +309,7 @@ impl Layer {
             Target::HostName(host) => Some(host.clone()),
             Target::Address(_) => None,
         });
-        let hosts = hosts.chain(context.deciding_hosts(workload)).collect();
+        let hosts = hosts.chain(context.deciding_hosts(workload)).chain(self.scope.replacements.hosts(key)).collect();
         // Only the namespace that owns a shared host may pass it on.
         let is_guest = workload.shared_host().is_some_and(|shared| shared.namespace != key.name.namespace);
         let presence = if is_guest { Presence::Present } else { computed.presence };
@@ -300,7 +335,7 @@ impl Layer {
         }
         let wanted = wanted.into_iter().collect();
         Some(RecordState {
-            claimant,
+            claimant: claimant.sharing(workload.shared_host()),
             globals: globals.iter().map(|(global, _)| global.clone()).collect(),
             fallback_ttl,
             claims,
@@ -356,14 +391,19 @@ impl Layer {
         }
     }
 
+    /// Returns the name of a claim, and those of its levels that something else asks for.
+    fn contestable_names<'a>(&'a self, claim: &'a Claim) -> impl Iterator<Item = &'a OwnerName> {
+        let levels = || self.claims.level_names(&claim.name).chain(self.foreign.level_names(&claim.name));
+        claim.family.then(levels).into_iter().flatten().chain([&claim.name])
+    }
+
     /// Notes the names whose entry can depend on this state of a record.
     fn note_affected(&self, dynamic: &DynamicZones, state: &RecordState, affected: &mut AffectedClaims) {
         affected.names.extend(state.names().cloned());
         for claim in &state.claims {
-            affected.names.insert(claim.name.clone());
+            affected.names.extend(self.contestable_names(claim).cloned());
             if claim.family {
-                let levels = self.claims.level_names(&claim.name).chain(self.foreign.level_names(&claim.name));
-                affected.names.extend(levels.chain(dynamic.level_names(&claim.name)).cloned());
+                affected.names.extend(dynamic.level_names(&claim.name).cloned());
             }
         }
         self.note_shared(state, true, affected);

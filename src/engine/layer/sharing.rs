@@ -1,8 +1,8 @@
 //! Routes and Ingresses that serve one host together.
 //!
-//! The namespace of the oldest admitted object owns the host, and alone supplies its addresses. In each cluster, all
-//! admitted objects behind the same Gateway or load balancer pool their backends. One of them, the *lead*, has the name
-//! and the policy.
+//! The host's [holder](super::holders), or else the namespace of the oldest admitted object, owns it and alone supplies
+//! its addresses. In each cluster, all admitted objects behind the same Gateway or load balancer pool their backends. One
+//! of them, the *lead*, has the name and the policy.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,6 +13,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, RecordId, Timestamp,
     export::{EndpointCount, Export},
+    holders::ViewHolders,
 };
 
 use super::{Context, LayerScope, hops::pool_paths};
@@ -86,7 +87,8 @@ impl LayerScope {
         let mut affected = Vec::new();
         for host in records.into_iter().filter_map(RecordId::shareable_host).collect::<BTreeSet<_>>() {
             let requesters = requesters.0.get(host);
-            let shared = requesters.and_then(|requesters| self.context(facts, traffic).share(host, requesters));
+            let shared =
+                requesters.and_then(|requesters| self.context(facts, traffic).share(host, requesters, &self.holders));
             if self.shared_hosts.remove(host) != shared {
                 affected.extend(requesters.into_iter().flatten().cloned());
             }
@@ -100,7 +102,7 @@ impl LayerScope {
 
 impl Context<'_> {
     /// Decides how the requesters share `host`. Returns `None` if no export needs to be replaced.
-    fn share(&self, host: &str, requesters: &BTreeSet<RecordId>) -> Option<SharedHost> {
+    fn share(&self, host: &str, requesters: &BTreeSet<RecordId>, holders: &ViewHolders) -> Option<SharedHost> {
         let name = OwnerName::parse_host(host, true).ok()?;
         let admitted = requesters.iter().filter(|id| self.zones.admit(&id.name.namespace, &name).is_ok());
         let candidates = admitted.filter_map(|id| {
@@ -119,7 +121,9 @@ impl Context<'_> {
         }
         let age = |one: &HostCandidate<'_>| (one.created.is_none(), one.created);
         all.sort_by(|one, other| age(one).cmp(&age(other)).then_with(|| one.id.compare_by_name(other.id)));
-        let (namespace, created) = all.first().map(|oldest| (oldest.id.name.namespace.clone(), oldest.created))?;
+        let holder = holders.get(&name).and_then(|holder| all.iter().find(|one| one.id.name.namespace == *holder));
+        let (namespace, created) =
+            holder.or(all.first()).map(|oldest| (oldest.id.name.namespace.clone(), oldest.created))?;
         let routes: Vec<_> = all.iter().map(|one| one.discovered).collect();
         all.retain(|one| !one.exports.is_empty());
         // A host name without addresses may belong to another view, and must not displace a load balancer of this one.

@@ -8,6 +8,7 @@ use std::{
 
 use mcdns_model::{
     ClusterName, Object, ObjectKey, Timestamp,
+    holders::NameHolders,
     report::{Entry, UnknownList},
     site::{SiteName, facts::Registry},
 };
@@ -31,6 +32,8 @@ pub struct Remote {
     pub servers: SiteServers,
     /// The held losses of reports.
     pub holds: Vec<RemoteHold>,
+    /// The holders of contested names at each other server.
+    pub holders: Vec<NameHolders>,
 }
 
 /// A cluster that another site reads.

@@ -12,6 +12,7 @@ mod endpoint_table;
 mod federation;
 mod foreign;
 mod generators;
+mod holders;
 mod holds;
 mod mistakes;
 mod next_steps;

@@ -130,6 +130,9 @@ pub struct SiteHeader {
     pub deletion_guard: (u32, u32),
     /// The last edit of the cordon annotation of each of its clusters.
     pub cordons: BTreeMap<ClusterName, operations::AnnotationState>,
+    /// The namespaces that keep contested names there.
+    #[serde(skip_serializing_if = "crate::holders::NameHolders::is_empty")]
+    pub holders: crate::holders::NameHolders,
 }
 
 /// Whether the heartbeats and reports of a site arrive.

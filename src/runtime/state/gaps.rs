@@ -1,9 +1,10 @@
 //! Collects the gaps of the sources, the engine and the linked sites, and applies what they forbid.
 
+use mcdns_engine::HolderRole;
 use mcdns_model::{ClusterName, Scope, Timestamp, report::UnknownList, site::SiteName};
 use mcdns_serve::Condition;
 
-use super::State;
+use super::{Commit, State};
 use crate::{
     InitialSync, Status,
     gaps::{Action, Gap, Permissions, Readiness},
@@ -189,6 +190,27 @@ impl State {
                 now,
             );
         });
+    }
+
+    /// Tells the engine whether it knows all claims to names.
+    pub(super) fn update_holder_role(&mut self, now: Timestamp, commit: &mut Commit) {
+        let permissions = Permissions::of(self.gaps());
+        let is_complete = permissions.allows(Action::Deny)
+            && permissions.allows(Action::AddTargets)
+            && self.sources.sync().is_none_or(|sync| sync.names)
+            && !self.engine.guard().awaits_restore();
+        let role = match (is_complete, self.role.leads) {
+            (false, _) => HolderRole::Incomplete,
+            (true, false) => HolderRole::Follower,
+            (true, true) => HolderRole::Leader,
+        };
+        if !self.engine.set_holder_role(role) {
+            return;
+        }
+        if !self.engine.holders().is_empty() {
+            self.compute(now, commit, |engine| engine.load(&[], Some(now)));
+        }
+        self.journal.update_memory(&self.engine);
     }
 
     pub(super) fn has_no_address(&self) -> bool {

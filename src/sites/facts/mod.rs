@@ -267,7 +267,7 @@ impl Facts {
         keys
     }
 
-    /// Adds the unknown lists, holds, ignored Nacos groups and name servers to `remote`.
+    /// Adds the unknown lists, holds, ignored Nacos groups, holders and name servers to `remote`.
     fn add_site_state(&self, roster: &Roster, engine: &Engine, remote: &mut Remote) {
         remote.unknown.extend(roster.missing_links().next().map(|_| UnknownList::OtherSites));
         remote.unknown.extend(roster.unreported().next().map(|_| UnknownList::OtherSites));
@@ -281,6 +281,7 @@ impl Facts {
             remote.holds.extend(entries.hold(site));
         }
         remote.displaced_registries = self.host_lists.displaced.get(roster.name()).cloned().unwrap_or_default();
+        remote.holders = roster.servers().filter_map(|(_, peer)| Some(peer.header()?.holders.clone())).collect();
         remote.servers = name_servers::of_all_sites(roster, engine);
     }
 

@@ -1,7 +1,7 @@
 //! Combines the entries that DNSEndpoints have for one name.
 //!
 //! As in external-dns, different types coexist, and entries with the same type, set identifier and TTL are merged. If
-//! entries contradict each other, the oldest DNSEndpoint wins.
+//! entries contradict each other, those of the name's holder win, and then the oldest DNSEndpoint.
 
 use std::collections::BTreeMap;
 

@@ -145,6 +145,15 @@ impl ForeignEndpoints {
         self.objects.iter().map(|(key, object)| (key, &*object.names))
     }
 
+    pub(super) fn names_of(&self, key: &EndpointId) -> &[OwnerName] {
+        self.objects.get(key).map_or(&[], |object| &object.names)
+    }
+
+    /// Returns the object and the slot of each entry at a name, oldest first.
+    pub(super) fn slots(&self, name: &OwnerName) -> impl Iterator<Item = (&EndpointId, Slot)> + use<'_> {
+        self.entries(name).map(|declared| (&declared.object, slot_of(&declared.entry)))
+    }
+
     pub(crate) fn has(&self, name: &OwnerName) -> bool {
         self.by_name.contains_key(name)
     }
@@ -161,7 +170,7 @@ impl ForeignEndpoints {
     }
 
     /// Names with entries that would be levels of this global name.
-    pub(super) fn level_names(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
+    pub(crate) fn level_names(&self, global: &OwnerName) -> impl Iterator<Item = &OwnerName> {
         self.level_names.get(global).into_iter().flatten()
     }
 
@@ -176,6 +185,18 @@ impl ForeignEndpoints {
 }
 
 impl Context<'_> {
+    /// Whether a DNSEndpoint is neither in the system namespace nor from the webhook.
+    pub(super) fn is_tenant(&self, key: &EndpointId) -> bool {
+        let system = &self.facts.options().system_namespace;
+        key.name.namespace != *system && !key.is_from_webhook(system)
+    }
+
+    /// Returns the names that a DNSEndpoint will have once it is read, if it belongs to a tenant.
+    pub(super) fn written_names(&self, key: &EndpointId) -> Vec<OwnerName> {
+        let object = self.model.foreign.get(key).filter(|_| self.is_tenant(key) && !self.model.is_output(key));
+        object.map(|object| ForeignEndpoints::default().insert(*self, key, object).to_vec()).unwrap_or_default()
+    }
+
     /// Whether the entry may be a TXT ownership record of external-dns. Users cannot fix findings about those.
     fn is_webhook_txt(&self, key: &EndpointId, entry: &Entry) -> bool {
         entry.written_type == RecordType::TXT && key.is_from_webhook(&self.facts.options().system_namespace)
@@ -189,9 +210,7 @@ impl Context<'_> {
         findings: &mut Vec<Diagnostic>,
     ) -> Option<(OwnerName, Entry)> {
         let Reading { owner, entry, errors, warnings } = reading;
-        let system = &self.facts.options().system_namespace;
-        let is_tenant = key.name.namespace != *system && !key.is_from_webhook(system);
-        if let Some(denial) = self.zones.admit(&key.name.namespace, &owner).err().filter(|_| is_tenant) {
+        if let Some(denial) = self.zones.admit(&key.name.namespace, &owner).err().filter(|_| self.is_tenant(key)) {
             let refusal = Refusal::NamespaceNotAllowed { name: Some(owner), denial };
             findings.push(refusal.finding(*self, &key.name.namespace, Terms::RecordObject));
             return None;
@@ -229,9 +248,13 @@ impl<'a> LayerReader<'a> {
 
     fn merge_foreign(self, name: &OwnerName) -> MergedEntries<'a> {
         if self.layer.foreign.by_name.contains_key(name) {
+            let (holder, entries) = (self.holder(name), || self.layer.foreign.entries(name));
+            let is_rival = |key: &EndpointId| {
+                holder.is_some_and(|holder| *holder != key.name.namespace) && self.context.is_tenant(key)
+            };
             merge::merge(
                 |rrset| self.context.zones.fits(name, rrset),
-                self.layer.foreign.entries(name),
+                entries().filter(|one| !is_rival(&one.object)).chain(entries().filter(|one| is_rival(&one.object))),
                 &self.taken(name),
             )
         } else {

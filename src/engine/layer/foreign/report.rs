@@ -70,7 +70,14 @@ impl LayerReader<'_> {
         let notes = self.merge_foreign(name).notes.into_iter();
         let located = |(declared, note): (&DeclaredEntry, EntryNote<'_>)| {
             let object = self.context.model.foreign.get(&declared.object)?;
-            Some(locate(describe(name, declared, note), &declared.object, object, declared.index))
+            let mut finding = describe(name, declared, note);
+            if finding.reason == Reason::NameClaimed
+                && self.context.is_tenant(&declared.object)
+                && let Some(help) = self.holder_help(name, &declared.object.name.namespace)
+            {
+                finding = finding.help(help);
+            }
+            Some(locate(finding, &declared.object, object, declared.index))
         };
         // An ownership record repeats the properties of the record that it marks.
         let is_repeated = |(declared, note): &(&DeclaredEntry, EntryNote<'_>)| {

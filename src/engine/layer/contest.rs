@@ -1,0 +1,66 @@
+//! Finds the namespaces that compete for a name.
+//!
+//! Records and the DNSEndpoints of tenants compete. Where any of them wants addresses, the types that can coexist with
+//! addresses do not count, so that a TXT record reserves no host name.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{EndpointId, Timestamp};
+
+use super::{Claimant, Context, claims::Claims, compose::Slot, foreign::ForeignEndpoints};
+use crate::guard::GuardReader;
+
+/// The objects that compete for one name, in order of precedence.
+pub(super) struct Contest<'a> {
+    records: BTreeSet<&'a Claimant>,
+    endpoints: Vec<&'a EndpointId>,
+}
+
+impl<'a> Contest<'a> {
+    pub(super) fn at(
+        name: &OwnerName,
+        context: &Context<'_>,
+        claims: &'a Claims,
+        foreign: &'a ForeignEndpoints,
+    ) -> Self {
+        let records = claims.all(name, &context.globals_above(name));
+        let entries = || foreign.slots(name).filter(|(key, _)| context.is_tenant(key));
+        let prefixes = claims.single(name).filter(|one| one.has_levels).count();
+        let has_addresses = records.len() > prefixes || entries().any(|(_, slot)| slot == Slot::Addresses);
+        let competing = entries().filter(|(_, slot)| !has_addresses || slot.excludes(Slot::Addresses));
+        Self { records, endpoints: competing.map(|(key, _)| key).collect() }
+    }
+
+    pub(super) fn namespaces(&self) -> BTreeSet<Arc<str>> {
+        self.records.iter().map(|one| one.namespace()).chain(self.endpoint_namespaces()).cloned().collect()
+    }
+
+    /// Returns the namespace that gets the name if it has no holder.
+    pub(super) fn first(&self) -> Option<&'a Arc<str>> {
+        self.records.first().map(|one| one.claims_for()).or_else(|| self.endpoint_namespaces().next())
+    }
+
+    /// Returns the first of some namespaces by kind and age. Who leads a shared host does not count, because that
+    /// depends on the holder.
+    pub(super) fn first_of(&self, context: &Context<'_>, namespaces: &[&Arc<str>]) -> Option<&'a Arc<str>> {
+        let records = self.records.iter().filter(|one| namespaces.contains(&one.namespace()));
+        let first = records.min_by_key(|one| {
+            let created = context.model.workload(&one.key()).and_then(|workload| workload.object()?.created);
+            (one.is_held(), one.yields, created.unwrap_or(Timestamp(i64::MAX)), one.namespace())
+        });
+        first.map(|one| one.namespace()).or_else(|| self.endpoint_namespaces().find(|one| namespaces.contains(one)))
+    }
+
+    /// Whether a namespace has only held objects here, and another has an existing one.
+    pub(super) fn must_yield(&self, namespace: &Arc<str>, guard: GuardReader<'_>) -> bool {
+        let records = self.records.iter().filter(|one| !one.is_held()).map(|one| one.namespace());
+        let endpoints = self.endpoints.iter().filter(|key| !guard.is_endpoint_held(key));
+        let mut existing = records.chain(endpoints.map(|key| &key.name.namespace)).peekable();
+        existing.peek().is_some() && existing.all(|other| other != namespace)
+    }
+
+    fn endpoint_namespaces(&self) -> impl Iterator<Item = &'a Arc<str>> {
+        self.endpoints.iter().map(|key| &key.name.namespace)
+    }
+}
