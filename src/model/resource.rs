@@ -2,11 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    num::NonZeroU32,
     sync::Arc,
 };
 
 use ipnet::IpNet;
-use mcdns_dns::Ttl;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -109,7 +109,9 @@ pub struct Object {
     /// Its place in a file.
     pub origin: Option<Origin>,
     /// The value of [`TTL_ANNOTATION`](crate::discovery::TTL_ANNOTATION), if it is valid.
-    pub ttl: Option<Ttl>,
+    pub ttl: Option<NonZeroU32>,
+    /// Whether it is a Service with [`UNREADY_ANNOTATION`](crate::discovery::UNREADY_ANNOTATION).
+    pub allows_unready: bool,
     /// The value of [`VIEW_ANNOTATION`](crate::view::VIEW_ANNOTATION); `None` for all views.
     pub views: Option<ViewNames>,
     /// Set in the configuration objects of linked sites.
@@ -186,7 +188,7 @@ pub struct Observation {
     pub object: Option<Arc<Object>>,
 }
 
-/// What the inventories report about clusters. A source that also probes the members observes clusters for other
+/// What the host reports about clusters and CRDs. A source that also probes the members observes clusters for other
 /// reasons too.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct InventoryReport {
@@ -195,6 +197,8 @@ pub struct InventoryReport {
     /// The clusters that are no longer watched, because their entries were deleted. Their objects are not reported as
     /// deleted: they are removed with the cluster, and stay while its deletion is held.
     pub unwatched: BTreeSet<ClusterName>,
+    /// The host objects of this batch that vanished while their CRD was being deleted, or was gone.
+    pub without_crd: BTreeSet<ObjectKey>,
 }
 
 impl Resource {
@@ -232,6 +236,7 @@ impl Object {
             uid: None,
             origin: None,
             ttl: None,
+            allows_unready: false,
             views: None,
             sharing: None,
         }

@@ -200,3 +200,11 @@ The names of the ConfigMaps with dynamic records and of the Secrets with DNSSEC 
   - {kind: ServiceAccount, name: {{ .Values.hostReader.name }}, namespace: {{ .Release.Namespace }}}
   {{- end }}
 {{- end }}
+
+{{/* The RBAC rule for the CRDs of the host's kinds. */}}
+{{- define "mcdns.crdRule" }}
+  # The deletion guard holds objects that vanish with their CRD.
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    verbs: [get]
+{{- end }}

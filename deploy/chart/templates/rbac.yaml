@@ -47,6 +47,7 @@ rules:
   - apiGroups: [mcdns.io]
     resources: [trafficpolicies, drains]
     verbs: [get, list, watch]
+  {{- include "mcdns.crdRule" . }}
   {{- if $serves }}
   - apiGroups: [mcdns.io]
     resources: [trafficpolicies/status]
@@ -207,6 +208,7 @@ rules:
   - apiGroups: [mcdns.io]
     resources: [trafficpolicies, drains, sites{{ if $report }}, sitereports{{ end }}]
     verbs: [get, list, watch]
+  {{- include "mcdns.crdRule" . }}
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [mcdns-heartbeat]

@@ -45,6 +45,7 @@ impl Engine {
         }
         let reranked = [self.guard.take_newly_held(), self.layers.returned_records(&accepted, self.guard())];
         touched.extend(reranked.into_iter().flatten().chain(self.layers.take_ended_waits(now)).map(Touched::Record));
+        self.traffic.set_held_policies(self.guard.take_policy_changes());
         self.traffic.touch(&self.facts, &mut touched, is_set_back);
 
         // Clusters are examined only if one may have changed, so that a change of endpoints costs the same however

@@ -1,10 +1,11 @@
 //! Deletions of policies, drains and other attached resources.
 //!
-//! These deletions never cause a hold. Each resource is *attached* to other objects, and stays in effect while one of
-//! those is settling or held. Otherwise a host that came back empty would keep its records, but send traffic to standby
-//! and drained clusters.
+//! Each resource is *attached* to other objects, and stays in effect while one of those is settling or held. Otherwise a
+//! host that came back empty would keep its records, but send traffic to standby and drained clusters.
+//!
+//! A policy or a drain can also be settling or held itself. It is removed once neither reason applies.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{ObjectKey, Observation, RecordId, Resource, ResourceKind, Timestamp, traffic::after};
@@ -29,7 +30,27 @@ impl Holds {
         self.transient.deferred.entry(key.clone()).or_insert(wait);
     }
 
-    /// Removes the deleted resources that have finished waiting and have no settling or held owner.
+    /// Defers the policies and drains of recovered and adopted holds, whose deletion this process has not seen.
+    pub(super) fn defer_held(&mut self) {
+        for key in self.held.iter().filter(|((_, kind), _)| kind.is_traffic()).flat_map(|(_, hold)| &*hold.keys) {
+            self.transient.deferred.entry(key.clone()).or_default();
+        }
+    }
+
+    /// Finds the policies that are held, alone or with an owner. During a restore they keep their rank, as records do.
+    pub(super) fn review_held_policies(&mut self) {
+        let held = self.transient.deferred.iter().filter(|(key, wait)| {
+            key.kind == ResourceKind::TrafficPolicy
+                && !self.restores.covers(key)
+                && (self.hold_of(key).is_some() || wait.is_none() && !self.is_settling(key))
+        });
+        let held: BTreeSet<_> = held.map(|(key, _)| key.namespaced_name()).collect();
+        let changed = held.symmetric_difference(&self.transient.held_policies);
+        self.transient.policy_changes.extend(changed.map(|name| (name.clone(), held.contains(name))));
+        self.transient.held_policies = held;
+    }
+
+    /// Removes the deleted resources that have finished waiting, unless they or an owner are settling or held.
     pub(super) fn remove_unattached(&mut self, draft: &mut DraftModel<'_>, now: Option<Timestamp>) {
         self.transient.deferred.retain(|key, _| draft.exists(key));
         for wait in self.transient.deferred.values_mut() {
@@ -39,17 +60,19 @@ impl Holds {
             let is_attached = || owners(key, draft.model, draft.system_namespace).iter().any(|one| self.contains(one));
             let awaits_restore = self.restores.covers(key) && !key.kind.is_companion();
             // A resource just adopted from another replica is not in the model yet, but its owners are held.
-            self.transient
-                .deferred
-                .get(key)
-                .is_some_and(|wait| wait.is_some() || awaits_restore || !draft.model.contains(key) || is_attached())
+            self.contains(key)
+                || self
+                    .transient
+                    .deferred
+                    .get(key)
+                    .is_some_and(|wait| wait.is_some() || awaits_restore || !draft.model.contains(key) || is_attached())
         };
         let unattached = self.transient.deferred.keys().filter(|key| !is_kept(&spec_of(key)));
         let unattached: Vec<ObjectKey> = unattached.cloned().collect();
-        for key in &unattached {
-            self.transient.deferred.remove(key);
+        for key in unattached {
+            self.transient.deferred.remove(&key);
+            draft.accept(Observation { key, object: None });
         }
-        draft.remove(unattached);
     }
 
     /// Takes over the resources that another replica keeps for a hold.
@@ -102,7 +125,7 @@ fn record_owners(target: &RecordId, model: &Model, system_namespace: &Arc<str>) 
 }
 
 /// Maps the status of a policy or drain to its spec. A deleted status stays in effect only while the deleted spec does.
-fn spec_of(key: &ObjectKey) -> ObjectKey {
+pub(super) fn spec_of(key: &ObjectKey) -> ObjectKey {
     let kind = match key.kind {
         ResourceKind::PolicyStatus => ResourceKind::TrafficPolicy,
         ResourceKind::DrainStatus => ResourceKind::Drain,

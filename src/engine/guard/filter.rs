@@ -30,14 +30,19 @@ impl Guard {
         let (holds, now) = (&mut self.holds, facts.now());
         let mut draft = DraftModel::new(facts, previous, &mut self.counts);
         let is_due = holds.next_deadline().is_some_and(|due| now.is_none_or(|now| due <= now));
+        let (revision, is_recovering) = (holds.transient.revision, holds.transient.is_recovering);
         holds.unwatched.extend(report.unwatched.iter().cloned());
+        holds.transient.without_crd.extend(report.without_crd.iter().cloned());
         for restored in batch.iter().filter_map(Observation::restored) {
             holds.note_restored(restored, &draft, now);
             holds.transient.restored.note(restored.clone());
         }
         let mut deletions = holds.split_off_deletions(batch, &mut draft, now);
         holds.adopt(&mut draft, now);
-        let has_restored = holds.end_restores(now);
+        if is_recovering || holds.transient.revision != revision {
+            holds.defer_held();
+        }
+        holds.end_restores(now);
         holds.postpone(&mut deletions);
         let released = holds.released_groups();
         holds.end(&released, &mut draft);
@@ -52,9 +57,11 @@ impl Guard {
         holds.end(&finished, &mut draft);
         holds.follow_clusters(&mut draft);
         // Routine updates of objects in members cannot end a hold, so they skip the scan of attached resources.
-        let has_ended = !finished.is_empty() || has_restored;
-        if batch.is_empty() || is_due || has_ended || !draft.shrunk.is_empty() || batch.iter().any(may_detach) {
+        let has_changed = holds.transient.revision != revision;
+        if batch.is_empty() || is_due || has_changed || !draft.shrunk.is_empty() || batch.iter().any(may_detach) {
             holds.remove_unattached(&mut draft, now);
+            holds.review_held_policies();
+            holds.transient.without_crd.retain(|key| draft.exists(key));
         }
         // The first observation is reported as the cause of the update. Prefer clusters, then the host, then members.
         let mut accepted = draft.accepted;
@@ -87,7 +94,10 @@ impl Holds {
             if key.kind == ResourceKind::Restored {
                 continue;
             }
-            if observation.object.is_some() {
+            if let Some(object) = &observation.object {
+                if !object.is_remote() {
+                    self.transient.without_crd.remove(key);
+                }
                 self.transient.deferred.remove(key);
                 self.transient.postponed.remove(key);
                 if let Some(keys) = deletions.get_mut(&group_of(key)) {
@@ -98,10 +108,13 @@ impl Holds {
                     self.note_arrival(observation, draft, now);
                 }
                 self.note_annotation(observation, draft);
-            } else if self.contains(key) {
+            } else if self.contains(key) || self.transient.deferred.contains_key(key) {
                 continue;
             } else if key.kind.is_attached() && draft.exists(key) {
                 self.defer(key, draft, now);
+                if draft.is_guarded(key) {
+                    deletions.entry(group_of(key)).or_default().insert(key.clone());
+                }
                 continue;
             } else if draft.is_guarded(key) && draft.exists(key) && (!key.kind.is_discovered() || draft.is_used(key)) {
                 deletions.entry(group_of(key)).or_default().insert(key.clone());
@@ -194,12 +207,18 @@ impl Holds {
         for (group, mut keys) in deletions {
             let series = self.transient.series.get(&group);
             let (settling, removed) = series.map_or((0, 0), |series| (series.keys.len(), series.removed));
-            if !is_restoring && !draft.could_hold(&guard, &group, removed) {
+            let has_lost_crd = self.has_lost_crd(&keys);
+            // Deleting a Drain is the normal way to end it, so their number does not matter.
+            let counts = group.1 != ResourceKind::Drain && (is_restoring || draft.could_hold(&guard, &group, removed));
+            if !counts && !has_lost_crd {
                 draft.remove(keys);
                 continue;
             }
             // A cordoned cluster is in no answer, so it need not wait unless it is the last.
-            if group.1 == ResourceKind::Cluster && !self.is_exhausted(&group, settling + keys.len(), draft) {
+            if group.1 == ResourceKind::Cluster
+                && !has_lost_crd
+                && !self.is_exhausted(&group, settling + keys.len(), draft)
+            {
                 let is_cordoned = |key: &ObjectKey| {
                     let fact = draft.model.host_object(key).map(|object| &object.resource);
                     matches!(fact, Some(Resource::Cluster(fact)) if fact.cordoned)
@@ -262,9 +281,17 @@ impl Holds {
         removed: usize,
         draft: &DraftModel<'_>,
     ) -> Option<HoldReason> {
+        if self.has_lost_crd(keys) {
+            return Some(HoldReason::Many);
+        }
         let none = BTreeSet::new();
         let held = self.held.get(group).map_or(&none, |hold| &hold.keys);
         draft.hold_reason(&self.transient.thresholds, &Deletion { group, keys, held, removed })
+    }
+
+    /// Whether the guard is on, and any of these objects vanished with its CRD.
+    fn has_lost_crd(&self, keys: &BTreeSet<ObjectKey>) -> bool {
+        self.transient.thresholds.threshold().is_enabled() && !self.transient.without_crd.is_disjoint(keys)
     }
 
     fn released_groups(&self) -> Vec<ObjectGroup> {

@@ -1,5 +1,5 @@
 //! The deletion guard: if 10 or more objects that are 80 % of a kind in one cluster are deleted together, they are
-//! held.
+//! held. Host objects that vanish with their CRD are held however few.
 //!
 //! ```text
 //!   deleted ─► settling (host only) ─┬─ below the thresholds ───────────────────────► removed
@@ -17,7 +17,7 @@
 //! | `edits.rs` | edits of Domains that would remove most of their names |
 //! | `series.rs` | which deletions in the host count as one |
 //! | `filter.rs` | applies those rules to a batch of observations |
-//! | `attached.rs` | policies and drains, which stay with what they refer to |
+//! | `attached.rs` | policies and drains, which also stay with what they refer to |
 //! | `restore.rs` | waits while the host or a namespace is being restored |
 //! | `originals.rs` | gives restored objects their age and locality back |
 //! | `report.rs` | findings, conditions and lists |
@@ -44,7 +44,7 @@ use std::{
 };
 
 use mcdns_model::{
-    ClusterName, EndpointFamily, EndpointId, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
+    ClusterName, EndpointFamily, EndpointId, NamespacedName, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
     hold::{Threshold, object_checksums},
 };
 use serde::{Deserialize, Serialize};
@@ -157,6 +157,11 @@ impl Guard {
         std::mem::take(&mut self.holds.transient.newly_held)
     }
 
+    /// Takes the policies whose hold began (true) or ended with the last batch.
+    pub(crate) fn take_policy_changes(&mut self) -> Vec<(NamespacedName, bool)> {
+        std::mem::take(&mut self.holds.transient.policy_changes)
+    }
+
     /// Sets the thresholds for later deletions. Existing holds stay.
     pub(crate) fn set_deletion_guard(&mut self, guard: DeletionGuard) {
         self.holds.transient.thresholds = guard;
@@ -235,6 +240,12 @@ struct TransientState {
     held_elsewhere: BTreeSet<ObjectKey>,
     /// Deleted attached resources that are still in effect, each with the end of its wait for further deletions.
     deferred: BTreeMap<ObjectKey, Option<Timestamp>>,
+    /// The objects in effect whose copy in this host vanished with its CRD. Another site may still have a copy.
+    without_crd: BTreeSet<ObjectKey>,
+    /// The deleted policies that yield to existing ones.
+    held_policies: BTreeSet<NamespacedName>,
+    /// The policies that this batch added to `held_policies` (true), or removed from it.
+    policy_changes: Vec<(NamespacedName, bool)>,
     /// Checksums of holds that ended here without a release. Other replicas may still list them.
     ended: BTreeSet<String>,
     /// Holds of other replicas, for the next batch.
@@ -260,7 +271,7 @@ struct Hold {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum HoldReason {
-    /// The number of deleted objects reaches the thresholds.
+    /// The number of deleted objects reaches the thresholds, or they vanished with their CRD.
     #[default]
     Many,
     /// The number of objects that depend on them reaches the thresholds.

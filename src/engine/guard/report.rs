@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    ClusterName, ObjectKey, RecordId, Resource, ResourceKind, Scope,
+    ClusterName, NamespacedName, ObjectKey, RecordId, Resource, ResourceKind, Scope,
     check::{self, Diagnostic},
     hold::RETURN_SECONDS,
 };
@@ -86,10 +86,16 @@ impl<'a> GuardReader<'a> {
     }
 
     /// Conditions for the deleted objects that a record's answers rely on.
-    pub(crate) fn held_conditions(&self, record: &RecordId, model: ViewedModel<'_>) -> Vec<RecordCondition> {
+    pub(crate) fn held_conditions(
+        &self,
+        record: &RecordId,
+        policy: Option<&NamespacedName>,
+        model: ViewedModel<'_>,
+    ) -> Vec<RecordCondition> {
         let namespace = &self.facts.options().system_namespace;
         let Some(workload) = model.workload(record) else { return Vec::new() };
         let mut keys = Vec::from_iter(record.object_key());
+        keys.extend(policy.map(|name| ResourceKind::TrafficPolicy.key(Scope::Host, name)));
         let domain = workload.claim().and_then(|claim| claim.names.template());
         keys.extend(domain.map(|names| ObjectKey::host(ResourceKind::Domain, namespace, names.domain_ref)));
         keys.extend(workload.inputs(self.facts.discovery()));

@@ -125,17 +125,26 @@ impl<'a> DraftModel<'a> {
         self.accepted.push(observation);
     }
 
+    /// Removes objects. Policies and drains may have a held owner, so [`super::Holds::remove_unattached`] removes them.
     pub(super) fn remove(&mut self, keys: impl IntoIterator<Item = ObjectKey>) {
-        keys.into_iter().for_each(|key| self.accept(Observation { key, object: None }));
+        for key in keys {
+            if key.kind.is_traffic() {
+                self.shrunk.insert(key.scope);
+            } else {
+                self.accept(Observation { key, object: None });
+            }
+        }
     }
 
     /// False for objects that never count and are never held.
     pub(super) fn is_guarded(&self, key: &ObjectKey) -> bool {
         match key.kind {
-            ResourceKind::Domain | ResourceKind::Cluster => key.namespace == *self.system_namespace,
+            ResourceKind::Domain | ResourceKind::Cluster | ResourceKind::Drain => {
+                key.namespace == *self.system_namespace
+            }
             // The webhook has a guard of its own, and acknowledges a deletion only once it is served.
             ResourceKind::DnsEndpoint(_) => key.endpoint().is_some_and(|id| !id.is_from_webhook(self.system_namespace)),
-            kind => !kind.is_attached() && key.scope != Scope::World,
+            kind => !kind.is_companion() && key.scope != Scope::World,
         }
     }
 

@@ -70,7 +70,9 @@ impl<'a> GuardReader<'a> {
 
     /// Returns the deleted objects of the host that wait or are held.
     pub fn pending_deletions(&self) -> impl Iterator<Item = &'a ObjectKey> + use<'a> {
-        self.holds.of_host().chain(self.settling_deletions()).chain(&self.holds.transient.postponed)
+        let holds = self.holds;
+        let attached = holds.transient.deferred.keys().filter(move |key| key.kind.is_traffic() && !holds.contains(key));
+        holds.of_host().chain(self.settling_deletions()).chain(&holds.transient.postponed).chain(attached)
     }
 
     /// Returns the deleted objects of the host that wait for further deletions.

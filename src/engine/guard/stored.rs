@@ -16,6 +16,9 @@ pub(super) struct StoredHolds {
     left: BTreeSet<ClusterName>,
     #[serde(default, rename = "domainVersions", skip_serializing_if = "Vec::is_empty")]
     versions: Vec<HeldVersion>,
+    /// The holds of policies and drains. In `held`, an older release would take them for a hold of DNSEndpoints.
+    #[serde(default, rename = "trafficHolds", skip_serializing_if = "Vec::is_empty")]
+    traffic: Vec<StoredHold>,
     #[serde(flatten)]
     restores: Restores,
 }
@@ -33,8 +36,8 @@ struct StoredHold {
 }
 
 impl From<StoredHolds> for Holds {
-    fn from(StoredHolds { held, used, left, versions, restores }: StoredHolds) -> Self {
-        let held = held.into_iter().map(|StoredHold { scope, kind, keys, checksum, until, reason }| {
+    fn from(StoredHolds { held, traffic, used, left, versions, restores }: StoredHolds) -> Self {
+        let held = held.into_iter().chain(traffic).map(|StoredHold { scope, kind, keys, checksum, until, reason }| {
             ((scope, kind.resolve(keys.first())), Hold { keys: keys.into(), checksum, until, reason })
         });
         Self {
@@ -58,6 +61,7 @@ impl From<Holds> for StoredHolds {
             until,
             reason,
         });
-        Self { held: held.collect(), used: released, left: unwatched, versions, restores }
+        let (traffic, held) = held.partition(|hold| hold.kind.resolve(hold.keys.first()).is_traffic());
+        Self { held, traffic, used: released, left: unwatched, versions, restores }
     }
 }

@@ -13,8 +13,8 @@ use mcdns_model::{
 use super::{Evaluator, Traffic};
 use crate::{facts::Facts, small::SmallSet};
 
-/// Sorts the oldest policy first, and one without a creation time last.
-type PolicyRank = (bool, Option<Timestamp>, NamespacedName);
+/// Sorts existing policies before held ones. Within each, the oldest is first, and one without a creation time last.
+type PolicyRank = (bool, bool, Option<Timestamp>, NamespacedName);
 
 /// The policies by [`Policy::records`], whether or not those exist.
 #[derive(Debug, Default)]
@@ -23,13 +23,15 @@ pub(super) struct Policies {
     indexed: BTreeMap<NamespacedName, (PolicyRank, Arc<Policy>)>,
     /// See [`crate::Engine::set_reported_status`].
     reported: BTreeMap<NamespacedName, PolicyStatus>,
+    /// The deleted policies that the deletion guard keeps in effect.
+    pub(super) held: BTreeSet<NamespacedName>,
 }
 
 /// The policy that governs a record.
 pub(super) struct GoverningPolicy<'a> {
     pub(super) name: &'a NamespacedName,
     pub(super) policy: &'a Policy,
-    /// False for a file, and for an object at another site until the site's report has its status.
+    /// False for a file, a held policy, and an object at another site until the site's report has its status.
     pub(super) has_status: bool,
     /// The record's health, as the leader has published it.
     pub(super) published: Option<&'a HealthView>,
@@ -67,6 +69,15 @@ impl Traffic {
         self.policies.reported.extend(status.map(|status| (name, status)));
     }
 
+    /// Notes the policies whose hold has begun (true) or ended. It applies with the next update.
+    pub(crate) fn set_held_policies(&mut self, changes: Vec<(NamespacedName, bool)>) {
+        for (name, is_held) in changes {
+            self.note_changed(&ResourceKind::TrafficPolicy.key(Scope::Host, &name));
+            self.policies.held.remove(&name);
+            self.policies.held.extend(is_held.then_some(name));
+        }
+    }
+
     /// Brings the index up to date with these policies in the model, and returns the records that they concern.
     pub(super) fn index_policies(&mut self, facts: &Facts, names: BTreeSet<NamespacedName>) -> Vec<RecordId> {
         let old = names.iter().filter_map(|name| Some(&self.policies.indexed.get(name)?.1));
@@ -87,9 +98,10 @@ impl Traffic {
     }
 
     fn index_policy(&mut self, facts: &Facts, name: &NamespacedName) {
-        let now = facts.policy_with_object(name);
-        let now =
-            now.map(|(object, policy)| ((object.created.is_none(), object.created, name.clone()), policy.clone()));
+        let (now, is_held) = (facts.policy_with_object(name), self.policies.held.contains(name));
+        let now = now.map(|(object, policy)| {
+            ((is_held, object.created.is_none(), object.created, name.clone()), policy.clone())
+        });
         let Policies { by_record, indexed, .. } = &mut self.policies;
         if let Some((rank, policy)) = indexed.remove(name) {
             for record in policy.records() {
@@ -127,6 +139,8 @@ impl<'a> Evaluator<'a> {
         // An older CRD drops `status.views`. This server then decides itself, starting from the tiers of the union.
         let lacks_view =
             status.zip(self.model.view.as_ref()).is_some_and(|(all, view)| !all.views.contains_key(&view.name));
-        Some(GoverningPolicy { name, policy, has_status: has_status && !lacks_view, published })
+        // The same goes for a held policy, whose status can no longer be written.
+        let has_status = has_status && !lacks_view && !self.traffic.policies.held.contains(name);
+        Some(GoverningPolicy { name, policy, has_status, published })
     }
 }

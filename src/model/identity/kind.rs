@@ -174,9 +174,14 @@ impl ResourceKind {
         (Self::TrafficPolicy..=Self::Restored).contains(&self)
     }
 
+    /// Whether it is a TrafficPolicy or a Drain.
+    pub fn is_traffic(self) -> bool {
+        matches!(self, Self::TrafficPolicy | Self::Drain)
+    }
+
     /// Whether it is a second resource of some object, such as its status.
     pub fn is_companion(self) -> bool {
-        self.is_attached() && !matches!(self, Self::TrafficPolicy | Self::Drain)
+        self.is_attached() && !self.is_traffic()
     }
 
     /// Whether it is discovered, and its annotations apply to the names of a workload.

@@ -74,6 +74,8 @@ struct KnownCopy {
     uid_hash: u32,
     /// The copy is in this site's host.
     is_own: bool,
+    /// Its site's report no longer has it.
+    is_deleted: bool,
 }
 
 impl ConfigDeletions {
@@ -86,16 +88,17 @@ impl ConfigDeletions {
     ) {
         for (key, statement) in changes {
             match (key, statement.as_deref()) {
-                (StatementKey::Config(config::Key::Object(key)), statement) if !key.kind.is_attached() => {
+                (StatementKey::Config(config::Key::Object(key)), statement) => {
                     let copy = match statement {
                         Some(Statement::Config(config::Statement::Object(object))) => object.copy.as_ref(),
                         _ => None,
                     };
                     let copies = self.copies.entry(key.clone()).or_default();
                     let known = copies.extract_if(.., |known| known.site == *site).next();
+                    let known = known.map(|known| KnownCopy { is_deleted: true, ..known });
                     let uid_hash = copy.map(|copy| hash(&copy.content.object.uid));
-                    copies
-                        .extend(uid_hash.map(|uid_hash| KnownCopy { site: site.clone(), uid_hash, is_own }).or(known));
+                    let new = |uid_hash| KnownCopy { site: site.clone(), uid_hash, is_own, is_deleted: false };
+                    copies.extend(uid_hash.map(new).or(known));
                     if copy.is_none() {
                         self.with_deleted_copy.insert(key.clone());
                         self.is_due = true;
@@ -150,10 +153,10 @@ impl ConfigDeletions {
             keys.extract_if(.., |key| self.copy_id(key).is_some_and(|id| self.is_final_at_peer(id))).collect();
         let running = roster.servers().filter(|(_, peer)| peer.contact == Contact::Heard);
         let settling: BTreeSet<_> = running.filter_map(|(site, _)| self.peers_settling.get(site)).flatten().collect();
-        let waiting = keys.iter().filter(|key| self.copy_id(key).is_some_and(|id| settling.contains(&id)));
+        let waiting = keys.iter().filter(|key| self.copy_ids(key).any(|id| settling.contains(&id)));
         let undecided = waiting.cloned().collect();
         let holds: Vec<_> = self.peer_holds().filter(|(checksum, _)| !changes.is_released(engine, checksum)).collect();
-        keys.retain(|key| self.copy_id(key).is_some_and(|id| holds.iter().any(|(_, held)| held.contains(&id))));
+        keys.retain(|key| self.copy_ids(key).any(|id| holds.iter().any(|(_, held)| held.contains(&id))));
         changes.deletions = Some(PeerDeletions { confirmed, held: keys, undecided });
     }
 
@@ -161,11 +164,7 @@ impl ConfigDeletions {
     pub(super) fn review(&mut self, engine: &Engine, update: &Update) {
         let namespace = &engine.facts().options().system_namespace;
         let (mut removed, mut existing) = (Vec::new(), BTreeSet::new());
-        for observation in update
-            .accepted
-            .iter()
-            .filter(|observation| observation.key.is_shared(namespace) && !observation.key.kind.is_attached())
-        {
+        for observation in update.accepted.iter().filter(|observation| observation.key.is_shared(namespace)) {
             if engine.guard().existing_object(&observation.key).is_some() {
                 existing.insert(hash(&observation.key));
             } else if let Some(id) = self.copy_id(&observation.key).filter(|_| observation.object.is_none()) {
@@ -250,9 +249,17 @@ impl ConfigDeletions {
         self.is_due = true;
     }
 
-    /// Identifies the most recently changed copy of an object.
+    /// Identifies all known copies of an object. Servers may see their deletions in different orders.
+    fn copy_ids(&self, key: &ObjectKey) -> impl Iterator<Item = CopyId> {
+        let hash = hash(key);
+        self.copies.get(key).into_iter().flatten().map(move |copy| (hash, copy.uid_hash)).chain(self.copy_id(key))
+    }
+
+    /// Identifies the copy of an object that is deleted last. A local deletion reaches this site's report only later,
+    /// so a copy that is still reported takes precedence over the most recently changed one.
     fn copy_id(&self, key: &ObjectKey) -> Option<CopyId> {
-        let (hash, last) = (hash(key), self.copies.get(key).and_then(|copies| copies.last()));
+        let last = self.copies.get(key).into_iter().flatten().max_by_key(|copy| !copy.is_deleted);
+        let hash = hash(key);
         Some((hash, *last.map(|copy| &copy.uid_hash).or_else(|| self.recovered.get(&hash))?))
     }
 

@@ -484,8 +484,19 @@ impl Aggregator {
             // The sender has been removed.
             (Some(_), None) => return,
         };
-        let Changes { observations, standings, clusters, sightings, status_writers, localities, status_objects } =
-            changes;
+        let Changes {
+            observations,
+            standings,
+            clusters,
+            sightings,
+            status_writers,
+            localities,
+            status_objects,
+            without_crd,
+        } = changes;
+        // The engine knows the entry of another inventory by the key of its cluster.
+        let in_engine = |key| self.inventories.name_of(&key).map_or(key, |name| self.inventories.cluster_key(&name));
+        self.pending.inventory.without_crd.extend(without_crd.into_iter().map(in_engine));
         if self.site_report.is_some() {
             self.pending.sightings.extend(sightings);
         }

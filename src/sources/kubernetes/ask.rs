@@ -12,8 +12,8 @@ use super::fault::Fault;
 const OBJECTS: &str = "application/json";
 /// Only the metadata of a list.
 const METADATA_OF_LIST: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
-/// Only the metadata in the events of a watch.
-const METADATA_OF_EVENT: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
+/// Only the metadata of one object, or in the events of a watch.
+pub(super) const METADATA_OF_EVENT: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
 
 /// The form of the answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -22,6 +22,7 @@ use tokio::sync::mpsc;
 
 use super::{
     aggregator::{Changes, Message, Sender},
+    crd::Crd,
     fault::Fault,
     host_status, member_spec,
     report::Meter,
@@ -40,6 +41,10 @@ pub(super) trait Sink: Send {
     fn delete(&mut self, text: &str) -> Result<String, Fault>;
     /// The list is complete: what was not in it is gone.
     fn complete(&mut self);
+    /// The server does not serve the resource. If it does again, a list follows.
+    fn missing(&mut self) -> impl Future<Output = ()> + Send {
+        async {}
+    }
     /// Sends the collected changes. Returns false if the aggregator has stopped. Cancelling it loses nothing: the next
     /// flush sends the rest.
     fn flush(&mut self) -> impl Future<Output = bool> + Send;
@@ -55,6 +60,8 @@ pub(super) struct ObjectCache {
     round: u32,
     /// True once a list was complete.
     listed: bool,
+    /// The CRD was found deleted since the last list, so the objects have vanished with it.
+    pub(super) has_lost_crd: bool,
 }
 
 /// The cached state of an object.
@@ -133,6 +140,8 @@ pub(super) struct ObjectSink {
     /// If true, statuses of records are read as facts.
     pub(super) host_only: bool,
     pub(super) annotation_prefix: Option<Arc<str>>,
+    /// Set for the custom resources of the host.
+    pub(super) crd: Option<Crd>,
     namespaces: Namespaces,
     resource: &'static ResourceType,
     changes: Changes,
@@ -155,6 +164,7 @@ impl ObjectSink {
             sender,
             host_only,
             annotation_prefix: None,
+            crd: None,
             namespaces: Namespaces::new(),
             resource,
             changes: Changes::default(),
@@ -330,6 +340,17 @@ impl Sink for ObjectSink {
         for (key, slot) in cache.companions.extract_if(.., |_, slot| slot.round != round) {
             self.changes.gone(key, &slot, None);
         }
+        if std::mem::take(&mut cache.has_lost_crd) {
+            self.changes.without_crd = self.changes.deleted().cloned().collect();
+        }
+    }
+
+    async fn missing(&mut self) {
+        let needs_read = |cache: &ObjectCache| !cache.has_lost_crd && !cache.slots.is_empty();
+        let Some(crd) = self.crd.as_ref().filter(|_| needs_read(&lock(&self.cache))) else { return };
+        if crd.is_deleted().await {
+            lock(&self.cache).has_lost_crd = true;
+        }
     }
 
     async fn flush(&mut self) -> bool {
@@ -337,6 +358,12 @@ impl Sink for ObjectSink {
         self.meter.objects(objects);
         if self.changes.is_empty() {
             return !self.sender.is_closed();
+        }
+        let crd = self.crd.as_ref().filter(|_| self.changes.deleted().next().is_some());
+        if let Some(crd) = crd
+            && crd.is_deleted().await
+        {
+            self.changes.without_crd = self.changes.deleted().cloned().collect();
         }
         let Some(permit) = self.sender.reserve().await else { return false };
         permit.send(Message::Changes(self.sender.id(), std::mem::take(&mut self.changes)));
@@ -357,6 +384,10 @@ fn is_answered_by(row: &ResourceType, kind: ResourceKind) -> bool {
 }
 
 impl Changes {
+    fn deleted(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.observations.iter().filter(|one| one.object.is_none() && !one.key.kind.is_companion()).map(|one| &one.key)
+    }
+
     fn gone(&mut self, key: ObjectKey, slot: &Slot, standing: Option<StandingKind>) {
         if let Some(kind) = standing.filter(|_| slot.standing.is_some()) {
             self.standings.push(StandingChange { key: standing::key_of(kind, &key), standing: None });

@@ -23,6 +23,7 @@ use super::{
     Clients, Connect, HealthOptions,
     aggregator::{Sender, WatchId},
     cache::{ObjectCache, ObjectSink, SharedCache},
+    crd::Crd,
     fault::Server,
     health,
     keeper::{Keeper, Signals},
@@ -181,6 +182,7 @@ impl Cluster {
             });
             let mut sink = ObjectSink::new(row, scope.clone(), cache, Arc::clone(&meter), sender.clone(), host_only);
             sink.annotation_prefix = annotation_prefix.cloned();
+            sink.crd = link.borrow().client.clone().and_then(|client| Crd::new(client, row.host_crds()));
             // An aggregated API server serves some kinds of Karmada, and need not stream lists as the main one does.
             let streaming = if row.is_in_karmada() { Arc::default() } else { Arc::clone(&self.streaming) };
             let mut watch =

@@ -23,6 +23,7 @@ pub(crate) mod ask;
 pub(crate) mod batch;
 mod cache;
 mod client;
+mod crd;
 mod eks;
 pub(crate) mod fault;
 mod health;

@@ -204,6 +204,7 @@ impl<S: Sink> Watch<S> {
                     match next {
                         Next::Retry(pause) => pause,
                         Next::Missing => {
+                            reader.sink.missing().await;
                             place.send_settled |= meter.missing(refusal);
                             place.settle();
                             sender.message(Message::Missing(sender.id())).await;

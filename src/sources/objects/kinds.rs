@@ -2,7 +2,7 @@
 //!
 //! To read another kind, write a parser in an adapter module such as `kubefed.rs` and add a row to [`RESOURCES`].
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_api::StandingKind;
 use mcdns_model::{
@@ -338,6 +338,13 @@ impl ResourceType {
             "" => self.plural.to_owned(),
             group => format!("{}.{group}", self.plural),
         }
+    }
+
+    /// The names that its CRD in the host can have. The kinds of Argo CD and Karmada have none there.
+    pub(crate) fn host_crds(&self) -> BTreeSet<String> {
+        let has_crd = self.is_in_host() && (!self.is_discovery() || self.gives(ResourceKind::FlomeshCluster));
+        let versions = self.api_versions.iter().filter(|_| has_crd);
+        versions.map(|version| format!("{}.{}", self.plural, group_of(version))).collect()
     }
 
     /// Returns the key of one of its objects.

@@ -8,6 +8,7 @@ mod changes;
 mod cluster_set;
 mod common;
 mod delegation;
+mod deleted_crds;
 mod discovery;
 mod dnssec;
 mod domains;

@@ -123,6 +123,17 @@ patches:
           },
           {
             "apiGroups": [
+              "apiextensions.k8s.io"
+            ],
+            "resources": [
+              "customresourcedefinitions"
+            ],
+            "verbs": [
+              "get"
+            ]
+          },
+          {
+            "apiGroups": [
               "events.k8s.io"
             ],
             "resources": [

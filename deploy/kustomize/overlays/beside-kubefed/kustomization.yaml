@@ -110,6 +110,17 @@ patches:
           },
           {
             "apiGroups": [
+              "apiextensions.k8s.io"
+            ],
+            "resources": [
+              "customresourcedefinitions"
+            ],
+            "verbs": [
+              "get"
+            ]
+          },
+          {
+            "apiGroups": [
               "mcdns.io"
             ],
             "resources": [

@@ -81,6 +81,8 @@ pub(in crate::kubernetes) struct Changes {
     pub(in crate::kubernetes) localities: Vec<(ClusterName, ClusterLocation)>,
     /// Member objects derived from the initial list of record statuses.
     pub(in crate::kubernetes) status_objects: Vec<StatusObject>,
+    /// The deleted objects whose CRD is being deleted, or is gone.
+    pub(in crate::kubernetes) without_crd: Vec<ObjectKey>,
 }
 
 impl Changes {

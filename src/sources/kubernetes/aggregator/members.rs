@@ -149,9 +149,12 @@ impl Aggregator {
     pub(super) fn missing(&mut self, from: &SenderId) {
         if from.member.is_none() {
             self.update_host_readiness(from.index());
-            let missing = from.index().and_then(|index| self.host.confirm_missing(index));
-            let gone = missing.map(|watched| lock(&watched.cache).drain());
-            self.pending.observations.extend(gone.into_iter().flatten().map(|(key, _)| (key, None)));
+            let Some(watched) = from.index().and_then(|index| self.host.confirm_missing(index)) else { return };
+            let mut cache = lock(&watched.cache);
+            for (key, _) in cache.drain() {
+                self.pending.inventory.without_crd.extend(cache.has_lost_crd.then(|| key.clone()));
+                self.pending.observations.insert(key, None);
+            }
         } else if let Some((_, member)) = self.member(from) {
             let has_progress = member.cluster.accept_absences(from.index());
             if from.index().is_some_and(|index| member.cluster.confirm_missing(index).is_some()) {

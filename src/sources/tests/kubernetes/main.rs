@@ -2,6 +2,7 @@
 
 #![allow(deprecated, reason = "these tests cover the released interface too")]
 
+mod crds;
 mod discovery;
 mod faults;
 mod health;

@@ -1,0 +1,73 @@
+//! Reads the CRD of a host resource, to tell its deletion from that of single objects.
+//!
+//! Kubernetes sets the `deletionTimestamp` of a CRD before it deletes the objects, so a read after their deletion
+//! events sees it. A watch of the CRD would not do, because its event can arrive after theirs.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use http::{Request, header};
+use kube::Client;
+use serde_json::Value;
+
+use super::{ask::METADATA_OF_EVENT, fault::Fault};
+
+/// The watch waits for the answer, so these limits bound the delay of its changes.
+const ATTEMPTS: u32 = 3;
+const TIMEOUT: Duration = Duration::from_secs(2);
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// The CRD of one resource.
+pub(super) struct Crd {
+    client: Client,
+    /// Its name in each API group that the resource can have.
+    names: BTreeSet<String>,
+}
+
+impl Crd {
+    /// Returns `None` if there are no names.
+    pub(super) fn new(client: Client, names: BTreeSet<String>) -> Option<Self> {
+        (!names.is_empty()).then_some(Self { client, names })
+    }
+
+    /// Whether it is being deleted, or is gone. False if it cannot be read.
+    pub(super) async fn is_deleted(&self) -> bool {
+        for name in &self.names {
+            match self.read_with_retries(name).await {
+                Ok(true) => continue,
+                Ok(false) | Err(Fault::Forbidden(_) | Fault::NotFound) => {}
+                Err(fault) => {
+                    let error = fault.message();
+                    tracing::warn!(crd = name, error, "cannot read a CRD; the deletion guard uses its thresholds");
+                }
+            }
+            return false;
+        }
+        true
+    }
+
+    async fn read_with_retries(&self, name: &str) -> Result<bool, Fault> {
+        for _ in 1..ATTEMPTS {
+            match self.read(name).await {
+                result @ (Ok(_) | Err(Fault::Forbidden(_) | Fault::NotFound)) => return result,
+                Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
+            }
+        }
+        self.read(name).await
+    }
+
+    async fn read(&self, name: &str) -> Result<bool, Fault> {
+        let request = Request::get(format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}"));
+        let request = request.header(header::ACCEPT, METADATA_OF_EVENT).body(Vec::new());
+        let request = request.map_err(|error| Fault::Refused(error.to_string()))?;
+        match tokio::time::timeout(TIMEOUT, self.client.request::<Value>(request)).await.map_err(|_| Fault::Timeout)? {
+            Ok(crd) => Ok(crd["metadata"]["deletionTimestamp"].is_string()),
+            // A 404 without the name comes from a proxy, or from a server that lacks this API.
+            Err(kube::Error::Api(status))
+                if status.code == 404 && status.details.as_ref().is_some_and(|details| details.name == name) =>
+            {
+                Ok(true)
+            }
+            Err(error) => Err(Fault::of(&error)),
+        }
+    }
+}
