@@ -188,6 +188,12 @@ impl<A> Export<A> {
         self.allows_unready || self.endpoints.is_none_or(|count| count.ready > 0)
     }
 
+    /// Whether its addresses are those of instances, and so are useless while none is ready. The export of a headless
+    /// Service needs no such mark, because it lists only ready Pods.
+    pub fn is_direct(&self) -> bool {
+        self.source == SourceKind::Nacos
+    }
+
     /// An export that is placed, needs no endpoint and has the default TTL.
     pub fn new(source: SourceKind, cluster: ClusterName, addresses: A) -> Self {
         Self {

@@ -115,8 +115,8 @@ async fn a_restart_while_no_resolver_answers_takes_nothing_away() {
     let why = "the existing records stay for now: no resolver has answered for the load balancer lb2.test yet";
     assert_eq!(skipped, [format!("api.example.com: {why}"), format!("www.example.com: {why}")]);
     after.observe(answer("lb2.test", &[]));
-    assert_eq!(after.publish().await, ["www.example.com 192.0.2.9"], "there are none is an answer");
-    assert!(after.zone.last_plan().skipped.is_empty());
+    assert_eq!(after.publish().await, [all[0], "www.example.com 192.0.2.9"], "a negative answer deletes no name");
+    assert_eq!(after.zone.last_plan().skipped.len(), 1);
 }
 
 #[tokio::test]

@@ -72,7 +72,8 @@ fn records_and_updates_have_released_keys() {
     assert_eq!(engine.records_in_endpoint("mcdns.service.shop.missing"), []);
 
     assert!(!engine.is_unsettled(&key(0)));
-    engine.observe(&[ingress("a", "lb.test")], NOW);
+    // Without a clock, the previous load balancer has no grace period.
+    engine.observe(&[ingress("a", "lb.test")], None);
     assert!(engine.is_unsettled(&key(0)));
     assert!(format!("{:?}", engine.waiting_names()).contains("web0"));
     engine.set_options(Options { host_names_are_final: true, ..Options::default() }, NOW);

@@ -28,7 +28,7 @@ const KEYS: [(&str, &str); 10] = [
 ];
 
 impl<'a> View<'a> {
-    /// Applies `mcdns.io/ttl` and `mcdns.io/view` to all exports of an adapter. The former takes precedence over the
+    /// Applies the annotations of mcdns to all exports of an adapter. `mcdns.io/ttl` takes precedence over the
     /// annotation of external-dns.
     pub(super) fn apply_own_annotations(&mut self) {
         let workload = self.object_of_workload();
@@ -38,7 +38,8 @@ impl<'a> View<'a> {
         let inherited = || workload.map_or_else(|| is_binding.then(ViewNames::default), |object| object.views.clone());
         let views = self.object.views.clone().or_else(inherited);
         for (_, export) in &mut self.output.exports {
-            export.ttl = ttl.map_or(export.ttl, i64::from);
+            export.ttl = ttl.map_or(export.ttl, |ttl| ttl.get().into());
+            export.allows_unready |= self.object.allows_unready || workload.is_some_and(|one| one.allows_unready);
             export.views = views.clone().or(export.views.take());
         }
     }

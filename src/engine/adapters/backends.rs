@@ -124,6 +124,7 @@ impl View<'_> {
         let unlisted = services.filter(|all| all.is_empty()).map(|_| EndpointCount::default());
         let mut backends = Backends { unlisted, ..Backends::default() };
         for name in services.unwrap_or_default() {
+            backends.has_others |= self.allows_unready(name);
             if self.is_external_name(name) {
                 backends.has_others = true;
             } else {

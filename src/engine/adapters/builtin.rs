@@ -112,6 +112,7 @@ fn count(view: &mut View<'_>, cluster: &ClusterName, written: &HostBackends) -> 
     backends.has_others = written.allows_unready;
     for name in &written.services {
         let name = NamespacedName::new(&view.key.namespace, name);
+        backends.has_others |= view.allows_unready(&name);
         if view.is_external_name(&name) {
             backends.has_others = true;
         } else if !view.slices(scope, &name).is_empty() {

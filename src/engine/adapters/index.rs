@@ -98,6 +98,12 @@ impl Discovery {
         }
     }
 
+    /// Whether an object has exports, or another adapter has read it.
+    pub(crate) fn uses(&self, key: &ObjectKey) -> bool {
+        self.derived.get(key).is_some_and(|one| !one.records.is_empty())
+            || self.readers.contains_key(&Dependency::Object(key.kind, key.scope.clone(), key.namespaced_name()))
+    }
+
     /// Returns the parent of a fact in the model.
     pub(crate) fn parent_of(key: &ObjectKey, model: &Model) -> Option<Arc<str>> {
         parent(model.resource_at(key)?.1)

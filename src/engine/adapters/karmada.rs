@@ -136,7 +136,8 @@ impl<'a> Bound<'a> {
         }
         Export {
             endpoints: self.endpoints(view, cluster),
-            allows_unready: self.rule.as_ref().is_some_and(|rule| rule.allows_unready),
+            allows_unready: self.rule.as_ref().is_some_and(|rule| rule.allows_unready)
+                || self.backends.iter().any(|backend| view.allows_unready(&backend.service)),
             forwarding: self.rule.as_ref().filter(|rule| rule.services.is_empty()).map(|_| Arc::default()),
             ..Export::new(SourceKind::Karmada, cluster.clone(), addresses)
         }

@@ -28,6 +28,12 @@ impl<'a> View<'a> {
         matches!(found, Some(Resource::Service(service)) if service.kind == ServiceType::ExternalName)
     }
 
+    /// Whether a Service beside the object is annotated to work without a ready endpoint.
+    pub(super) fn allows_unready(&mut self, service: &NamespacedName) -> bool {
+        let kind = if self.member().is_some() { ResourceKind::DiscoveredService } else { ResourceKind::KarmadaService };
+        self.get_object(kind, &self.key.scope, service).is_some_and(|object| object.allows_unready)
+    }
+
     /// Reads the slices of a Service in a member.
     pub(super) fn slices(&mut self, member: &Scope, service: &NamespacedName) -> Vec<&'a SliceFact> {
         let facts = self.children(ResourceKind::DiscoveredSlice, member, service).into_iter();

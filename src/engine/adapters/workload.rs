@@ -143,8 +143,20 @@ impl<'a> Workload<'a> {
         self.objects()?.placement()
     }
 
-    /// Returns the export that counts in a cluster or a pool.
+    /// Returns the export that counts in a cluster or a pool, with its previous load balancer while that is kept.
     pub(crate) fn export_in(self, cluster: &ClusterName) -> Lookup<Export<&'a [LoadBalancerItem]>> {
+        let (mut found, kept) = (self.written_export_in(cluster), self.model.kept_load_balancers);
+        if let Lookup::Found(export) = &mut found
+            && !kept.is_empty()
+            && let Some(one) =
+                self.record_id().and_then(|key| kept.get(&key)?.iter().find(|one| one.cluster == *cluster))
+        {
+            export.addresses = &one.items;
+        }
+        found
+    }
+
+    fn written_export_in(self, cluster: &ClusterName) -> Lookup<Export<&'a [LoadBalancerItem]>> {
         match self.adapter {
             Adapter::KubeFed(objects) => {
                 self.model.look_up(cluster, objects.member_kinds()[0], || objects.export(*self.model, cluster))

@@ -1,10 +1,15 @@
-//! Postpones the loss of the status of an IngressDNSRecord's Ingress, because controllers clear it when they restart.
+//! Postpones the loss of the status of a discovered Service, a binding of Karmada or an IngressDNSRecord's Ingress.
+//! Controllers clear it when they restart, and when they replace a load balancer.
 //!
 //! Nothing is stored: after a restart of mcdns, the grace period begins again.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_model::{Object, ObjectKey, Observation, Resource, ResourceKind, Scope, Timestamp, check::Diagnostic};
+use mcdns_model::{
+    NamespacedName, ObjectKey, Observation, Resource, ResourceKind, Scope, Timestamp,
+    check::Diagnostic,
+    discovery::{KarmadaFact, RouterFact, ServiceType},
+};
 
 use super::Facts;
 use crate::adapters::status_cleared;
@@ -13,26 +18,88 @@ use crate::adapters::status_cleared;
 pub(super) type ClearedStatuses = BTreeMap<ObjectKey, (Timestamp, Observation)>;
 
 impl Facts {
-    /// Removes the observations that clear a status, and adds those whose grace period is over.
+    /// Puts the last addresses into the observations that clear a status, and adds those whose grace period is over.
     pub(crate) fn postpone_cleared(&mut self, accepted: &mut Vec<Observation>) {
-        let is_empty = |object: &Object| matches!(&object.resource, Resource::LoadBalancer(items) if items.is_empty());
-        accepted.retain(|observation| {
-            let Observation { key, object } = observation;
-            let (Scope::Member(cluster), ResourceKind::Ingress) = (&key.scope, key.kind) else { return true };
-            let before = self.model.ingresses.get(&key.namespaced_name()).and_then(|facts| facts.shards.get(cluster));
-            let is_cleared = object.as_deref().is_some_and(is_empty) && before.is_some_and(|before| !is_empty(before));
-            let since = self.cleared.remove(key).map(|(since, _)| since).or(self.now).filter(|_| is_cleared);
-            self.cleared.extend(since.map(|since| (key.clone(), (since, observation.clone()))));
-            since.is_none()
-        });
+        for observation in &mut *accepted {
+            let since = self.cleared.remove(&observation.key).map(|(since, _)| since).or(self.now);
+            if let Some((since, object)) = since.zip(observation.object.as_ref())
+                && let Some(resource) = self.with_last_addresses(&observation.key, &object.resource)
+            {
+                self.cleared.insert(observation.key.clone(), (since, observation.clone()));
+                observation.object = Some(Arc::new(object.with_resource(resource)));
+            }
+        }
         let (now, grace) = (self.now, self.options.grace_seconds);
         let due = self.cleared.extract_if(.., |_, (since, _)| now.is_none_or(|now| since.plus_seconds(grace) <= now));
         accepted.extend(due.map(|(_, (_, observation))| observation));
     }
 
+    /// Returns a resource with the addresses of its stored version, if its status has lost them.
+    fn with_last_addresses(&self, key: &ObjectKey, new: &Resource) -> Option<Resource> {
+        let stored = || Some(self.model.resource_at(key)?.1);
+        match new {
+            Resource::LoadBalancer(items) if items.is_empty() && key.kind == ResourceKind::Ingress => {
+                let Scope::Member(cluster) = &key.scope else { return None };
+                let before = &self.model.ingresses.get(&key.namespaced_name())?.shards.get(cluster)?.resource;
+                (before != new).then(|| before.clone())
+            }
+            Resource::Service(service)
+                if service.kind == ServiceType::LoadBalancer && service.load_balancer.is_empty() =>
+            {
+                let (Resource::Service(before), mut merged) = (stored()?, service.clone()) else { return None };
+                Arc::make_mut(&mut merged).load_balancer.clone_from(&before.load_balancer);
+                (merged != *service).then_some(Resource::Service(merged))
+            }
+            Resource::Router(object) if matches!(&object.fact, RouterFact::IstioService(one) if !one.is_internal && one.addresses.is_empty()) =>
+            {
+                let (Resource::Router(before), mut merged) = (stored()?, object.clone()) else { return None };
+                if let (RouterFact::IstioService(service), RouterFact::IstioService(before)) =
+                    (&mut Arc::make_mut(&mut merged).fact, &before.fact)
+                {
+                    service.addresses.clone_from(&before.addresses);
+                }
+                (merged != *object).then_some(Resource::Router(merged))
+            }
+            Resource::Karmada(fact)
+                if let KarmadaFact::Binding(binding) = &**fact
+                    && self.expects_load_balancer(&key.namespace, &binding.resource) =>
+            {
+                let Resource::Karmada(before) = stored()? else { return None };
+                let (KarmadaFact::Binding(before), mut merged) = (&**before, binding.clone()) else { return None };
+                for (cluster, status) in &mut merged.statuses {
+                    if let Some((status, before)) = status.as_mut().zip(before.status(cluster))
+                        && status.addresses.is_empty()
+                    {
+                        status.addresses.clone_from(&before.addresses);
+                    }
+                }
+                (merged != *binding).then(|| Resource::Karmada(KarmadaFact::Binding(merged).into()))
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether a template of Karmada, given as `KIND/NAME`, asks for a load balancer.
+    fn expects_load_balancer(&self, namespace: &str, template: &str) -> bool {
+        let Some(name) = template.strip_prefix("Service/") else { return template.starts_with("Ingress/") };
+        let Some(Resource::Karmada(fact)) =
+            self.host_resource(ResourceKind::KarmadaService, &NamespacedName::new(namespace, name))
+        else {
+            return false;
+        };
+        matches!(&**fact, KarmadaFact::Service(service) if service.is_load_balancer)
+    }
+
     pub(crate) fn cleared_findings(&self) -> impl Iterator<Item = Diagnostic> {
-        let has_record =
-            |key: &&ObjectKey| self.model.ingresses.get(&key.namespaced_name()).is_some_and(|one| one.record.is_some());
-        self.cleared.keys().filter(has_record).map(|key| status_cleared("status.loadBalancer").with_subject(key))
+        let is_used = |key: &&ObjectKey| match key.kind {
+            ResourceKind::Ingress => {
+                self.model.ingresses.get(&key.namespaced_name()).is_some_and(|one| one.record.is_some())
+            }
+            _ => self.discovery.uses(key),
+        };
+        self.cleared.keys().filter(is_used).map(|key| {
+            let field = if key.scope == Scope::Host { "status.aggregatedStatus" } else { "status.loadBalancer" };
+            status_cleared(field).with_subject(key)
+        })
     }
 }

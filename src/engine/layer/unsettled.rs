@@ -9,6 +9,8 @@
 //!                                   nothing else has addresses, or all are down  ─► all names of the record
 //! ```
 //!
+//! A record without any address also waits after a negative answer, which is normal for a new load balancer.
+//!
 //! The same applies to all names of every workload while no site has read or reported one of the resource lists for
 //! discovery. See [`super::known_targets`] for the exceptions.
 //!
@@ -159,7 +161,7 @@ impl Context<'_> {
         let may_end = unknown.is_none();
         let (why, mut names) = match unknown {
             Some(why) => (why, self.all_names_of(computed)),
-            None => self.unresolved(computed)?,
+            None => self.unresolved(key, computed)?,
         };
         for refusal in &computed.refusals {
             if let Refusal::NamespaceNotAllowed { name: Some(name), .. } = refusal {
@@ -172,21 +174,23 @@ impl Context<'_> {
     }
 
     /// Says which host names no resolver has answered for, and returns the names that depend on them.
-    fn unresolved(&self, computed: &ComputedRecord) -> Option<(String, BTreeSet<OwnerName>)> {
-        if self.facts.options().host_names_are_final {
-            return None;
-        }
+    fn unresolved(&self, key: &RecordId, computed: &ComputedRecord) -> Option<(String, BTreeSet<OwnerName>)> {
+        let is_unread =
+            |host: &str| !self.facts.options().host_names_are_final && self.model.addresses_of(host) == Lookup::Unread;
+        let has_nothing = computed.used_pools().is_empty() && !self.is_plain_service_record(key);
+        let is_awaited =
+            |host: &str| is_unread(host) || has_nothing && !matches!(self.model.addresses_of(host), Lookup::Found(_));
         let contributions = &computed.chosen.contributions;
         let has_ready_cluster = contributions.iter().any(|one| one.choice == Choice::Ready);
         let (mut hosts, mut clusters) = (BTreeSet::new(), BTreeSet::new());
         for one in contributions {
             let matters = match one.choice {
                 // If no ready cluster has addresses, the last known ones stay in use, and may include this cluster's.
-                Choice::Withdrawn => !has_ready_cluster,
+                Choice::Withdrawn | Choice::NoReadyEndpoint { .. } => !has_ready_cluster,
                 choice => choice.is_used() || choice == Choice::NoAddress,
             };
             let unknown = one.targets.iter().filter_map(|target| match target {
-                Target::HostName(host) if self.model.addresses_of(host) == Lookup::Unread => Some(host.clone()),
+                Target::HostName(host) if is_awaited(host) => Some(host.clone()),
                 _ => None,
             });
             for host in unknown.filter(|_| matters) {
@@ -205,7 +209,8 @@ impl Context<'_> {
         } else {
             self.all_names_of(computed)
         };
-        Some((format!("no resolver has answered for the load balancer {first} yet{more}"), names))
+        let what = if is_unread(first) { "no resolver has answered" } else { "there is no address" };
+        Some((format!("{what} for the load balancer {first} yet{more}"), names))
     }
 }
 

@@ -12,14 +12,20 @@ use mcdns_model::{
 use super::{Model, ServiceShard, Touched, replace};
 
 impl ServiceShard {
-    /// Counts the endpoints. EndpointSlices override the Endpoints object.
+    /// Counts the endpoints. EndpointSlices override the Endpoints object. A dual-stack Pod is listed in both IP
+    /// families, so only the family with more ready endpoints counts.
     pub(crate) fn count_endpoints(&self) -> EndpointCount {
         let objects = self.slices.values().chain(self.endpoints.iter().filter(|_| self.slices.is_empty()));
-        let counts = objects.map(|object| {
+        let mut families = [(0, 0); 2];
+        for object in objects {
             let all: &[Endpoint] = if let Resource::Endpoints(all) = &object.resource { &all.endpoints } else { &[] };
-            EndpointCount { ready: all.iter().filter(|one| one.ready).count(), total: all.len() }
-        });
-        counts.sum()
+            let is_ipv6 = all.iter().all(|one| one.address.is_some_and(|address| address.is_ipv6()));
+            let (ready, total) = &mut families[usize::from(is_ipv6)];
+            *ready += all.iter().filter(|one| one.ready).count();
+            *total += all.len();
+        }
+        let (ready, total) = families[0].max(families[1]);
+        EndpointCount { ready, total }
     }
 }
 
@@ -120,5 +126,23 @@ impl Touched {
             (Self::Cluster(_), _) | (_, ResourceKind::NodeNetworks) => Some(ObjectKey::observed_member(cluster)),
             _ => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mcdns_model::EndpointsFact;
+
+    use super::*;
+
+    #[test]
+    fn a_dual_stack_pod_counts_once() {
+        let mut shard = ServiceShard::default();
+        for address in ["10.0.0.1", "10.0.0.2", "fd00::1", "fd00::2"] {
+            let endpoints = [Endpoint { address: address.parse().ok(), ready: address.ends_with('1') }].into();
+            let slice = Object::new(Resource::Endpoints(EndpointsFact { service: "web".into(), endpoints }));
+            shard.slices.replace(&Arc::<str>::from(address), Some(&Arc::new(slice)));
+        }
+        assert_eq!(shard.count_endpoints(), EndpointCount { ready: 1, total: 2 });
     }
 }

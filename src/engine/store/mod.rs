@@ -23,7 +23,7 @@ pub(crate) use self::{
     lists::Lookup,
     lists::stale_kinds,
     own_targets::{IfDown, OwnTarget, OwnTargets, Resolved, host_names},
-    viewed::ViewedModel,
+    viewed::{KeptLoadBalancer, KeptLoadBalancers, ViewedModel},
 };
 
 use std::{

@@ -4,12 +4,27 @@ use std::{collections::BTreeMap, net::IpAddr, ops::Deref, sync::Arc};
 
 use mcdns_dns::{RecordType, Rrset};
 use mcdns_model::{
-    ClusterName, LoadBalancerItem,
+    ClusterName, LoadBalancerItem, RecordId, Timestamp,
     steering::Target,
     view::{View, ViewNames},
 };
+use serde::{Deserialize, Serialize};
 
 use super::{Discovered, Exported, IfDown, Lookup, Model, OwnTargets, Resolved, SharedHost, own_targets};
+
+/// The replaced load balancers that stay in use in one view.
+pub(crate) type KeptLoadBalancers = BTreeMap<RecordId, Vec<KeptLoadBalancer>>;
+
+/// A load balancer that stands in for its successor. This is also its stored form.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KeptLoadBalancer {
+    pub(crate) cluster: ClusterName,
+    pub(crate) items: Box<[LoadBalancerItem]>,
+    /// The new host names, which do not resolve.
+    pub(crate) successors: Vec<Arc<str>>,
+    /// `None` once the grace period is over.
+    pub(crate) grace_end: Option<Timestamp>,
+}
 
 /// The model, with the view that its workloads are read in.
 #[derive(Debug, Clone, Copy)]
@@ -20,6 +35,7 @@ pub(crate) struct ViewedModel<'a> {
     /// Derived from the exports in the view, by host.
     pub(crate) shared_hosts: &'a BTreeMap<Arc<str>, SharedHost>,
     pub(crate) own_targets: &'a OwnTargets,
+    pub(crate) kept_load_balancers: &'a KeptLoadBalancers,
 }
 
 impl<'a> ViewedModel<'a> {
@@ -28,8 +44,9 @@ impl<'a> ViewedModel<'a> {
         view: Option<&'a View>,
         shared_hosts: &'a BTreeMap<Arc<str>, SharedHost>,
         own_targets: &'a OwnTargets,
+        kept_load_balancers: &'a KeptLoadBalancers,
     ) -> Self {
-        Self { model, view, shared_hosts, own_targets }
+        Self { model, view, shared_hosts, own_targets, kept_load_balancers }
     }
 
     /// Replaces the own targets in the load balancer of a cluster.
@@ -44,7 +61,7 @@ impl<'a> ViewedModel<'a> {
 
     /// Reads all workloads, each with only its own exports.
     pub(crate) fn unfiltered(model: &'a Model) -> Self {
-        Self::new(model, None, const { &BTreeMap::new() }, const { &BTreeMap::new() })
+        Self::new(model, None, const { &BTreeMap::new() }, const { &BTreeMap::new() }, const { &BTreeMap::new() })
     }
 
     /// Whether an object with this annotation is in the view.

@@ -219,8 +219,12 @@ fn results(engine: &Engine) -> (Vec<String>, Vec<String>, Vec<String>) {
         format!("{key} {:?} {:?}", engine.inspect().status_of(key), engine.default_view().endpoints_of(key))
     });
     // A postponed observation is not among those that the full computation gets.
-    let is_postponed =
-        |one: &mcdns_model::check::Diagnostic| one.key().is_some_and(|key| key.kind == ResourceKind::Ingress);
+    let is_postponed = |one: &mcdns_model::check::Diagnostic| {
+        one.reason == mcdns_model::check::Reason::StatusCleared
+            && one
+                .key()
+                .is_some_and(|key| !matches!(key.kind, ResourceKind::DiscoveredIngress | ResourceKind::OpenShiftRoute))
+    };
     let findings =
         engine.inspect().diagnose().iter().filter(|one| !is_postponed(one)).map(ToString::to_string).collect();
     (zone_contents(engine.default_view().snapshot()), records.collect(), findings)

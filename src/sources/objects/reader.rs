@@ -280,6 +280,7 @@ impl Reader<'_> {
                         uid: meta.uid.as_ref().map(|uid| uid.as_str().into()),
                         origin: Some(Origin { file: self.context.file.clone(), line }),
                         ttl: super::ttl::annotated(key.kind, &meta, &mut minor),
+                        allows_unready: meta.allows_unready(key.kind),
                         views: super::views::annotated(key.kind, &meta, &mut minor),
                         sharing: None,
                     };

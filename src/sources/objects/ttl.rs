@@ -1,5 +1,7 @@
 //! Parses the annotation `mcdns.io/ttl`.
 
+use std::num::NonZeroU32;
+
 use mcdns_dns::Ttl;
 use mcdns_model::{
     ResourceKind,
@@ -14,7 +16,11 @@ use super::{field::FieldError, wire};
 pub(super) const MAX_TTL: Ttl = 2_147_483_647;
 
 /// Returns the TTL that an object sets for its names. An invalid or misplaced annotation is ignored with a warning.
-pub(super) fn annotated(kind: ResourceKind, meta: &wire::Meta<'_>, warnings: &mut Vec<FieldError>) -> Option<Ttl> {
+pub(super) fn annotated(
+    kind: ResourceKind,
+    meta: &wire::Meta<'_>,
+    warnings: &mut Vec<FieldError>,
+) -> Option<NonZeroU32> {
     use ResourceKind as Kind;
     let is_label = meta.labels.as_ref().is_some_and(|labels| labels.value(TTL_ANNOTATION).is_some());
     // Slices inherit the labels of their Service.
@@ -31,8 +37,8 @@ pub(super) fn annotated(kind: ResourceKind, meta: &wire::Meta<'_>, warnings: &mu
         _ if kind.asks_for_names() => {
             let time = text.trim().parse().ok().map(|TimeSpan(time)| time).filter(|time| time.subsec_nanos() == 0);
             let ttl = time.and_then(|time| time.as_secs().try_into().ok()).filter(|ttl| (1..=MAX_TTL).contains(ttl));
-            if ttl.is_some() {
-                return ttl;
+            if let Some(ttl) = ttl {
+                return NonZeroU32::new(ttl);
             }
             let message = format!("`{}` is not a valid TTL, and is ignored", shorten(text));
             let help = format!("write 1 to {MAX_TTL} seconds, or a duration such as 1m30s");

@@ -5,7 +5,12 @@
 
 use std::{borrow::Cow, fmt, net::IpAddr};
 
-use mcdns_model::{discovery::TTL_ANNOTATION, site::config::STAMP_ANNOTATION, view::VIEW_ANNOTATION};
+use mcdns_model::{
+    ResourceKind,
+    discovery::{TTL_ANNOTATION, UNREADY_ANNOTATION},
+    site::config::STAMP_ANNOTATION,
+    view::VIEW_ANNOTATION,
+};
 use serde::{
     Deserialize, Deserializer,
     de::{self, IgnoredAny, MapAccess, Visitor},
@@ -134,12 +139,22 @@ pub(super) struct Annotations {
     pub(super) cordon: Option<String>,
     /// `mcdns.io/ttl`.
     pub(super) ttl: Option<String>,
+    /// `mcdns.io/allow-without-endpoints`.
+    allows_unready: bool,
     /// `mcdns.io/view`.
     pub(super) view: Option<String>,
     /// `mcdns.io/in-cluster`.
     pub(super) in_cluster: Option<String>,
     /// `mcdns.io/version`.
     pub(super) stamp: Option<String>,
+}
+
+impl Meta<'_> {
+    /// Whether the object is a Service that needs no ready endpoint.
+    pub(super) fn allows_unready(&self, kind: ResourceKind) -> bool {
+        matches!(kind, ResourceKind::DiscoveredService | ResourceKind::KarmadaService)
+            && self.annotations.as_ref().is_some_and(|all| all.allows_unready)
+    }
 }
 
 impl<'de> Deserialize<'de> for Annotations {
@@ -161,6 +176,10 @@ impl<'de> Deserialize<'de> for Annotations {
                         "mcdns.io/cordon" => &mut annotations.cordon,
                         TTL_ANNOTATION => {
                             annotations.ttl = any_as_text(map.next_value()?);
+                            continue;
+                        }
+                        UNREADY_ANNOTATION => {
+                            annotations.allows_unready = any_as_text(map.next_value()?).as_deref() == Some("true");
                             continue;
                         }
                         VIEW_ANNOTATION => {

@@ -62,9 +62,10 @@ impl<'a> Parent<'a> {
         if !is_visible(view, route, name, &proxies) {
             return None;
         }
+        let proxy = view.proxy(&proxies);
         let (load_balancers, why_none) = match ingress {
             Some((_, ingress)) => of_ingress(view, &name.namespace, ingress),
-            None => of_services(view, &mut services),
+            None => of_services(view, &mut services, &proxy),
         };
 
         if load_balancers.as_ref().is_none_or(Vec::is_empty) && targets.is_none() {
@@ -82,7 +83,7 @@ impl<'a> Parent<'a> {
             targets,
             load_balancers: load_balancers.unwrap_or_default(),
             services,
-            proxy: view.proxy(&proxies),
+            proxy,
         })
     }
 
@@ -188,8 +189,13 @@ fn of_ingress(view: &mut View<'_>, namespace: &str, ingress: &str) -> (Option<Ve
     }
 }
 
-/// Keeps the ready Services of a Gateway. Returns their addresses, and what it means if there are none.
-fn of_services(view: &mut View<'_>, services: &mut Vec<Service<'_>>) -> (Option<Vec<LoadBalancerItem>>, &'static str) {
+/// Keeps the ready Services of a Gateway, or all if its proxy is down. Returns their addresses, and what it means if
+/// there are none.
+fn of_services(
+    view: &mut View<'_>,
+    services: &mut Vec<Service<'_>>,
+    proxy: &Path,
+) -> (Option<Vec<LoadBalancerItem>>, &'static str) {
     if services.is_empty() {
         return (None, "no Service with its selector and with a load balancer or external IPs is known");
     }
@@ -199,7 +205,7 @@ fn of_services(view: &mut View<'_>, services: &mut Vec<Service<'_>>) -> (Option<
             let message = format!("the annotation mcdns.io/view of Service {name} does not confine this route");
             view.report(Diagnostic::new(Reason::IgnoredAnnotation, message).help("annotate the route"));
         }
-        view.endpoints(&view.key.scope, name).ready > 0
+        view.endpoints(&view.key.scope, name).ready > 0 || proxy.is_down()
     });
     let why_none = if services.is_empty() { "its Service has no ready endpoint" } else { "its Service has none" };
     (Some(services.iter().flat_map(|(_, service)| &service.addresses).cloned().collect()), why_none)

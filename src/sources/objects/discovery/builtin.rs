@@ -131,7 +131,7 @@ impl Metadata<'_> {
         for key in all.filter(|key| key.starts_with("mcdns.io/") && !is_known(key)) {
             let field = format!("metadata.annotations[{}]", shorten(key));
             let help = format!(
-                "Services take {TTL_ANNOTATION} and {VIEW_ANNOTATION}; Ingresses and routes also {UNREADY_ANNOTATION}"
+                "Services, Ingresses and routes take {TTL_ANNOTATION}, {VIEW_ANNOTATION} and {UNREADY_ANNOTATION}"
             );
             warnings.push(FieldError::new(Reason::IgnoredAnnotation, field, "has no effect on this kind").help(help));
         }
@@ -179,10 +179,12 @@ fn labelled_or_annotated(options: &DiscoveryOptions) -> Option<LabelSelector> {
 
 /// Parses a Service, and drops it unless it asks for names, works without endpoints, or may be a proxy.
 fn notable_service(input: &mut Input<'_>) -> Parsed {
+    let allows_unready = input.meta.allows_unready(ResourceKind::DiscoveredService);
     let is_notable = |one: &ServiceFact| {
         one.is_labelled || one.annotated.is_some() || one.external_name.is_some() || !one.load_balancer.is_empty()
     };
-    Ok(service(input)?.filter(|resource| matches!(resource, Resource::Service(one) if is_notable(one))))
+    Ok(service(input)?
+        .filter(|resource| matches!(resource, Resource::Service(one) if allows_unready || is_notable(one))))
 }
 
 pub(super) fn service(input: &mut Input<'_>) -> Parsed {
@@ -227,7 +229,9 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
         }
     };
     let metadata = metadata.unwrap_or_default();
-    metadata.report_unknown(&[PUBLISH_LABEL], input.warnings);
+    metadata.report_unknown(&[PUBLISH_LABEL, UNREADY_ANNOTATION], input.warnings);
+    // This only reports an invalid value. The object has the flag.
+    metadata.allows_unready(input.warnings);
     let annotations = metadata.external_dns(input)?;
     let mut keys = input.meta.labels.iter().flat_map(|labels| &labels.0).map(|(key, _)| key.as_str());
     let needs_labels = keys.any(|key| Annotations::short_key(key).is_some() || GATEWAY_LABELS.contains(&key));

@@ -142,8 +142,9 @@ fn a_target_needs_a_ready_endpoint_only_if_the_service_selects_pods() {
     let annotations = "new/hostname: web.example.com, new/target: 192.0.2.9";
     files.put(WEB, &service(annotations, ""));
     assert_eq!(files.addresses(HOST), ["192.0.2.9"]);
+    assert!(!files.is_idle());
     files.put(WEB, &service(annotations, "selector: {app: web}"));
-    assert!(files.addresses(HOST).is_empty());
+    assert_eq!((&*files.addresses(HOST).concat(), files.is_idle()), ("192.0.2.9", true));
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn two_services(sources: &[SourceKind]) -> Files {
 }
 
 #[test]
-fn only_the_clusters_that_export_a_ready_service_are_in_its_names() {
+fn only_the_clusters_that_export_a_service_are_in_its_names() {
     let mut files = two_services(&[SourceKind::ServiceExports]);
     assert_eq!(files.addresses(GLOBAL), ["192.0.2.1"]);
     files.put("members/paris/export.yaml", &export("v1alpha1", "{type: Conflict, status: 'True'}"));
@@ -41,7 +41,7 @@ fn only_the_clusters_that_export_a_ready_service_are_in_its_names() {
     files.put("members/paris/slice.yaml", &slice("web", false));
     assert_eq!(files.addresses(GLOBAL), ["192.0.2.1"]);
     files.remove("members/ohio/export.yaml");
-    assert!(files.addresses(GLOBAL).is_empty());
+    assert_eq!((&*files.addresses(GLOBAL).concat(), files.is_idle()), ("192.0.2.2", true));
 }
 
 #[test]

@@ -72,11 +72,23 @@ impl Files {
     }
 
     /// Reads everything into a new engine that has these views.
-    pub(super) fn restart(&mut self, views: &[mcdns_model::view::View]) {
+    pub(super) fn restart(&mut self, views: &[View]) {
+        self.replace_engine(views);
+        self.wait(0);
+    }
+
+    /// Like [`Self::restart`], with the saved memory of the engine.
+    pub(super) fn restart_with_memory(&mut self, views: &[View]) {
+        let saved = serde_json::to_string(&self.engine.memory()).expect("JSON");
+        self.replace_engine(views);
+        self.engine.remember(serde_json::from_str(&saved).expect("the stored form"));
+        self.wait(0);
+    }
+
+    fn replace_engine(&mut self, views: &[View]) {
         let options = self.engine.discovery_options().clone();
         self.directory = Directory::new(self.folder.path(), directory::Options::default()).with_discovery(&options);
         self.engine = Engine::new(Options::default()).with_discovery(options).with_views(views);
-        self.wait(0);
     }
 
     /// Writes a file and applies it.
@@ -110,6 +122,11 @@ impl Files {
         let rrsets = entries.flat_map(|entry| entry.rrsets).filter(|rrset| rrset.record_type == RecordType::A);
         let show = |data: &[u8]| format!("{}.{}.{}.{}", data[0], data[1], data[2], data[3]);
         rrsets.flat_map(|rrset| rrset.data().iter().map(|data| show(data)).collect::<Vec<_>>()).collect()
+    }
+
+    /// Whether some name is kept although none of its endpoints is ready.
+    pub(super) fn is_idle(&self) -> bool {
+        self.findings().contains("the name keeps its addresses")
     }
 
     /// All findings, as text.

@@ -197,7 +197,7 @@ fn a_host_needs_a_ready_backend(#[case] backends: &str, #[case] is_ready: bool) 
     let alias = annotations::service("", "type: ExternalName, externalName: example.org");
     files.put("members/ohio/backends.yaml", &[slice("up", true), slice("down", false), alias].join("\n---\n"));
     files.put(ROUTE, &attached(EDGE, &format!("rules: [{{backendRefs: [{backends}]}}]")));
-    assert_eq!(published(&files), if is_ready { "a=.1" } else { "" });
+    assert_eq!((&*published(&files), files.is_idle()), ("a=.1", !is_ready));
 }
 
 #[test]
@@ -360,9 +360,9 @@ fn a_redirect_leaves_its_host_to_the_route_with_backends() {
     files.put("members/ohio/redirect.yaml", &attached(EDGE, "").replace("name: web", "name: redirect"));
     assert_eq!(published(&files), "a=.1");
     files.put(ROUTE, &attached(EDGE, "rules: [{backendRefs: [{name: web}]}]"));
-    for (is_ready, expected) in [(true, ADDRESS), (false, "")] {
+    for is_ready in [true, false] {
         files.put("members/ohio/slice.yaml", &slice("web", is_ready));
-        assert_eq!(files.addresses(HOST).concat(), expected);
+        assert_eq!((&*files.addresses(HOST).concat(), files.is_idle()), (ADDRESS, !is_ready));
     }
     files.remove(ROUTE);
     assert_eq!(published(&files), "a=.1");

@@ -13,6 +13,16 @@ pub(super) const INGRESS: &str = "
  spec: {rules: [{host: www.example.com, http: {paths: [{path: /, backend: {service: {name: web}}}]}}]},
  status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}}";
 
+pub(super) const SERVICE: &str = "
+{apiVersion: v1, kind: Service,
+ metadata: {name: web, namespace: shop, annotations: {external-dns.kubernetes.io/hostname: www.example.com}},
+ spec: {type: LoadBalancer}, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}}";
+
+const WAKING_BACKEND: &str = "
+---
+{apiVersion: v1, kind: Service,
+ metadata: {name: web, namespace: shop, annotations: {mcdns.io/allow-without-endpoints: 'true'}}}";
+
 pub(super) const GATEWAY: &str = "
 {apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: edge, namespace: shop},
  spec: {listeners: [{name: http, port: 80, protocol: HTTP}]},
@@ -95,6 +105,7 @@ fn with_children() -> String {
 #[case::gateway([GATEWAY, PROXY].concat(), "proxy", "has no ready Pod")]
 #[case::openshift([OPENSHIFT, PROXY].concat(), "proxy", "has no ready Pod")]
 #[case::traefik([TRAEFIK, PROXY].concat(), "proxy", "has no ready Pod")]
+#[case::istio(istio() + PROXY, "proxy", "has no ready Pod")]
 #[case::istio_with_target(annotate(&istio(), "web", "dns/target: 192.0.2.1") + PROXY, "proxy", "has no ready Pod")]
 #[case::istio_with_ingress(behind_ingress("''"), "proxy", "has no ready Pod")]
 #[case::ingress_with_the_host(behind_ingress(HOST), "web", "the routes behind Service shop/proxy")]
@@ -119,6 +130,9 @@ fn a_hop_that_is_down_removes_any_cluster_but_the_last(
 
 #[rstest]
 #[case(with_canary(10))]
+#[case(SERVICE.replace("annotations: {", "annotations: {mcdns.io/allow-without-endpoints: 'true', "))]
+#[case([INGRESS, WAKING_BACKEND].concat())]
+#[case([GATEWAY, WAKING_BACKEND].concat())]
 #[case(annotate(&with_canary(0), "web", "mcdns.io/allow-without-endpoints: 'true'"))]
 #[case(annotate(&behind_ingress(HOST), "web", "mcdns.io/allow-without-endpoints: 'true'"))]
 #[case(annotate(&with_children(), "leaf", "mcdns.io/allow-without-endpoints: 'true'"))]
@@ -197,6 +211,8 @@ fn a_load_balancer_needs_the_port_of_the_server(#[case] first: &str, #[case] sec
 #[rstest]
 #[case::ingress(INGRESS.to_owned(), "{ip: 192.0.2.1}", "")]
 #[case::ingress_of_a_gateway(behind_ingress("''"), "{ip: 192.0.2.1}", "")]
+#[case::service(SERVICE.to_owned(), "{ip: 192.0.2.1}", "")]
+#[case::service_of_a_gateway(istio() + PROXY, "{ip: 192.0.2.1}", "")]
 #[case::route(OPENSHIFT.to_owned(), "'True'", "Unknown")]
 fn a_cleared_status_stays_for_the_grace_period(#[case] objects: String, #[case] old: &str, #[case] new: &str) {
     let mut files = world(&objects, &[]);

@@ -93,9 +93,22 @@ fn clusters_and_bindings_give_placement_and_addresses() {
     assert_eq!(files.addresses(GLOBAL), BOTH);
 
     put(&mut files, &binding("Service", "web", &[("k1", Value::Null), ("k2", json!({"loadBalancer": {}}))], &[]));
+    assert_eq!(files.addresses(GLOBAL), BOTH);
+    files.wait(files.engine.options().grace_seconds);
     assert_eq!(files.addresses(GLOBAL), [BOTH[0]], "a failed apply keeps the address, and an empty status does not");
     put(&mut files, &service(&json!({"mcdns.io/publish": "false"}), "203.0.113.9"));
     assert_eq!(files.engine.record_keys().count(), 0);
+}
+
+#[test]
+fn an_annotated_template_needs_no_ready_replica() {
+    let (mut files, mut template) = (karmada(&[]), service(&json!({}), BOTH[0]));
+    put(&mut files, &replicas("web", [0, 1], &[]));
+    for (value, expected) in [("true", &BOTH[..]), ("false", &BOTH[1..])] {
+        template["metadata"]["annotations"] = json!({"mcdns.io/allow-without-endpoints": value});
+        put(&mut files, &template);
+        assert_eq!(files.addresses(GLOBAL), expected);
+    }
 }
 
 #[test]

@@ -24,7 +24,7 @@ fn ingress(hosts: &[&str], address: &str) -> String {
 }
 
 #[test]
-fn a_labelled_service_has_its_levels_while_it_has_ready_endpoints() {
+fn a_labelled_service_has_its_levels_and_prefers_ready_endpoints() {
     let mut files = Files::new(&[SourceKind::Labels]);
     for (member, address) in [("ohio", "192.0.2.1"), ("paris", "192.0.2.2")] {
         files.put(&format!("members/{member}/web.yaml"), &service(address));
@@ -36,7 +36,7 @@ fn a_labelled_service_has_its_levels_while_it_has_ready_endpoints() {
     files.put("members/paris/slice.yaml", &slice("web", false));
     assert_eq!(files.addresses(GLOBAL), ["192.0.2.1"]);
     files.remove("members/ohio/web.yaml");
-    assert!(files.addresses(GLOBAL).is_empty());
+    assert_eq!((&*files.addresses(GLOBAL).concat(), files.is_idle()), ("192.0.2.2", true));
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn only_local_pods_are_counted_and_each_once() {
     ];
     files.put("members/ohio/web.yaml", &service("192.0.2.1"));
     files.put("members/ohio/slices.yaml", &slices.join("\n---\n"));
-    assert!(files.addresses(GLOBAL).is_empty());
+    assert_eq!((&*files.addresses(GLOBAL).concat(), files.is_idle()), ("192.0.2.1", true));
     let explanation = format!("{:?}", files.engine.explain(&OwnerName::parse(GLOBAL).expect("a name")));
     assert!(explanation.contains("the only endpoint is not ready"), "{explanation}");
 }

@@ -16,6 +16,7 @@ mod labels;
 mod nacos;
 mod own_targets;
 mod policies;
+mod replaced;
 mod routers;
 mod sharing;
 mod suite;

@@ -96,6 +96,9 @@ fn a_cluster_with_the_target_in_another_view_does_not_borrow_a_load_balancer() {
     files.put("members/ohio/objects.yaml", &(route(TARGET) + &internal));
     assert_eq!(in_each_view(&files), ["10.0.0.1", "192.0.2.2"]);
     set_ready(&mut files, "paris", "web", false);
+    assert_eq!((in_each_view(&files).join(" ").as_str(), files.is_idle()), ("10.0.0.1 192.0.2.2", true));
+    files.put("members/paris/objects.yaml", &proxy("").replace("192.0.2.1", "192.0.2.2"));
+    files.wait(3600);
     assert_eq!(in_each_view(&files), ["10.0.0.1", ""]);
 }
 
@@ -136,7 +139,7 @@ proptest! {
         }
         let all = |files: &Files| (["a", "b", "c", "d"].map(|name| files.addresses(&format!("{name}.example.com"))), files.findings());
         let incremental = all(&files);
-        files.restart(&[]);
+        files.restart_with_memory(&[]);
         prop_assert_eq!(incremental, all(&files));
     }
 }

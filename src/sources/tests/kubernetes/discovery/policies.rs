@@ -273,6 +273,7 @@ fn a_region_without_coordinates_is_reported_where_proximity_needs_a_distance() {
     london.regions.insert("us".into(), Coordinates { latitude: 40.0, longitude: -83.0 });
     assert_eq!(warned(&files, &london), "eu");
     put_service(&mut files, "ohio", "");
+    files.wait(files.engine.options().grace_seconds);
     assert_eq!(warned(&files, &london), "");
 }
 

@@ -56,6 +56,12 @@ pub(super) fn octets(files: &Files) -> String {
     files.addresses(HOST).join(" ").replace("192.0.2.", "")
 }
 
+/// Like [`octets`], and says if they stay only because no cluster has a ready endpoint.
+fn state(files: &Files) -> String {
+    let is_idle = files.findings().lines().any(|line| line.contains(HOST) && line.contains("keeps its addresses"));
+    octets(files) + if is_idle { " idle" } else { "" }
+}
+
 /// Makes and undoes each edit, and checks the octets and some words of the findings. `dns/` is the prefix of external-dns.
 fn check(objects: &str, edits: &[(&str, &str, &str, &str)]) {
     let mut files = files(objects);
@@ -63,7 +69,7 @@ fn check(objects: &str, edits: &[(&str, &str, &str, &str)]) {
         assert_eq!((&*octets(&files), &*files.findings()), ("1", ""), "before {new}");
         assert!(objects.contains(old), "{old}");
         files.put(FILE, &objects.replacen(old, &new.replace("dns/", "external-dns.kubernetes.io/"), 1));
-        assert_eq!(octets(&files), expected, "{new}: {}", files.findings());
+        assert_eq!(state(&files), expected, "{new}: {}", files.findings());
         assert!(files.findings().contains(words), "{new}: {}", files.findings());
         files.put(FILE, objects);
         files.wait(3600);
@@ -91,8 +97,8 @@ fn a_virtual_service_gets_the_addresses_of_the_gateways_that_serve_it() {
             ("http:", "exportTo: [., '*'], http:", "1", ""),
             ("{istio: edge}", "{}", "", "no Service with its selector"),
             ("proxy, istio: edge", "proxy, istio: other", "", "no Service with its selector"),
-            ("{addresses: [10.0.0.2]}", "", "", "its Service has no ready endpoint"),
-            ("{ip: 192.0.2.1}", "", "", "its Service has none"),
+            ("{addresses: [10.0.0.2]}", "", "1", "has no ready Pod"),
+            ("{ip: 192.0.2.1}", "", "1", "for the grace period"),
             ("type: LoadBalancer", "externalIPs: [192.0.2.5]", "5", ""),
             ("name: edge", "name: edge, annotations: {dns/target: 192.0.2.6}", "6", ""),
             ("name: edge", "name: edge, annotations: {dns/ingress: alb}", "7", ""),
@@ -124,18 +130,18 @@ fn only_destinations_that_get_traffic_from_a_gateway_count() {
     check(
         ISTIO,
         &[
-            ("host: web}", "host: web.other.svc.cluster.local}", "", "no endpoints"),
+            ("host: web}", "host: web.other.svc.cluster.local}", "1 idle", "no endpoints"),
             ("host: web}", "host: api.example.net}", "1", ""),
-            ("host: web}", "host: web}}, {weight: 100, destination: {host: idle}", "", "no endpoints"),
+            ("host: web}", "host: web}}, {weight: 100, destination: {host: idle}", "1 idle", "no endpoints"),
             (
                 "{route:",
                 "{route: [{destination: {host: idle}}]}, {match: [{gateways: [mesh]}], route:",
-                "",
+                "1 idle",
                 "no endpoints",
             ),
             (rule, "redirect: {scheme: https}", "1", ""),
             (rule, "delegate: {name: paths}", "1", ""),
-            (rule, "delegate: {name: missing}", "", "no endpoints"),
+            (rule, "delegate: {name: missing}", "1 idle", "no endpoints"),
         ],
     );
 }
@@ -153,14 +159,14 @@ fn a_route_leads_to_the_first_router_that_admits_it() {
         &[
             ("'True'", "'False', reason: HostAlreadyClaimed", "", "default has refused the route (HostAlreadyClaimed)"),
             ("'True'", "Unknown", "1", "for the grace period"),
-            ("name: web}", "name: idle}", "", "annotate mcdns.io/allow-without-endpoints"),
+            ("name: web}", "name: idle}", "1 idle", "annotate mcdns.io/allow-without-endpoints"),
             ("host: www", "host: new", "", "no router has admitted"),
             ("host: www.example.com", "subdomain: www", "1", ""),
             ("192.0.2.1", "''", "", "no routerCanonicalHostname"),
             ("ingress: [", &other("True"), "2", "choose one with the annotation mcdns.io/router"),
             ("ingress: [", &other("False"), "1", "has refused"),
             ("name: web,", "name: web, annotations: {dns/target: 192.0.2.8},", "8", ""),
-            ("name: web}", "name: web, weight: 0}", "", "no endpoints"),
+            ("name: web}", "name: web, weight: 0}", "1 idle", "no endpoints"),
             ("name: web}", "name: idle}, alternateBackends: [{name: web}]", "1", ""),
         ],
     );
@@ -206,15 +212,16 @@ fn wildcards_give_what_the_router_serves() {
 }
 
 #[rstest]
-#[case("authority: {exact: www.example.com}", "")]
-#[case("authority: {prefix: www.}, uri: {prefix: /}", "")]
+#[case("authority: {exact: www.example.com}", "1 idle")]
+#[case("authority: {prefix: www.}, uri: {prefix: /}", "1 idle")]
 #[case("authority: {exact: www.example.com}, uri: {prefix: /api}", "1")]
 #[case("authority: {exact: www.example.com}, port: 80", "1")]
 #[case("authority: {regex: www.*}", "1")]
 fn each_host_of_a_virtual_service_has_the_backends_of_its_rules(#[case] condition: &str, #[case] expected: &str) {
     let first = format!("http: [{{match: [{{{condition}}}], route: [{{destination: {{host: idle}}}}]}}, ");
     let files = files(&ISTIO.replacen("http: [", &first, 1).replace(", web]", ", b.example.com]"));
-    assert_eq!((&*octets(&files), files.addresses("b.example.com").len()), (expected, 1));
+    assert_eq!((&*state(&files), files.addresses("b.example.com").len()), (expected, 1));
+    assert!(!files.findings().contains("b.example.com"), "{}", files.findings());
 }
 
 #[test]
@@ -223,7 +230,7 @@ fn each_host_of_an_ingress_route_has_the_backends_of_its_rules() {
         TRAEFIK,
         &[
             ("external-dns.kubernetes.io/target", "note", "", "annotate external-dns.kubernetes.io/target"),
-            ("192.0.2.1", "lb.test", "", "metadata.annotations[external-dns.kubernetes.io/target]: target in ohio"),
+            ("192.0.2.1", "lb.test", "1", "lb.test does not resolve"),
             ("Host(", "HostRegexp(", "", "HostRegexp gives no name"),
             (
                 "}},\n spec: {routes: [{match: 'Host",
@@ -232,9 +239,14 @@ fn each_host_of_an_ingress_route_has_the_backends_of_its_rules() {
                 "",
             ),
             ("`)'", "`'", "", "spec.routes[0].match: has unbalanced"),
-            ("services:", "services: [{name: idle}]}, {match: 'Host(`b.example.com`)', services:", "", "no endpoints"),
-            ("{name: web}", "{name: web, weight: 0}, {name: idle}", "", "no endpoints"),
-            ("{name: web}", "{name: web, namespace: other}", "", "no endpoints"),
+            (
+                "services:",
+                "services: [{name: idle}]}, {match: 'Host(`b.example.com`)', services:",
+                "1 idle",
+                "no endpoints",
+            ),
+            ("{name: web}", "{name: web, weight: 0}, {name: idle}", "1 idle", "no endpoints"),
+            ("{name: web}", "{name: web, namespace: other}", "1 idle", "no endpoints"),
             ("{name: web}", "{name: split, kind: TraefikService}", "1", ""),
         ],
     );

@@ -225,7 +225,7 @@ fn another_load_balancer_answers_only_if_the_first_is_idle_everywhere() {
     let mut world = World::new("HTTPRoute");
     world.add(&MEMBERS, "shop/old", 1, "edge", Some("old"));
     world.add(&MEMBERS, "shop/new", 2, "side", None);
-    world.expect("", "belongs to");
+    world.expect("1 2", "belongs to");
     world.add(&MEMBERS, "shop/new", 2, "side", Some("new"));
     world.pods("shop/new", [1, 1]);
     world.policy("shop/old", "ttl: 10");
@@ -244,7 +244,7 @@ fn some_hosts_need_no_endpoint(#[case] kind: &'static str, #[case] key: &str, #[
     world.pods("shop/web", [0, 0]);
     let mut object = world.object("ohio", "shop/web", 1, "edge", Some("web"));
     world.put("ohio", "shop/web", &object);
-    world.expect("", "no-targets");
+    world.expect("1", "no-targets");
     object["metadata"]["annotations"] = json!({key: value});
     world.put("ohio", "shop/web", &object);
     world.expect("1", "");
@@ -319,9 +319,9 @@ fn the_dnsendpoint_of_a_former_lead_follows_the_host_while_a_list_is_unknown() {
 }
 
 #[rstest]
-#[case("/docs", "1", "")]
-#[case("/", "", "no-targets")]
-fn the_default_backend_counts_if_it_gets_requests(#[case] path: &str, #[case] expected: &str, #[case] finding: &str) {
+#[case("/docs", "")]
+#[case("/", "no-targets")]
+fn the_default_backend_counts_if_it_gets_requests(#[case] path: &str, #[case] finding: &str) {
     let mut world = World::new("Ingress");
     world.pods("shop/docs", [0, 0]);
     world.pods("shop/web", [1, 1]);
@@ -329,7 +329,7 @@ fn the_default_backend_counts_if_it_gets_requests(#[case] path: &str, #[case] ex
     object["spec"]["rules"][0]["http"]["paths"][0]["path"] = json!(path);
     object["spec"]["defaultBackend"] = json!({"service": {"name": "web"}});
     world.put("ohio", "shop/web", &object);
-    world.expect(expected, finding);
+    world.expect("1", finding);
 }
 
 /// Sets the object with this number in a member, or else its pods or its policy.

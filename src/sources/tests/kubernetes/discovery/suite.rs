@@ -21,8 +21,8 @@ use serde_json::json;
 use support::api_server::{ApiServer, Fault};
 
 use self::fixtures::{
-    ANNOTATIONS, CLUSTER_SET, FLOMESH, Fixture, GATEWAY_ROUTES, ISTIO, KARMADA, LABELS, OPENSHIFT, SERVICE_EXPORTS,
-    TRAEFIK,
+    ANNOTATED_SERVICE, ANNOTATIONS, CLUSTER_SET, FLOMESH, Fixture, GATEWAY_ROUTES, ISTIO, KARMADA, LABELS, OPENSHIFT,
+    SERVICE_EXPORTS, TRAEFIK, UNREADY_BINDING, UNREADY_SLICE,
 };
 use crate::world::{SYSTEM, View, World, service};
 
@@ -50,6 +50,31 @@ run!(every_source: add_change_delete, outage, comes_back_empty, malformed_object
 // Every cluster serves Services, the kind of `LABELS`.
 run!(optional_kinds: crd_installed_late, crd_removed
     => (ANNOTATIONS, GATEWAY_ROUTES, SERVICE_EXPORTS, CLUSTER_SET, FLOMESH, KARMADA, ISTIO, OPENSHIFT, TRAEFIK));
+run!(load_balancers: no_ready_pod, replaced_load_balancer
+    => (LABELS, ANNOTATED_SERVICE, GATEWAY_ROUTES, SERVICE_EXPORTS, FLOMESH, KARMADA, ISTIO, OPENSHIFT, TRAEFIK));
+
+async fn no_ready_pod(clusters: Clusters) {
+    let running = clusters.start_with_name().await;
+    clusters.server().put_yaml(if clusters.fixture.is_in_host { UNREADY_BINDING } else { UNREADY_SLICE });
+    for mut view in [running, clusters.start().await] {
+        until_problem(&mut view, "no endpoint is ready").await;
+        let name = OwnerName::parse(&clusters.name("web")).expect("a name");
+        let explanation = format!("{:?}", view.engine.explain(&name));
+        let is_route = mcdns_core::discovery::SourceKind::ROUTES.contains(&clusters.fixture.source);
+        assert!(
+            explanation.contains(if is_route { "0 of 2 backend endpoints" } else { "none of 2 endpoints" }),
+            "{explanation}"
+        );
+        clusters.assert_stays(&view, "web");
+    }
+}
+
+async fn replaced_load_balancer(clusters: Clusters) {
+    let mut view = clusters.start_with_name().await;
+    clusters.put("web", "new.lb.test");
+    until_problem(&mut view, "because new.lb.test does not resolve").await;
+    clusters.assert_stays(&view, "web");
+}
 
 async fn add_change_delete(clusters: Clusters) {
     let mut view = clusters.start().await;

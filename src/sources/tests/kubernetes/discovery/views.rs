@@ -88,7 +88,7 @@ pub(super) fn resolve(files: &mut Files, host: &str, addresses: &[&str]) {
 }
 
 /// The records at a name in each view.
-fn at(files: &Files, name: &str) -> [String; 2] {
+pub(super) fn at(files: &Files, name: &str) -> [String; 2] {
     VIEWS.map(|view| {
         let wanted = files.engine.in_view(Some(view)).expect("a view").wanted_name(&owner("example.com"), &owner(name));
         let rrsets = wanted.iter().flat_map(|wanted| &wanted.rrsets);
@@ -317,7 +317,7 @@ fn a_router_without_addresses_does_not_displace_that_of_another_view() {
     resolve(&mut files, "inner.lb.test", &[]);
     assert_eq!(at(&files, HOST), ["unsettled"; 2]);
     resolve(&mut files, "outer.lb.test", &["192.0.2.1"]);
-    assert_eq!(at(&files, HOST), ["", "192.0.2.1"]);
+    assert_eq!(at(&files, HOST), ["unsettled", "192.0.2.1"]);
 }
 
 proptest! {

@@ -53,17 +53,29 @@ pub(super) const ANNOTATIONS: Fixture = Fixture {
     ..LABELS
 };
 
+pub(super) const ANNOTATED_SERVICE: Fixture = Fixture {
+    resource: LABELS.resource,
+    in_member: &[
+        SLICE,
+        "{apiVersion: v1, kind: Service,
+          metadata: {name: NAME, namespace: shop, annotations: {external-dns.kubernetes.io/hostname: NAME.example.com}},
+          spec: {type: LoadBalancer}, status: {loadBalancer: {ingress: [{ip: ADDRESS}]}}}",
+    ],
+    ..ANNOTATIONS
+};
+
 pub(super) const GATEWAY_ROUTES: Fixture = Fixture {
     source: SourceKind::GatewayRoutes,
     suffix: "example.com",
     resource: resource("gateway.networking.k8s.io/v1", "HTTPRoute", "httproutes"),
     other_resources: &[resource("gateway.networking.k8s.io/v1", "Gateway", "gateways")],
     in_member: &[
+        SLICE,
         "{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: edge, namespace: shop},
           spec: {gatewayClassName: any, listeners: [{name: http, port: 80, protocol: HTTP}]},
           status: {addresses: [{value: ADDRESS}], conditions: [{type: Programmed, status: 'True'}]}}",
         "{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: NAME, namespace: shop},
-          spec: {hostnames: [NAME.example.com], parentRefs: [{name: edge}]},
+          spec: {hostnames: [NAME.example.com], parentRefs: [{name: edge}], rules: [{backendRefs: [{name: NAME}]}]},
           status: {parents: [{parentRef: {name: edge}, conditions: [{type: Accepted, status: 'True'}]}]}}",
     ],
     ..LABELS
@@ -81,7 +93,7 @@ pub(super) const ISTIO: Fixture = Fixture {
         "{apiVersion: networking.istio.io/v1beta1, kind: Gateway, metadata: {name: NAME, namespace: shop},
           spec: {selector: {istio: NAME}, servers: [{hosts: ['*']}]}}",
         "{apiVersion: networking.istio.io/v1beta1, kind: VirtualService, metadata: {name: NAME, namespace: shop},
-          spec: {hosts: [NAME.example.com], gateways: [NAME]}}",
+          spec: {hosts: [NAME.example.com], gateways: [NAME], http: [{route: [{destination: {host: NAME}}]}]}}",
     ],
     ..ANNOTATIONS
 };
@@ -102,9 +114,12 @@ pub(super) const TRAEFIK: Fixture = Fixture {
     source: SourceKind::Traefik,
     resource: resource("traefik.io/v1alpha1", "IngressRoute", "ingressroutes"),
     parsed_field: "spec",
-    in_member: &["{apiVersion: traefik.io/v1alpha1, kind: IngressRoute,
+    in_member: &[
+        SLICE,
+        "{apiVersion: traefik.io/v1alpha1, kind: IngressRoute,
         metadata: {name: NAME, namespace: shop, annotations: {external-dns.kubernetes.io/target: ADDRESS}},
-        spec: {routes: [{match: 'Host(`NAME.example.com`)'}]}}"],
+        spec: {routes: [{match: 'Host(`NAME.example.com`)', services: [{name: NAME}]}]}}",
+    ],
     ..ANNOTATIONS
 };
 
@@ -160,3 +175,12 @@ pub(super) const KARMADA: Fixture = Fixture {
     in_member: &[],
     ..LABELS
 };
+
+/// The Pods behind `shop/web`, none of them ready: as a member has them, and as Karmada reports them.
+pub(super) const UNREADY_SLICE: &str = "{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4,
+    metadata: {name: web-1, namespace: shop, labels: {kubernetes.io/service-name: web}},
+    endpoints: [{addresses: [10.0.0.1], conditions: {ready: false}}, {addresses: [10.0.0.2], conditions: {ready: false}}]}";
+pub(super) const UNREADY_BINDING: &str = "{apiVersion: work.karmada.io/v1alpha2, kind: ResourceBinding,
+    metadata: {name: web-pods, namespace: shop},
+    spec: {resource: {apiVersion: apps/v1, kind: Deployment, namespace: shop, name: web}, clusters: [{name: lima}]},
+    status: {aggregatedStatus: [{clusterName: lima, applied: true, status: {replicas: 2}}]}}";

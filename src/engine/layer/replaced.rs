@@ -1,0 +1,158 @@
+//! Keeps a replaced load balancer in use until its successor resolves, which can take minutes.
+//!
+//! After the grace period, it stays only while no other cluster can serve. It never outlasts its own addresses.
+//!
+//! Each server has its own resolver, and so decides for itself; reports have the load balancers as written. A server
+//! that never saw the previous one leaves the names [unsettled](super::unsettled).
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, RecordId, RecordKind, Requester, Timestamp,
+    check::{Diagnostic, Reason, Severity},
+    health::Standing,
+    steering::Target,
+};
+
+use super::{Context, LayerScope};
+use crate::{
+    facts::Facts,
+    store::{IfDown, KeptLoadBalancer, KeptLoadBalancers, Lookup, Resolved},
+    traffic::Traffic,
+};
+
+type ByCluster = Box<[(ClusterName, Box<[LoadBalancerItem]>)]>;
+
+/// The kept load balancers in their stored form, each with the name of its view.
+pub(crate) type SavedReplacements = Vec<(Option<String>, RecordId, Vec<KeptLoadBalancer>)>;
+
+/// The load balancers that the records of one layer have used.
+#[derive(Debug, Default)]
+pub(super) struct Replacements {
+    /// Those that had addresses when their record was last computed.
+    working: BTreeMap<RecordId, ByCluster>,
+    pub(super) kept: KeptLoadBalancers,
+}
+
+impl Replacements {
+    pub(super) fn next_deadline(&self) -> Option<Timestamp> {
+        self.kept.values().flatten().filter_map(|one| one.grace_end).min()
+    }
+
+    /// Returns the records that must be computed again, because a grace period has ended.
+    pub(super) fn due(&self, now: Option<Timestamp>) -> impl Iterator<Item = RecordId> {
+        let is_due = move |one: &KeptLoadBalancer| one.grace_end.is_some_and(|end| now.is_none_or(|now| end <= now));
+        self.kept.iter().filter(move |(_, all)| all.iter().any(is_due)).map(|(key, _)| key.clone())
+    }
+
+    pub(super) fn shift(&mut self, millis: i64) {
+        for end in self.kept.values_mut().flatten().flat_map(|one| &mut one.grace_end) {
+            end.0 = end.0.saturating_add(millis);
+        }
+    }
+
+    pub(super) fn retain(&mut self, exists: impl Fn(&RecordId) -> bool) {
+        self.working.retain(|key, _| exists(key));
+        self.kept.retain(|key, _| exists(key));
+    }
+
+    /// Returns the old and new host names whose addresses decide whether a record keeps its load balancers.
+    pub(super) fn hosts(&self, key: &RecordId) -> impl Iterator<Item = Arc<str>> {
+        let all = self.kept.get(key).into_iter().flatten();
+        all.flat_map(|one| hosts_in(&one.items).chain(one.successors.iter().cloned()))
+    }
+}
+
+impl LayerScope {
+    /// Decides which previous load balancers a record keeps. Call it before the record is computed.
+    pub(super) fn review_replacements(&mut self, facts: &Facts, traffic: &Traffic, key: &RecordId) {
+        let worked = self.replacements.working.remove(key).unwrap_or_default();
+        let were_kept = self.replacements.kept.remove(key).unwrap_or_default();
+        let context = self.context(facts, traffic);
+        let (model, states) = (context.model, &facts.clusters().states);
+        let Some(workload) =
+            model.workload(key).filter(|one| one.object().is_some() && !context.is_plain_service_record(key))
+        else {
+            return;
+        };
+        // All other cleared statuses get their grace period where they are read.
+        let keeps_cleared = is_service_record(key);
+        let (mut working, mut kept, mut can_serve) = (Vec::new(), Vec::new(), false);
+        let placement = workload.placement();
+        for cluster in workload.clusters() {
+            let (Lookup::Found(export), Some(state)) = (workload.export_in(cluster), states.get(cluster)) else {
+                continue;
+            };
+            if !export.is_placed || !state.is_placed(cluster, placement.as_ref()) {
+                continue;
+            }
+            let Resolved { items: written, followed, .. } = model.resolve(cluster, export.addresses, IfDown::Local);
+            if let Some(is_in_view) = model.has_any(cluster, export.addresses) {
+                can_serve |= is_in_view && export.has_ready_backend() && state.standing == Standing::Counted;
+                working.extend(is_in_view.then(|| (cluster.clone(), Box::from(&*written))));
+                continue;
+            }
+            let successors: Vec<Arc<str>> = hosts_in(&written).collect();
+            // A target that mcdns defines keeps its own load balancer.
+            if !followed.is_empty() || successors.iter().any(|host| self.target_loops.contains(host)) {
+                continue;
+            }
+            let previous = were_kept.iter().find(|one| one.cluster == *cluster).map(|one| (&one.items, one.grace_end));
+            let previous = previous.or_else(|| {
+                let (_, items) = worked.iter().find(|(name, _)| name == cluster)?;
+                Some((items, Some(facts.now()?.plus_seconds(facts.options().grace_seconds))))
+            });
+            if let Some((items, end)) = previous.filter(|(items, _)| model.has_any(cluster, items) == Some(true)) {
+                let grace_end = end.filter(|end| facts.now().is_some_and(|now| now < *end));
+                kept.push(KeptLoadBalancer { cluster: cluster.clone(), items: items.clone(), successors, grace_end });
+            }
+        }
+        kept.retain(|one| {
+            let is_in_grace = one.grace_end.is_some();
+            if one.successors.is_empty() { is_in_grace && keeps_cleared } else { is_in_grace || !can_serve }
+        });
+        self.replacements.working.extend((!working.is_empty()).then(|| (key.clone(), working.into())));
+        self.replacements.kept.extend((!kept.is_empty()).then(|| (key.clone(), kept)));
+    }
+
+    pub(super) fn save_replacements(&self) -> SavedReplacements {
+        self.replacements.kept.iter().map(|(key, all)| (self.view_name(), key.clone(), all.clone())).collect()
+    }
+
+    pub(super) fn restore_replacements(&mut self, saved: &SavedReplacements) {
+        let own = saved.iter().filter(|(view, ..)| *view == self.view_name());
+        self.replacements.kept = own.map(|(_, key, all)| (key.clone(), all.clone())).collect();
+    }
+
+    fn view_name(&self) -> Option<String> {
+        self.view.as_ref().map(|view| view.name.to_string())
+    }
+}
+
+impl Context<'_> {
+    /// Whether it is a ServiceDNSRecord without a policy, whose DNSEndpoint is emptied as in KubeFed.
+    pub(super) fn is_plain_service_record(&self, key: &RecordId) -> bool {
+        is_service_record(key) && self.traffic.governing_policy(key).is_none()
+    }
+
+    pub(super) fn replacement_findings(&self, key: Option<&RecordId>) -> Vec<Diagnostic> {
+        let finding = |one: &KeptLoadBalancer| {
+            let why = one
+                .successors
+                .first()
+                .map_or_else(|| "the status has none".to_owned(), |host| format!("{host} does not resolve"));
+            let message = format!("the previous load balancer in {} stays in use, because {why}", one.cluster);
+            let help = "a new load balancer can take minutes; after that, check its name and its controller";
+            Diagnostic::new(Reason::LoadBalancerReplaced, message).with_severity(Severity::Warning).help(help)
+        };
+        key.and_then(|key| self.model.kept_load_balancers.get(key)).into_iter().flatten().map(finding).collect()
+    }
+}
+
+fn is_service_record(key: &RecordId) -> bool {
+    key.requester == Requester::Object(RecordKind::Service)
+}
+
+fn hosts_in(items: &[LoadBalancerItem]) -> impl Iterator<Item = Arc<str>> {
+    Target::all_in(items).into_iter().filter_map(|one| if let Target::HostName(host) = one { Some(host) } else { None })
+}
