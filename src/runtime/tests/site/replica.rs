@@ -4,7 +4,7 @@
 use std::{
     cell::Cell,
     collections::{BTreeMap, BTreeSet},
-    net::Ipv4Addr,
+    net::{IpAddr, Ipv4Addr},
     path::Path,
     sync::Arc,
     time::Duration,
@@ -13,7 +13,7 @@ use std::{
 use futures::FutureExt as _;
 use hickory_proto::{
     op::{Message, Query, ResponseCode},
-    rr::{Name, RData, RecordType},
+    rr::{Name, RecordType},
 };
 use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Options};
@@ -223,18 +223,29 @@ impl Replica {
 
 /// Queries the addresses of a name; `None` for SERVFAIL.
 pub(crate) fn query(store: &SnapshotStore, responder: &mut Responder, name: &OwnerName) -> Option<Addresses> {
-    let mut request = Message::query();
-    request.add_query(Query::query(Name::from_ascii(name.fqdn()).unwrap(), RecordType::A));
+    query_family(store, responder, name, false).map(only_ipv4)
+}
+
+pub(crate) fn only_ipv4(addresses: BTreeSet<IpAddr>) -> Addresses {
+    addresses.into_iter().filter_map(|address| if let IpAddr::V4(one) = address { Some(one) } else { None }).collect()
+}
+
+/// Like [`query`], for either address family.
+pub(crate) fn query_family(
+    store: &SnapshotStore,
+    responder: &mut Responder,
+    name: &OwnerName,
+    is_ipv6: bool,
+) -> Option<BTreeSet<IpAddr>> {
+    let (mut request, record_type) = (Message::query(), if is_ipv6 { RecordType::AAAA } else { RecordType::A });
+    request.add_query(Query::query(Name::from_ascii(name.fqdn()).unwrap(), record_type));
     let client = Client { address: (Ipv4Addr::LOCALHOST, 53).into(), transport: Transport::Udp };
     let (snapshot, request) = (store.load(), request.to_vec().unwrap());
     let Answer::Message(reply) = responder.respond(&snapshot, &Policy::default(), &request, &client) else {
         panic!("a query gets one message")
     };
     let reply = Message::from_vec(reply.octets).unwrap();
-    let addresses = reply.answers.iter().filter_map(|record| match &record.data {
-        RData::A(address) => Some(address.0),
-        _ => None,
-    });
+    let addresses = reply.answers.iter().filter_map(|record| record.data.ip_addr());
     (reply.metadata.response_code != ResponseCode::ServFail).then(|| addresses.collect())
 }
 

@@ -92,10 +92,10 @@ impl World {
         matches!(address, IpAddr::V4(address) if !self.dead.contains(&member_of(address)))
     }
 
-    /// The right answer for a Service.
+    /// The right answer for a Service. If all checks fail, traffic stays with the primary.
     pub(super) fn answer(&self, service: usize) -> Addresses {
         let all = self.services.iter().filter(|(place, _)| place.0 == service).map(|(_, address)| *address);
-        let best = all.clone().find(|address| service == WEB && self.passes((*address).into()));
+        let best = all.clone().filter(|_| service == WEB).min_by_key(|address| !self.passes((*address).into()));
         best.map_or_else(|| all.collect(), |best| [best].into())
     }
 

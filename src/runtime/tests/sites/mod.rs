@@ -10,19 +10,21 @@
 //!    stop, if all sites are linked and their copies agree.
 
 mod configuration;
+mod deleted_crds;
 mod operator;
 mod process;
 mod restores;
 mod scenarios;
+mod teams;
 mod world;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::Ipv4Addr,
+    net::{IpAddr, Ipv4Addr},
     time::Duration,
 };
 
-use mcdns_dns::RecordType;
+use mcdns_dns::{OwnerName, RecordType, display_rdata};
 use mcdns_memory::Store;
 use mcdns_model::Resource;
 use mcdns_model::check::checklist::{Check, Verdict};
@@ -288,10 +290,14 @@ impl Federation {
     }
 
     fn published(&self, service: &str) -> BTreeSet<Ipv4Addr> {
-        let sets = self.provider.sets(&apex()).remove(&name_of(service)).unwrap_or_default();
-        let Some(set) = sets.into_iter().find(|set| set.record_type == RecordType::A) else { return [].into() };
+        replica::only_ipv4(self.published_at(&name_of(service), RecordType::A))
+    }
+
+    fn published_at(&self, name: &OwnerName, record_type: RecordType) -> BTreeSet<IpAddr> {
+        let sets = self.provider.sets(&apex()).remove(name).unwrap_or_default();
+        let Some(set) = sets.into_iter().find(|set| set.record_type == record_type) else { return [].into() };
         let Content::Data(data) = set.content else { panic!("no name is an alias") };
-        data.iter().map(|data| <[u8; 4]>::try_from(&**data).unwrap().into()).collect()
+        data.iter().map(|data| display_rdata(record_type, data).parse().unwrap()).collect()
     }
 
     fn check_provider(&mut self, writer: usize) {

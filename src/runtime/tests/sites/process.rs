@@ -11,7 +11,7 @@ use futures::FutureExt as _;
 use mcdns_engine::{Options, SharedHolds};
 use mcdns_memory::{Memory, Store};
 use mcdns_model::{
-    InventoryReport, Object, ObjectKey, Observation, Resource, ResourceKind, Scope,
+    HostAddressesFact, InventoryReport, Object, ObjectKey, Observation, Resource, ResourceKind, Scope,
     discovery::{DiscoveryOptions, SourceKind},
     report::{ListId, ListState, Lists},
     site::{Contact, Links, SiteOptions},
@@ -32,7 +32,7 @@ use mcdns_sites::{
 use mcdns_state::{HistoryLimits, StateDirectory};
 use tokio::sync::watch;
 
-use super::world::{AGENT, SITES, Values, World, apex, cluster_key, epoch, role, site_of};
+use super::world::{AGENT, PORT, SITES, Values, World, apex, cluster_key, epoch, role, site_of};
 use crate::{
     site::replica::{Desired, event},
     views,
@@ -68,6 +68,7 @@ pub(super) struct Process {
     objects: BTreeMap<ObjectKey, Arc<Object>>,
     /// The objects in the state directory, until the first list shows which of them are gone.
     saved_keys: Vec<ObjectKey>,
+    resolved: BTreeMap<ObjectKey, Arc<Object>>,
     holds: SharedHolds,
     copies: BTreeMap<(usize, usize), Objects>,
     memory: Arc<Memory>,
@@ -95,7 +96,8 @@ impl Process {
         let report = reader.read(&saved_report(state.as_ref())).ok().flatten();
         let report = report.inspect(|saved| _ = link_memory.note_report(&saved.report));
         let report = report.inspect(|saved| collector.note_own_report(&saved.report)).map(Change::Report);
-        let sources = [SourceKind::Labels].into();
+        let sources =
+            [SourceKind::Labels].into_iter().chain(world.has_teams.then_some(SourceKind::Annotations)).collect();
         let saved_keys = state.iter().flat_map(|(_, saved)| &saved.objects).map(|(key, _)| key.clone());
         let saved_keys = saved_keys.collect();
         let Values { join, domain, copies } = world.values[site];
@@ -138,6 +140,7 @@ impl Process {
             links,
             objects,
             saved_keys,
+            resolved: BTreeMap::new(),
             holds: SharedHolds::default(),
             copies,
             memory,
@@ -148,7 +151,7 @@ impl Process {
     }
 
     /// Gives the planner only what the commit names, as the writer does.
-    fn process(&mut self, input: Input, world: &World) {
+    pub(super) fn process(&mut self, input: Input, world: &World) {
         let now = world.now(self.site);
         let commit = self.state.process(input, now);
         assert!(!commit.failed);
@@ -176,7 +179,7 @@ impl Process {
             return self.process(Input::Tick, world);
         }
         let holds = &world.hosts[site].holds;
-        if std::mem::replace(&mut self.holds, holds.clone()) != *holds && *holds != SharedHolds::default() {
+        if std::mem::replace(&mut self.holds, holds.clone()) != *holds {
             self.process(Input::SharedHolds(holds.clone().for_server(self.is_host_only)), world);
         }
         let mut changes: Vec<_> = self.events.drain(..).map(Change::Site).collect();
@@ -187,6 +190,7 @@ impl Process {
         let mut event = event(changes, true, false);
         event.status.as_mut().unwrap().gaps.extend(self.collector.server_ahead().map(|_| Gap::Sites));
         self.process(Input::Source(event), world);
+        self.resolve(world);
         self.probe(world);
         self.process(Input::Role(Role { leads: !self.is_host_only, may_publish: true }), world);
     }
@@ -195,21 +199,27 @@ impl Process {
         let hidden = if self.is_host_only { Some(&false) } else { world.hidden.get(&self.site) };
         let reads = |kind: ResourceKind| hidden.is_none_or(|is_partial| *is_partial && kind.is_for_records());
         let mut objects = world.objects(self.site);
+        let existing: BTreeSet<_> = objects.iter().map(|one| one.key.clone()).collect();
+        let member = Scope::Member(SITES[self.site].into());
         let (host, cluster) = (&world.hosts[self.site].objects, cluster_key(self.site));
         let (has_member, mut inventory) = (host.contains_key(&cluster), InventoryReport::default());
         let watches = |kind: ResourceKind| has_member && (self.discovers || !kind.is_discovered());
         objects.retain(|one| one.key.scope == Scope::Host || watches(one.key.kind) && reads(one.key.kind));
         self.objects.retain(|key, _| key.scope == Scope::Host || has_member);
         let is_gone = |key: &ObjectKey| {
-            key.scope == Scope::Host && !host.contains_key(key) || key.kind.is_discovered() && !self.discovers
+            let is_listed = key.scope == Scope::Host || world.has_teams && key.scope == member;
+            is_listed && !existing.contains(key) || key.kind.is_discovered() && !self.discovers
         };
         let gone = self.objects.extract_if(.., |key, _| is_gone(key)).map(|(key, _)| key);
         let gone: Vec<_> = gone.chain(self.saved_keys.drain(..).filter(is_gone)).collect();
+        if let Some(kind) = world.hosts[self.site].deleted_crd {
+            inventory.without_crd.extend(gone.iter().filter(|key| key.kind == kind).cloned());
+        }
         inventory.unwatched.extend(gone.contains(&cluster).then_some(cluster.name));
         objects.retain(|one| self.objects.insert(one.key.clone(), one.object.clone().unwrap()) != one.object);
         objects.extend(gone.into_iter().map(|key| Observation { key, object: None }));
         let states = [ResourceKind::DiscoveredService, ResourceKind::Service, ResourceKind::Ingress].map(|kind| {
-            let list = ListId { scope: Scope::Member(SITES[self.site].into()), kind };
+            let list = ListId { scope: member.clone(), kind };
             let is_known = self.is_saved || self.lists.states.get(&list).is_some_and(|one| *one != ListState::Unread);
             let unreadable = if is_known { ListState::Stale } else { ListState::Unread };
             (list, if reads(kind) { ListState::Current } else { unreadable })
@@ -266,12 +276,31 @@ impl Process {
         servers.filter(|server| !self.is_host_only || *server == self.site).collect()
     }
 
+    /// Looks up the host names that the engine asks for, and deletes the results for all others.
+    fn resolve(&mut self, world: &World) {
+        let look_up = |host: &Arc<str>| {
+            let addresses = world.host_names.get(&**host).cloned().unwrap_or_default();
+            let resource = Resource::HostAddresses(HostAddressesFact { addresses, ttl: None });
+            (ObjectKey::host_addresses(host), Arc::new(Object::new(resource)))
+        };
+        let results = self.state.engine().inspect().host_names().map(look_up).collect();
+        let before = std::mem::replace(&mut self.resolved, results);
+        if before != self.resolved {
+            let keys: BTreeSet<_> = before.keys().chain(self.resolved.keys()).cloned().collect();
+            let objects = keys.into_iter().map(|key| Observation { object: self.resolved.get(&key).cloned(), key });
+            let changes = vec![Change::Objects(objects.collect(), None)];
+            self.process(Input::Source(SourceEvent::new(SourceId("resolver"), changes, None)), world);
+        }
+    }
+
     /// Former addresses pass too, so that no probe hides an old report.
     fn probe(&mut self, world: &World) {
         let results = self.state.engine().probe_results().filter_map(|(probe, known)| {
             let fails = |site| world.lost.contains(&site) || world.failing == Some(site);
             let is_lost = matches!(probe.key.address, IpAddr::V4(address) if fails(site_of(address)));
-            let result = ProbeResult::new(if is_lost { AddressVerdict::Failing } else { AddressVerdict::Passing });
+            let is_refused = probe.key.check.port != PORT || world.refusing.contains(&probe.key.address);
+            let result =
+                ProbeResult::new(if is_lost || is_refused { AddressVerdict::Failing } else { AddressVerdict::Passing });
             known.is_none_or(|known| known.verdict != result.verdict).then(|| (probe.clone(), result))
         });
         let changes = vec![Change::Probes(results.collect(), [].into())];
@@ -288,6 +317,9 @@ impl Process {
         }
         let policies = host.objects.keys().filter(|key| key.kind == ResourceKind::TrafficPolicy);
         for policy in policies.cloned().collect::<Vec<_>>() {
+            let in_force = engine.facts().policy_object(&policy.namespaced_name()).filter(|one| !one.is_remote());
+            let accepted = sites.config.superseded(&policy).map(|(local, _)| local).or(in_force);
+            host.last_valid.extend(accepted.map(|object| (policy.clone(), object.clone())));
             let Some(status) = engine.policy_health(&policy.namespaced_name()) else { continue };
             let key = ObjectKey { kind: ResourceKind::PolicyStatus, ..policy };
             host.objects.insert(key, Object::new(Resource::PolicyStatus(status.into())).into());

@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::Ipv4Addr,
+    net::{IpAddr, Ipv4Addr},
     sync::Arc,
     time::Duration,
 };
@@ -26,6 +26,8 @@ use crate::views::load_balancer;
 pub(super) const SITES: [&str; 4] = ["ohio", "paris", "tokyo", "factory"];
 /// The sites before it are servers.
 pub(super) const AGENT: usize = 3;
+/// The only port at which health checks pass.
+pub(super) const PORT: u16 = 80;
 /// The namespace and name of each Service for record objects; see [`World::has_records`].
 pub(super) const RECORDS: [(&str, &str); 2] = [("shop", "api"), ("blog", "news")];
 
@@ -42,6 +44,9 @@ pub(super) struct Values {
 #[derive(Clone, Default)]
 pub(super) struct Host {
     pub(super) objects: BTreeMap<ObjectKey, Arc<Object>>,
+    /// `status.lastValid` of each policy.
+    pub(super) last_valid: BTreeMap<ObjectKey, Arc<Object>>,
+    pub(super) deleted_crd: Option<ResourceKind>,
     pub(super) links: Links,
     /// The links whose Site object is missing. Their namespaces and credentials remain.
     pub(super) deleted_sites: BTreeSet<SiteName>,
@@ -59,6 +64,21 @@ impl Host {
     pub(super) fn delete_site(&mut self, site: usize) {
         self.deleted_sites.insert(SITES[site].into());
         self.links.get_mut(SITES[site]).unwrap().has_reported = false;
+    }
+
+    /// The objects, with the last valid version in each policy.
+    fn list(&self) -> BTreeMap<ObjectKey, Arc<Object>> {
+        let mut all = self.objects.clone();
+        for (key, valid) in &self.last_valid {
+            if let Some(object) = all.get_mut(key).filter(|object| object.uid == valid.uid)
+                && let (Resource::TrafficPolicy(spec), Resource::TrafficPolicy(last)) =
+                    (&object.resource, &valid.resource)
+            {
+                let policy = spec.with_last_valid(last.clone(), valid.object_generation);
+                *object = object.with_resource(Resource::TrafficPolicy(policy.into())).into();
+            }
+        }
+        all
     }
 
     /// The Site objects.
@@ -90,6 +110,13 @@ pub(super) struct World {
     pub(super) has_views: bool,
     /// Every member also has the Services of [`RECORDS`], without a label, and an Ingress for each.
     pub(super) has_records: bool,
+    /// Members have the objects of `members` instead of the Services of [`SITES`], and each has its own region.
+    pub(super) has_teams: bool,
+    pub(super) members: [BTreeMap<ObjectKey, Arc<Object>>; 4],
+    /// The host names of load balancers that resolve.
+    pub(super) host_names: BTreeMap<String, Vec<IpAddr>>,
+    /// The addresses that refuse probes.
+    pub(super) refusing: BTreeSet<IpAddr>,
     /// A running site whose backends fail their health checks.
     pub(super) failing: Option<usize>,
     /// A site whose tokens have expired, in both directions.
@@ -116,6 +143,10 @@ pub(super) fn services() -> impl Iterator<Item = &'static str> {
 
 pub(super) fn site_of(address: Ipv4Addr) -> usize {
     address.octets()[1].into()
+}
+
+pub(super) fn region_of(site: usize) -> String {
+    format!("region-{site}")
 }
 
 pub(super) fn role(site: usize) -> SiteRole {
@@ -151,7 +182,7 @@ pub(super) fn policy(version: u64) -> Resource {
 /// A health check. Versions differ in a field that changes no answer.
 pub(super) fn policy_for(records: Vec<RecordId>, version: u64) -> Resource {
     let spec = TrafficPolicy {
-        health_check: Some(Arc::new(HealthCheck::new(Protocol::Tcp, 80))),
+        health_check: Some(Arc::new(HealthCheck::new(Protocol::Tcp, PORT))),
 
         max_stale: Some(Duration::from_secs(86_400 + version)),
         ..TrafficPolicy::default()
@@ -182,11 +213,20 @@ impl World {
         this
     }
 
+    pub(super) fn for_teams(has_views: bool) -> Self {
+        let mut this = Self { has_teams: true, ..Self::new(has_views) };
+        for site in 0..SITES.len() {
+            this.hosts[site].objects.remove(&policy_key());
+            this.add_cluster(site);
+        }
+        this
+    }
+
     pub(super) fn add_cluster(&mut self, site: usize) {
         let ready = Some(Condition { status: ConditionStatus::True, since: Some(Timestamp(0)), reason: None });
         let fact = ClusterFact {
             ready,
-            region: Some("earth".into()),
+            region: Some(if self.has_teams { region_of(site).into() } else { "earth".into() }),
             availability_zones: vec!["earth-a".into()],
             identity: Some(SITES[site].into()),
             ..ClusterFact::default()
@@ -233,10 +273,14 @@ impl World {
 
     /// The objects in a site's host and member.
     pub(super) fn objects(&self, site: usize) -> Vec<Observation> {
-        let (member, host) = (SITES[site].into(), self.hosts[site].objects.clone());
-        let mut all: Vec<_> = host.into_iter().map(|(key, object)| Observation { key, object: Some(object) }).collect();
+        let (member, host) = (SITES[site].into(), self.hosts[site].list());
+        let mut all: Vec<_> = host
+            .into_iter()
+            .chain(self.members[site].clone())
+            .map(|(key, object)| Observation { key, object: Some(object) })
+            .collect();
         all.push(Observation::new(ObjectKey::observed_member(&member), Resource::Member));
-        for name in ["web", SITES[site]] {
+        for name in ["web", SITES[site]].into_iter().filter(|_| !self.has_teams) {
             let load_balancer = load_balancer(self.address(site), self.has_views);
             let service =
                 ServiceFact { is_labelled: true, kind: ServiceType::LoadBalancer, load_balancer, ..Default::default() };
