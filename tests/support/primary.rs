@@ -45,7 +45,7 @@ pub enum Kind {
 /// How a server differs from the default.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Options {
-    /// A loopback address; by default a free one.
+    /// An address on loopback or in the test's own network namespace; by default a free one.
     pub address: Option<SocketAddr>,
     /// The server signs its zones.
     pub signed: bool,

@@ -44,7 +44,8 @@ impl Location {
         format!("10.200.{}.2", self.number)
     }
 
-    pub(super) fn gateway(&self) -> String {
+    /// The address at which the cluster reaches the test.
+    pub fn gateway(&self) -> String {
         format!("10.200.{}.1", self.number)
     }
 

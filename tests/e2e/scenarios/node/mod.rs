@@ -3,6 +3,7 @@
 mod availability;
 mod installation;
 mod manual;
+mod rollout;
 mod teams;
 
 use std::fs;
