@@ -148,10 +148,18 @@ impl Step {
                 suite::run_with(top, &[("PROPTEST_RNG_SEED", &seed)]).context(repeat).map(add)
             }
             Self::Simulation => {
-                let mut binaries = suite::build(top, &["-p", "mcdns-authority", "-p", "mcdns-runtime", "--lib", "--test", "simulation"])?;
+                let mut binaries = suite::build(
+                    top,
+                    &["-p", "mcdns-authority", "-p", "mcdns-runtime", "--lib", "--test", "simulation"],
+                )?;
                 for binary in &mut binaries {
                     binary
-                        .args(["site::no_server", "sites::no_destination", "teams::ordinary_work", "keeper::simulation"])
+                        .args([
+                            "site::no_server",
+                            "sites::no_destination",
+                            "teams::ordinary_work",
+                            "keeper::simulation",
+                        ])
                         .env("MCDNS_SEEDS", "1500");
                 }
                 suite::run(binaries, BINARIES_AT_ONCE).map(add)
