@@ -130,6 +130,21 @@ fn neither_age_nor_kind_takes_a_name(
     assert_eq!((owner(&server), server.engine.holders().is_empty()), (Some(2), true));
 }
 
+#[rstest]
+#[case("", "A 60 10.0.0.2", "A 10.0.0.1")]
+#[case("", "AAAA 60 fd::2 | b", "A 10.0.0.1")]
+#[case(" | a", "A 60 10.0.0.2 | b", "A 10.0.0.1 10.0.0.2")]
+fn another_namespace_adds_addresses_only_to_a_name_with_sets(
+    #[case] set: &str,
+    #[case] added: &str,
+    #[case] served: &str,
+) {
+    let mut server = leader(vec![dns_endpoint("team1", "web", &[format!("{WWW} A 60 10.0.0.1{set}")])]);
+    server.load(vec![dns_endpoint("team0", "web", &[format!("{WWW} {added}")])]);
+    assert_eq!(server.rrsets_at(WWW), [served]);
+    assert_eq!(server.report().contains("namespace team1 keeps the name"), set.is_empty());
+}
+
 #[test]
 fn admission_and_static_records_come_first() {
     let mut server = held_by(1);

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use mcdns_dns::{RecordType, Rrset};
-use mcdns_model::{Routing, endpoint::Entry, traffic::AnswerPool};
+use mcdns_model::{EndpointId, Routing, endpoint::Entry, traffic::AnswerPool};
 
 use super::{
     DeclaredEntry,
@@ -47,11 +47,12 @@ pub(super) enum EntryNote<'a> {
 }
 
 /// Merges `entries`, which are in order of precedence, around the slots that are `taken`. An RRset is served only if it
-/// `fits` into a message.
+/// `fits` into a message. A rival is a DNSEndpoint of another namespace than the holder.
 pub(super) fn merge<'a>(
     fits: impl Fn(&Rrset) -> bool,
     entries: impl Iterator<Item = &'a DeclaredEntry>,
     taken: &[(Slot, SlotOwner<'a>)],
+    is_rival: impl Fn(&EndpointId) -> bool,
 ) -> MergedEntries<'a> {
     let mut merged = MergedEntries::default();
     let mut sets: BTreeMap<(RecordType, &str), &DeclaredEntry> = BTreeMap::new();
@@ -71,7 +72,16 @@ pub(super) fn merge<'a>(
         };
         let contradicted =
             || sets.get(&set).and_then(|first| Some(EntryNote::Overridden(first, contradiction(first, declared)?)));
-        if let Some(note) = taken.or_else(beside_cname).or_else(contradicted) {
+        let intrudes = || {
+            let first = slots.get(&slot).filter(|_| slot.excludes(Slot::Addresses))?.first()?;
+            let [held, own] = [&first.entry, entry].map(|one| &*one.routing.set_identifier);
+            let is_shared = !held.is_empty() && !own.is_empty() && held != own;
+            (is_rival(&declared.object) && !is_rival(&first.object) && !is_shared).then_some(EntryNote::Overridden(
+                first,
+                "namespaces share a name only if each has its own setIdentifier",
+            ))
+        };
+        if let Some(note) = taken.or_else(beside_cname).or_else(contradicted).or_else(intrudes) {
             merged.notes.push((declared, note));
             continue;
         }

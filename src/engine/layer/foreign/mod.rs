@@ -256,6 +256,7 @@ impl<'a> LayerReader<'a> {
                 |rrset| self.context.zones.fits(name, rrset),
                 entries().filter(|one| !is_rival(&one.object)).chain(entries().filter(|one| is_rival(&one.object))),
                 &self.taken(name),
+                is_rival,
             )
         } else {
             MergedEntries::default()
