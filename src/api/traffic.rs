@@ -101,7 +101,7 @@ pub struct RecordHealth {
     /// The clusters and external targets that receive traffic.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub active_pools: Vec<String>,
-    /// The tiers that receive traffic. Absent while checks and tiers are ignored, or no pool is eligible.
+    /// The tiers that receive traffic. Absent if no pool is eligible.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub active_tiers: Option<TierRange>,
     /// The verdict of each probed address.
@@ -252,7 +252,7 @@ pub struct RecordPool {
     pub cluster: String,
     /// Its load balancer as last read.
     pub load_balancer: LoadBalancerStatus,
-    /// Ready endpoints of the Service. Set only if weights follow ready endpoints.
+    /// Ready endpoints of the Service, as far as weights or `readiness` depend on them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready_endpoints: Option<i64>,
     /// Ready endpoints behind each host of the Ingress. Set only if weights follow ready endpoints.

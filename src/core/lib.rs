@@ -155,12 +155,11 @@ pub mod text {
 /// Policies, drains and health checks.
 pub mod traffic {
     pub use mcdns_model::{
-        compat::{Decision, HealthView, PolicyStatus, RecordHealth},
+        compat::{Decision, HealthView, PolicyStatus, Pool, PoolDecision, RecordHealth, Removal},
         traffic::{
             AddressVerdict, Affinity, AnswerPool, Confirmation, Drain, DrainEffect, DrainPhase, DrainStatus,
-            Eligibility, ExternalTarget, Failover, HealthCheck, Location, Pool, PoolDecision, ProbeKey, ProbeLimits,
-            ProbeResult, Protocol, ReadyEndpoints, Removal, ReportedPool, Selection, Stage, SteeredName, TargetRef,
-            Tier, TrafficPolicy, Vote, Weights,
+            Eligibility, ExternalTarget, Failover, HealthCheck, Location, ProbeKey, ProbeLimits, ProbeResult, Protocol,
+            ReadyEndpoints, ReportedPool, Selection, Stage, SteeredName, TargetRef, Tier, TrafficPolicy, Vote, Weights,
         },
     };
 }

@@ -207,6 +207,7 @@ fn names(engine: &Engine) -> Check {
 pub fn describe_name_state(state: NameState) -> Option<(Severity, &'static str)> {
     Some(match state {
         NameState::NoAddresses => (Severity::Error, "without an address"),
+        NameState::NoReadyEndpoints => (Severity::Error, "without a ready endpoint"),
         NameState::FailedOpen => (Severity::Error, "failed open: no IPv4 or no IPv6 address passes its health check"),
         NameState::AllUnready => (Severity::Error, "served only from unready clusters"),
         NameState::FailedOver => (Severity::Warning, "failed over to a less preferred tier"),

@@ -128,7 +128,7 @@ fn simulate_follows_policies() {
         // Without a check, nothing notices that an external target is down.
         (&[TIERS, vm], &ohio, json!(["NoHealthyTarget", ["vm-1"]])),
         (&[vm], &ohio, json!(["Kept", ["tokyo-1", "vm-1"]])),
-        (&[CHECK, TIERS], &all, json!(["NoHealthyTarget", ["ohio-1", "ohio-2", "tokyo-1"]])),
+        (&[CHECK, TIERS], &all, json!(["NoHealthyTarget", ["ohio-1", "ohio-2"]])),
     ] {
         let scratch = Scratch::new();
         let federation = federation(&scratch, fields);

@@ -60,7 +60,7 @@ fn an_installation_without_members_is_not_ok() {
 
 #[rstest]
 #[case("members/ohio/blog.yaml", "blog.example.com", "blog.exmple.com", "blog.exmple.com")]
-#[case("members/ohio/web.yaml", "ingress:", "pending:", "with a pool or an address down")]
+#[case("members/ohio/web.yaml", "ingress:", "pending:", "has lost its addresses")]
 fn a_labelled_object_without_effect_is_not_ok(
     #[case] file: &str,
     #[case] old: &str,

@@ -346,6 +346,8 @@ async fn the_guard_holds_no_failover_and_no_drain_but_other_losses() {
     federation.engine().request_drain(&"move".into(), None, Some(Timestamp(0)));
     writer.settle(&federation).await;
     federation.set_clusters("a r1; b r2; c r3");
+    // A cleared status counts once its grace period is over.
+    federation.engine().observe(&[], Some(Timestamp(60_000)));
     writer.step(&federation.source(), Scope::Zone).await;
     assert_eq!(writer.zone.last_plan().held_names().count(), 6);
 }

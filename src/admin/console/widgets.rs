@@ -51,8 +51,9 @@ impl Tone {
 }
 
 /// Each state of a name with its tone and label.
-pub(super) const NAME_STATES: [(NameState, Tone, &str); 6] = [
+pub(super) const NAME_STATES: [(NameState, Tone, &str); 7] = [
     (NameState::NoAddresses, Tone::Bad, "No addresses"),
+    (NameState::NoReadyEndpoints, Tone::Bad, "No ready endpoints"),
     (NameState::FailedOpen, Tone::Bad, "Failed open"),
     (NameState::AllUnready, Tone::Bad, "All unready"),
     (NameState::FailedOver, Tone::Warn, "Failed over"),

@@ -309,7 +309,8 @@ impl Inspector<'_> {
         let mut conditions = written.and_then(|written| written.get(&key)).cloned().unwrap_or_else(|| {
             self.status_of(&key).iter().flat_map(|status| &status.conditions).map(ToString::to_string).collect()
         });
-        conditions.extend(self.guard.held_conditions(&key, self.layer.model()).iter().map(ToString::to_string));
+        let held = self.guard.held_conditions(&key, self.traffic.governing_policy(&key), self.layer.model());
+        conditions.extend(held.iter().map(ToString::to_string));
 
         let computed = self.layer.context().compute(&key, true).unwrap_or_default();
         let (traffic, coverage) = (computed.traffic.as_deref(), role.coverage(name));
@@ -429,6 +430,12 @@ impl Inspector<'_> {
         let expected =
             workload.filter(|_| one.choice == Choice::Absent).and_then(|it| it.expected_object(&one.cluster));
         reason.extend(expected.map(|object| format!(" ({object})")));
+        if let Some(why) = workload
+            .filter(|_| matches!(one.choice, Choice::NoReadyEndpoint { .. }))
+            .and_then(|it| self.layer.context().down_hops(it, &one.cluster))
+        {
+            reason = why;
+        }
         if elsewhere {
             reason = format!("{reason}, but it is not at this level");
         }
@@ -437,6 +444,9 @@ impl Inspector<'_> {
         {
             let removal = traffic.removal(index, coverage).map(|(_, why)| why);
             reason = match &removal {
+                None if !used && (traffic.pools[index].backends.are_down() || traffic.own().failed_open()) => {
+                    format!("{reason}, but no cluster is in a better state")
+                }
                 None if !used => format!("{reason}, but it passes its health check"),
                 Some(why) if *why != choice => {
                     format!("{reason}{} {why}", if used { ", but" } else { ";" })
@@ -444,12 +454,6 @@ impl Inspector<'_> {
                 _ => reason,
             };
             used = removal.is_none();
-        }
-        if let Some(why) = workload
-            .filter(|_| matches!(one.choice, Choice::NoReadyEndpoint { .. }))
-            .and_then(|it| self.layer.context().down_hops(it, &one.cluster))
-        {
-            reason = why;
         }
         if let Some(shared) = workload.and_then(Workload::shared_host)
             && !shared.pooled.clusters.contains_key(&one.cluster)

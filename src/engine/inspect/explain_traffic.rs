@@ -97,7 +97,7 @@ pub struct TrafficCounts {
     pub policies: u64,
     /// No address fails.
     pub healthy: u64,
-    /// Some addresses fail.
+    /// Some addresses fail, or have no ready endpoint.
     pub targets_failing: u64,
     /// A tier other than the first is active.
     pub failed_over: u64,
@@ -131,7 +131,7 @@ impl Inspector<'_> {
             let count = match tracked.state() {
                 RecordHealthState::FailedOpen => &mut counts.failed_open,
                 RecordHealthState::FailedOver => &mut counts.failed_over,
-                RecordHealthState::TargetsFailing => &mut counts.targets_failing,
+                RecordHealthState::TargetsFailing | RecordHealthState::NoReadyEndpoints => &mut counts.targets_failing,
                 RecordHealthState::Healthy => &mut counts.healthy,
             };
             *count += 1;
@@ -148,7 +148,8 @@ impl Inspector<'_> {
     ) -> Option<Arc<SteeredName>> {
         self.layer.snapshot().steering().get(name).cloned().or_else(|| {
             let is_level = matches!(coverage, Coverage::Level { .. }) && computed.has_addresses_at(name);
-            let evaluation = computed.traffic.as_ref().filter(|_| is_level && !self.layer.is_reserved(name))?;
+            let evaluation =
+                computed.traffic.as_ref().filter(|one| one.is_steered && is_level && !self.layer.is_reserved(name))?;
             evaluation.steered(coverage, computed.ttl, true).map(Arc::new)
         })
     }
@@ -163,7 +164,7 @@ impl Inspector<'_> {
         let (key, name, coverage) = self.traffic_subject(name)?;
         let computed = self.layer.context().compute(&key, false)?;
         let steered = self.steered_answers(&name, &coverage, &computed);
-        let evaluation = computed.traffic?;
+        let evaluation = computed.traffic.filter(|one| one.is_steered)?;
         let cluster = client.and_then(|address| clients.cluster_of(address.to_canonical()).0);
         let own = cluster.and_then(|cluster| evaluation.clients.get(cluster)).filter(|_| coverage == Coverage::Global);
         let steered =
@@ -200,7 +201,8 @@ impl Evaluation {
             return Some(("weights", "its weight is 0".to_owned()));
         };
         let step = match removal {
-            Removal::Ineligible(_) | Removal::Expired => "eligibility",
+            Removal::Ineligible(_) | Removal::Expired | Removal::Scarce => "eligibility",
+            Removal::Weightless { .. } => "weights",
             Removal::Failing | Removal::Pending => "health",
             Removal::Drained(_) => "drain",
             Removal::Standby | Removal::Recovering => "failover",
@@ -291,6 +293,7 @@ impl EvaluationAtName<'_> {
             Coverage::Level { .. } if self.evaluation.answering(self.coverage).is_empty() => {
                 format!("{summary}; no pool is left at this level")
             }
+            _ if self.evaluation.is_idle() => format!("{summary}; none has a ready endpoint, so the name is kept"),
             _ => summary,
         }
     }
@@ -307,7 +310,7 @@ impl EvaluationAtName<'_> {
         };
         let own = self.evaluation.own();
         let open = if own.failed_open() {
-            format!("; no {} passes, so checks and tiers are ignored", Family::address_noun(own.only_failed_family()))
+            format!("; no {} passes, so the check is ignored", Family::address_noun(own.only_failed_family()))
         } else {
             String::new()
         };

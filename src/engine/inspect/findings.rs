@@ -7,11 +7,11 @@ use mcdns_model::{
     ClusterName, ClusterSelection, NamespacedName, Object, ObjectKey, Origin, ResourceKind,
     check::{Diagnostic, FindingCode, Reason},
     discovery::UNREADY_ANNOTATION,
-    steering::Terms,
+    traffic::WhenNone,
 };
 
 use super::Inspector;
-use crate::{adapters::Workload, layer::RecordState};
+use crate::{adapters::Workload, layer::RecordState, store::Lookup};
 
 impl Inspector<'_> {
     /// Returns all findings, sorted.
@@ -76,24 +76,36 @@ impl Inspector<'_> {
             .iter()
             .filter(|_| with_wildcards)
             .filter_map(|claim| Some(format!("; {} answers for {}", self.wildcard_over(&claim.name)?, claim.name)));
-        let help = match (state.rules.terms, state.claims().first()) {
-            (Terms::Workload, Some(first)) => {
-                let exports = || self.layer.model().workload(&key).into_iter().flat_map(Workload::stored_exports);
-                let is_idle = exports().any(|one| {
-                    one.export.forwarding.is_some() && one.export.endpoints.is_some_and(|all| all.total == 0)
-                });
-                let idle =
-                    is_idle.then(|| format!("; if requests start its Pods, annotate {UNREADY_ANNOTATION}: \"true\""));
-                format!("`mcdns explain {}` shows the reason for each cluster{}", first.name, idle.unwrap_or_default())
+        let help = match state.claims().first() {
+            Some(first) => {
+                let advice = self.layer.model().workload(&key).and_then(|workload| self.idle_advice(workload));
+                format!(
+                    "`mcdns explain {}` shows the reason for each cluster{}",
+                    first.name,
+                    advice.unwrap_or_default()
+                )
             }
-            (_, Some(first)) => format!("`mcdns explain {}` shows the reason for each cluster", first.name),
-            (_, None) => format!("`mcdns explain {}` shows why it has no name", key.name),
+            None => format!("`mcdns explain {}` shows why it has no name", key.name),
         };
         let finding =
             Diagnostic::new(Reason::NoUsableTarget, format!("{why}{}", covered.collect::<String>())).help(help);
         let position = findings.iter().position(|one| one.reason == Reason::NoHosts).unwrap_or(findings.len());
         findings.insert(position, finding.at_origin(origin_of(self.facts.record_object(&key))).with_subject(&key));
         findings
+    }
+
+    /// Returns further help for a workload that has a load balancer without a ready endpoint.
+    fn idle_advice(&self, workload: Workload<'_>) -> Option<String> {
+        let idle = workload.clusters().into_iter().filter_map(|cluster| match workload.export_in(cluster) {
+            Lookup::Found(export) if !export.has_ready_backend() && !export.addresses.is_empty() => export.endpoints,
+            _ => None,
+        });
+        let fewest = idle.map(|count| count.total).min()?;
+        if self.layer.context().evaluator().when_none(workload) == WhenNone::Deny {
+            return Some("; to keep the name, set `readiness: {whenNone: Keep}` in a TrafficPolicy".to_owned());
+        }
+        (fewest == 0 && workload.stored_exports().next().is_some())
+            .then(|| format!("; if requests start its Pods, annotate {UNREADY_ANNOTATION}: \"true\""))
     }
 
     /// Reports name servers of Domains that are in a served zone but have no address there. Resolvers cannot reach

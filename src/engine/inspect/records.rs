@@ -6,7 +6,10 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{NamespacedName, RecordId, traffic::ReportedPool};
+use mcdns_model::{
+    NamespacedName, RecordId,
+    traffic::{Backends, ReportedPool},
+};
 
 use super::Inspector;
 use crate::{
@@ -104,16 +107,26 @@ impl<'a> Inspector<'a> {
             && self.each_view().any(|other| other.layer.is_present(key))
     }
 
-    /// Returns `status.pools` of a record with a policy: every cluster that has addresses, unready ones included.
+    /// Returns `status.pools` of a record with a policy: every cluster that has addresses, unready ones included. One
+    /// whose backends are down is listed only while it is in use, because older releases take it for healthy.
     pub fn pools_of(&self, key: &RecordId) -> Option<Vec<ReportedPool>> {
         let damped = &self.layer.tracked().get(key)?.damped;
         let computed = self.layer.context().compute(key, false)?;
-        let pools = computed.traffic?.pools.into_iter();
-        let pools = pools.filter(|pool| !pool.is_external && pool.is_probed() && !pool.targets.is_empty());
-        let reported = pools.map(|pool| ReportedPool {
-            items: pool.targets.iter().map(|target| target.target.to_item()).collect(),
-            ready_endpoints: damped.get(&pool.name).cloned().unwrap_or_default(),
-            cluster: pool.name,
+        let minimum = self.layer.context().evaluator().min_endpoints(self.layer.model().workload(key)?);
+        let served = self.served().filter(|_| !computed.shortages.is_empty());
+        let served: Vec<_> = served.filter_map(|view| view.layer.context().compute(key, false)?.traffic).collect();
+        let kept: BTreeSet<_> = served.iter().flat_map(|one| one.kept_pools()).map(|pool| &pool.name).collect();
+        let pools = computed.traffic?.pools.into_iter().filter(|pool| !pool.is_external && !pool.targets.is_empty());
+        let reported = pools.filter(|pool| pool.is_probed() || kept.contains(&pool.name)).map(|pool| {
+            let mut ready_endpoints = damped.get(&pool.name).cloned().unwrap_or_default();
+            // Counts above `minEndpoints` change no class, so they cause no write.
+            ready_endpoints.total = match pool.backends {
+                Backends::Unready | Backends::Empty => Some(0),
+                Backends::Scarce(ready) => Some(ready),
+                _ => ready_endpoints.total.max((minimum > 1 && computed.has_levels).then_some(minimum)),
+            };
+            let items = pool.targets.iter().map(|target| target.target.to_item()).collect();
+            ReportedPool { cluster: pool.name, items, ready_endpoints }
         });
         Some(reported.collect())
     }

@@ -105,7 +105,7 @@ impl Inspector<'_> {
         let repeat = |other: &RecordCondition, is_bad: bool| {
             (other.reason, Vec::from_iter(is_bad.then(|| other.message.clone())))
         };
-        let causes: [DegradedCause; 15] = [
+        let causes: [DegradedCause; 16] = [
             // Problems of the record itself come first, because the statuses of its clusters show the others.
             repeat(accepted, !accepted.status),
             ("HostNameUnresolved", target_problems(computed, true)),
@@ -119,6 +119,7 @@ impl Inspector<'_> {
             ("UnknownCluster", self.unknown(workload)),
             ("HealthCheckFailing", removed_pools(computed, |removal| *removal == Removal::Failing)),
             ("HealthCheckFailing", all_checks_failing(computed)),
+            ("TooFewEndpoints", removed_pools(computed, |removal| *removal == Removal::Scarce)),
             ("ClusterDrained", removed_pools(computed, |removal| matches!(removal, Removal::Drained(_)))),
             ("ClusterUnready", self.unready(computed)),
             ("ClusterCordoned", self.cordoned(computed)),
@@ -129,6 +130,9 @@ impl Inspector<'_> {
         let messages: Vec<&str> = causes.iter().flat_map(|(_, messages)| messages).map(String::as_str).collect();
         match causes.iter().find(|(_, messages)| !messages.is_empty()) {
             Some((reason, _)) => condition("Degraded", true, reason, messages.join("; ")),
+            None if computed.is_idle() => {
+                condition("Degraded", false, "NoTargets", "no endpoint is ready; see the Ready condition".to_owned())
+            }
             None if computed.used_pools().is_empty() || computed.claims.is_empty() => {
                 condition("Degraded", false, "NoTargets", "nothing is published; see the Ready condition".to_owned())
             }
@@ -198,7 +202,7 @@ impl Inspector<'_> {
             .collect()
     }
 
-    /// Ready means computed and served: the record holds a name with addresses.
+    /// Ready means computed and served: the record holds a name with addresses and backends.
     fn ready(&self, key: &RecordId, computed: &ComputedRecord) -> RecordCondition {
         let refused_all = computed.claims.is_empty() && !computed.refusals.is_empty();
         if !computed.in_force() || refused_all {
@@ -213,8 +217,8 @@ impl Inspector<'_> {
         let used = computed.used_pools();
         let (names, clusters) = (held.count(), used.len());
         let addresses: BTreeSet<_> = used.into_iter().flat_map(|(_, addresses)| addresses).collect();
-        if names == 0 {
-            let message = if clusters == 0 {
+        if names == 0 || computed.is_idle() {
+            let message = if clusters == 0 || names > 0 {
                 why_no_targets(computed)
             } else {
                 no_names(computed).unwrap_or("the record has no remaining DNS name with addresses").to_owned()
@@ -276,7 +280,7 @@ fn removed_pools(computed: &ComputedRecord, matches: impl Fn(&Removal) -> bool) 
 
 fn all_checks_failing(computed: &ComputedRecord) -> Vec<String> {
     let failed = computed.traffic.iter().filter(|traffic| traffic.published.failed_open());
-    failed.map(|_| "no IPv4 or no IPv6 address passes its health check, so all are in the answers".to_owned()).collect()
+    failed.map(|_| "no IPv4 or no IPv6 address passes its health check, so the check is ignored".to_owned()).collect()
 }
 
 fn left_out(computed: &ComputedRecord) -> Vec<String> {

@@ -36,7 +36,7 @@ use super::{
 use crate::{
     adapters::{NameClaim, NameTemplate, Names, Workload},
     options::{DEFAULT_TTL, EmptyLevels},
-    traffic::Evaluation,
+    traffic::{Evaluation, Shortages},
     wire::{address_rrsets, alias_rrset},
 };
 
@@ -117,10 +117,9 @@ pub(crate) struct ComputedRecord {
     removed: BTreeSet<OwnerName>,
     /// The choice among clusters without a policy or a drain.
     pub(crate) chosen: Chosen,
-    /// Whether that choice includes addresses behind which a hop is down, because there are no others.
-    pub(super) ignores_hops: bool,
+    pub(crate) shortages: Shortages,
     pub(crate) presence: Presence,
-    /// Set if a policy or a drain applies; it then decides the addresses.
+    /// Set if a policy or a drain applies, or no cluster is ready; it then decides the addresses.
     pub(crate) traffic: Option<Box<Evaluation>>,
 }
 
@@ -142,7 +141,16 @@ impl ComputedRecord {
     pub(super) fn has_backends(&self) -> bool {
         let is_empty = |choice| matches!(choice, Choice::Absent | Choice::NoReadyEndpoint { endpoints: 0 });
         self.chosen.contributions.iter().any(|one| !is_empty(one.choice))
-            || self.traffic.iter().flat_map(|traffic| &traffic.pools).any(|pool| !pool.targets.is_empty())
+            || self
+                .traffic
+                .iter()
+                .flat_map(|traffic| &traffic.pools)
+                .any(|pool| !pool.targets.is_empty() && !pool.backends.are_idle())
+    }
+
+    /// Whether its names are kept although no endpoint is ready.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.traffic.as_deref().is_some_and(Evaluation::is_idle)
     }
 
     /// Whether a name that the record asks for was not admitted.
@@ -209,10 +217,13 @@ impl Context<'_> {
         claim: &NameClaim<'_>,
         all_clusters: bool,
     ) -> ComputedRecord {
-        let (chosen, ignores_hops) = self.evaluator().choose_targets(workload, all_clusters);
-        let traffic = self.evaluator().evaluate(workload, claim, &chosen).map(Box::new);
+        let (mut chosen, shortages) = self.evaluator().choose_targets(workload, all_clusters);
+        let traffic = self.evaluator().evaluate(workload, claim, &chosen, &shortages).map(Box::new);
+        if let Some(traffic) = &traffic {
+            traffic.revise(&mut chosen, &shortages);
+        }
         let mut computed =
-            ComputedRecord { chosen, ignores_hops, traffic, terms: claim.rules.terms, ..ComputedRecord::default() };
+            ComputedRecord { chosen, shortages, traffic, terms: claim.rules.terms, ..ComputedRecord::default() };
         computed.presence = self.presence(workload, &computed);
         match claim.names {
             Names::Levels(template) => self.compute_levels(claim, template, computed),
@@ -338,7 +349,7 @@ impl Context<'_> {
         }
     }
 
-    /// Addresses by name, if a policy or a drain decides them.
+    /// Addresses by name, if an evaluation decides them.
     fn managed_addresses(&self, computed: &ComputedRecord) -> Option<BTreeMap<OwnerName, BTreeSet<IpAddr>>> {
         let names = self.published_targets(computed.traffic.as_ref()?, computed).into_iter();
         Some(names.map(|(name, targets)| (name, targets.into_iter().flat_map(|one| one.addresses).collect())).collect())

@@ -40,6 +40,7 @@ impl Context<'_> {
         let probes = probes.chain(computed.traffic.as_ref().and_then(|traffic| traffic.family_finding()));
         let probes = probes
             .chain(self.evaluator().unusable_outside_pools(workload))
+            .chain(self.replacement_findings(workload.record_id().as_ref()))
             .chain(self.hop_findings(workload, computed));
         let mut findings: Vec<Diagnostic> =
             refusals.chain(too_large).chain(probes).chain(self.name_advice(claim, computed)).map(locate).collect();
@@ -80,12 +81,13 @@ impl Context<'_> {
                     .help("list the host names that the Ingress serves, such as www.example.com"),
             );
         }
-        let has_no_targets =
-            computed.in_force() && computed.presence == Presence::Present && computed.used_pools().is_empty();
+        let has_no_targets = computed.in_force()
+            && computed.presence == Presence::Present
+            && (computed.used_pools().is_empty() || computed.is_idle());
         let why = match computed.terms {
-            Terms::RecordObject => has_no_targets.then(|| no_targets(computed).into()),
+            Terms::RecordObject if !computed.is_idle() => has_no_targets.then(|| no_targets(computed).into()),
             // A discovered workload has no status that lists the reasons, so the finding includes them.
-            Terms::Workload => (has_no_targets && !computed.claims.is_empty()).then(|| why_no_targets(computed).into()),
+            _ => (has_no_targets && !computed.claims.is_empty()).then(|| why_no_targets(computed).into()),
         };
         (findings.into(), why)
     }
@@ -243,8 +245,9 @@ fn no_targets(computed: &ComputedRecord) -> &'static str {
 /// the same while endpoints come and go.
 pub(crate) fn why_no_targets(computed: &ComputedRecord) -> String {
     let (what, contributions) = (no_targets(computed), &computed.chosen.contributions);
+    let kept = if computed.is_idle() { "; the name keeps its addresses" } else { "" };
     if is_cordoned(computed) {
-        return what.to_owned();
+        return format!("{what}{kept}");
     }
     if computed.presence == Presence::Elsewhere {
         return format!("{what}: none of its addresses is in this view");
@@ -262,6 +265,6 @@ pub(crate) fn why_no_targets(computed: &ComputedRecord) -> String {
     match (contributions.is_empty(), reasons.is_empty()) {
         (true, _) => format!("{what}: there are no clusters"),
         (false, true) => format!("{what}: the placement selects no cluster"),
-        (false, false) => format!("{what}: {}", reasons.join("; ")),
+        (false, false) => format!("{what}: {}{kept}", reasons.join("; ")),
     }
 }

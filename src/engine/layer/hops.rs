@@ -65,7 +65,8 @@ impl Context<'_> {
             let (state, text) = match (is_local, is_down) {
                 (true, true) => (HopState::Down, "is unready, failing or drained in this cluster"),
                 (true, false) => (HopState::Up, "stands for its load balancer in this cluster"),
-                (false, _) => (HopState::Unknown, "is not in this cluster, so its global answer applies"),
+                (false, true) => (HopState::Down, "has no ready endpoint"),
+                (false, false) => (HopState::Unknown, "is not in this cluster, so its global answer applies"),
             };
             Hop { state, text: format!("the target {host} {text}").into() }
         };
@@ -116,10 +117,11 @@ impl Context<'_> {
     /// Reports the clusters that stay in use although a hop is down, and the loops among targets.
     pub(super) fn hop_findings(&self, workload: Workload<'_>, computed: &ComputedRecord) -> Vec<Diagnostic> {
         let (contributions, mut findings) = (&computed.chosen.contributions, Vec::new());
-        for one in contributions.iter().filter(|one| computed.ignores_hops && one.choice.is_used()) {
-            findings.extend(self.down_hops(workload, &one.cluster).map(|why| {
+        let kept = computed.traffic.iter().flat_map(|traffic| traffic.kept_pools());
+        for pool in kept.filter(|pool| !pool.backends.are_idle()) {
+            findings.extend(self.down_hops(workload, &pool.name).map(|why| {
                 let message =
-                    format!("{} stays in the answer because no other cluster can serve, but {why}", one.cluster);
+                    format!("{} stays in the answer because no other cluster can serve, but {why}", pool.name);
                 Diagnostic::new(Reason::HopDown, message).help(format!(
                     "`mcdns explain {}` shows the hops in each cluster",
                     computed.claims.first().map_or_else(|| "NAME".to_owned(), |claim| claim.name.to_string())

@@ -9,11 +9,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     RecordId,
-    steering::{Choice, ClusterTarget, Target},
+    steering::{ClusterTarget, Target},
     traffic::Removal,
 };
 
 use super::{Context, compute::ComputedRecord};
+use crate::traffic::has_ready_cluster;
 
 /// The names and targets that each record has had since a list became unknown, by DNSEndpoint name.
 #[derive(Debug, Default)]
@@ -99,7 +100,7 @@ impl KnownTargets {
     ) -> bool {
         let has_check = computed.traffic.as_ref().is_some_and(|traffic| traffic.check.is_some());
         context.facts.are_unknown_withdrawn()
-            && computed.chosen.contributions.iter().any(|one| one.choice == Choice::Ready)
+            && has_ready_cluster(&computed.chosen)
             && computed.wanted.keys().any(|name| computed.has_addresses_at(name))
             && (!has_check || self.of(key).is_some_and(|record| record.has_lost))
     }

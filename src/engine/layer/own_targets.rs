@@ -145,10 +145,9 @@ impl LayerReader<'_> {
             if self.context.names_of(&computed, &one.cluster).contains(name) {
                 target.clusters.extend(local_part(workload, &computed, one));
                 // The users of the name must wait for the resolver too.
-                let unread = one
-                    .targets
-                    .iter()
-                    .filter(|target| one.choice == Choice::NoAddress && self.model().is_unread(target));
+                let unread = one.targets.iter().filter(|target| {
+                    (one.choice == Choice::NoAddress || computed.wanted.is_empty()) && self.model().is_unread(target)
+                });
                 target.global.extend(targets(unread.map(ToString::to_string)));
             }
         }
@@ -158,7 +157,12 @@ impl LayerReader<'_> {
                 computed.levels().flat_map(|(global, levels)| levels.all(all, global)).find(|(level, _)| level == name);
             target.global = targets(above.map(|(_, above)| above.to_string()));
         }
-        Some(OwnTarget { record: Some(key), is_elsewhere: computed.presence == Presence::Elsewhere, ..target })
+        Some(OwnTarget {
+            record: Some(key),
+            is_idle: computed.is_idle(),
+            is_elsewhere: computed.presence == Presence::Elsewhere,
+            ..target
+        })
     }
 }
 

@@ -10,7 +10,7 @@ use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     RecordId,
     steering::ClusterTarget,
-    traffic::{Decision, Eligibility, Location, Pool, SteeredName},
+    traffic::{Decision, SteeredName},
 };
 
 use super::{
@@ -73,22 +73,11 @@ impl Context<'_> {
         if let Some(evaluation) = computed.traffic.take() {
             return *evaluation;
         }
-        let pools = computed.chosen.contributions.iter().filter_map(|contribution| {
-            let locality = &self.facts.clusters().states.get(&contribution.cluster)?.locality;
-            Some(Pool {
-                name: contribution.cluster.clone(),
-                is_external: false,
-                location: Location {
-                    cluster: contribution.cluster.clone(),
-                    region: locality.region.clone(),
-                    availability_zones: locality.availability_zones.clone(),
-                },
-                targets: self.evaluator().cluster_targets(contribution).collect(),
-                eligibility: Eligibility { choice: contribution.choice, is_expired: false },
-                tier: 0,
-                weight: 1,
-            })
-        });
+        let pools = computed
+            .chosen
+            .contributions
+            .iter()
+            .filter_map(|one| self.evaluator().cluster_pool(one, &computed.shortages));
         let mut evaluation = Evaluation { pools: pools.collect(), terms: computed.terms, ..Evaluation::default() };
         evaluation.stages.push((100, Decision::new(&evaluation.pools, &evaluation.policy, &evaluation.health, &[])));
         evaluation
@@ -131,7 +120,7 @@ impl Context<'_> {
         served: Option<&Snapshot>,
     ) -> Option<RecordTraffic> {
         let is_active = computed.in_force() && !computed.claims.is_empty() && computed.presence != Presence::Elsewhere;
-        let evaluation = computed.traffic.as_deref().filter(|_| is_active)?;
+        let evaluation = computed.traffic.as_deref().filter(|one| is_active && one.is_steered)?;
         // Only the lead of a shared host has its policy, and so knows where the traffic can go.
         let leads = self.model.shared_host_of(key).is_none_or(|shared| shared.lead == *key);
         let effects = evaluation.effects.iter().filter(|_| leads && served.is_some()).map(|(drain, effect)| {

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use mcdns_model::{
     ClusterName,
     steering::{Choice, Contribution},
-    traffic::{AddressVerdict, Pool},
+    traffic::{AddressVerdict, Backends, Pool},
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -19,7 +19,9 @@ use crate::traffic::{Coverage, Evaluation, count_as_f64, is_down};
 pub enum NameState {
     /// No pool is in use.
     NoAddresses,
-    /// No address passes its health check, so all are served.
+    /// No endpoint is ready, and the addresses of the load balancers are served.
+    NoReadyEndpoints,
+    /// No address passes its health check, so the check is ignored.
     FailedOpen,
     /// Every cluster with targets is unready, so the last known targets are served.
     AllUnready,
@@ -66,7 +68,9 @@ impl RecordUsage {
             let usage = |(pool, percent): (&Pool, f64)| PoolUsage {
                 name: pool.name.clone(),
                 parts: parts(percent),
-                is_down: is_down(pool.eligibility.choice) || pool.addresses().iter().any(fails),
+                is_down: is_down(pool.eligibility.choice)
+                    || pool.backends != Backends::Enough
+                    || pool.addresses().iter().any(fails),
             };
             traffic.pools.iter().zip(traffic.actual_shares(&Coverage::Global, None)).map(usage).collect()
         } else {
@@ -82,6 +86,8 @@ impl RecordUsage {
         let verdicts = || traffic.into_iter().flat_map(|traffic| traffic.health.addresses.values().copied());
         let state = if pools.iter().all(|pool| pool.parts == 0) {
             NameState::NoAddresses
+        } else if computed.is_idle() {
+            NameState::NoReadyEndpoints
         } else if traffic.is_some_and(|traffic| traffic.own().failed_open()) {
             NameState::FailedOpen
         } else if computed.chosen.all_down && !verdicts().any(|verdict| verdict == AddressVerdict::Passing) {

@@ -52,6 +52,7 @@ pub struct RoutedPool {
     /// Never empty.
     pub targets: Vec<ClusterTarget>,
     /// A pool answers only if none with a lower rank is healthy. Each tier has two ranks; the second is for weight 0.
+    /// Pools with too few ready endpoints come after all tiers.
     pub rank: usize,
     /// Its weight within the rank; at least 1. It ignores small changes of ready endpoints.
     pub weight: u32,
@@ -79,17 +80,19 @@ impl Evaluation {
         with_standbys: bool,
     ) -> Vec<RoutedPool> {
         let mut entries = Vec::new();
-        for family in &decision.families {
+        for family in decision.families.iter().filter(|family| family.has_answer()) {
             let coverage = self.source_of(decision, family, coverage);
             let pools: Vec<_> = if with_standbys {
                 let located = family.pools().filter(|(index, _)| coverage.includes(&self.pools[*index]));
-                located.filter(|(_, decided)| decided.is_in_levels()).collect()
+                let is_level = matches!(*coverage, Coverage::Level { .. });
+                located.filter(|(_, decided)| decided.is_in_levels() || decided.is_reserve() && !is_level).collect()
             } else {
                 self.remaining_at(family, &coverage).into_iter().map(|one| (one.index, one.decided)).collect()
             };
             for (index, decided) in pools {
                 let weight = self.merged_weight(decided, index, &coverage, ready);
-                let rank = if family.failed_open { 0 } else { 2 * decided.tier } + usize::from(weight == 0);
+                let demotion = if decided.is_reserve() { self.policy.failover.tiers.len() + 1 } else { 0 };
+                let rank = 2 * (decided.tier + demotion) + usize::from(weight == 0);
                 let regions: BTreeSet<_> =
                     self.merged(decided, index, &coverage).map(|pool| pool.location.region.clone()).collect();
                 entries.push(((index, if with_standbys { rank } else { 0 }, weight.max(1), regions), decided));
@@ -151,7 +154,7 @@ impl ServedView<'_> {
         for one in &computed.chosen.contributions {
             match (one.choice, workload.export_in(&one.cluster)) {
                 (Choice::Withdrawn, _) => down.push(one.clone()),
-                // Such a contribution has no targets.
+                // With `whenNone: Deny`, such a contribution has no targets.
                 (Choice::NoReadyEndpoint { .. }, Lookup::Found(export)) => {
                     let items = model.resolve(&one.cluster, export.addresses, IfDown::Local).items;
                     let (cluster, offer) = (one.cluster.clone(), Offer::LoadBalancer(&items));
@@ -183,7 +186,8 @@ impl ServedView<'_> {
         let mut withdrawn = BTreeSet::new();
         for (evaluation, coverages) in records.iter().filter_map(|record| self.evaluate_with_coverage(record)) {
             let removed = evaluation.pools.iter().zip(&evaluation.published.pools).filter(|(_, decided)| {
-                matches!(decided.removal, Some(Removal::Failing | Removal::Pending | Removal::Drained(_)))
+                decided.is_reserve()
+                    || matches!(decided.removal, Some(Removal::Failing | Removal::Pending | Removal::Drained(_)))
             });
             let levels = coverages.into_iter().filter(|(name, coverage)| {
                 matches!(coverage, Coverage::Level { .. })
@@ -222,6 +226,10 @@ impl ServedView<'_> {
 
     /// Decides as if every failing address passed. A drain that is blocked in the published decision stays blocked.
     fn unchecked_decision(&self, record: &RecordId, evaluation: &Evaluation) -> Decision {
+        // The pools that would pass are in no better class than these.
+        if evaluation.kept_pools().next().is_some() {
+            return evaluation.published.clone();
+        }
         let mut view = HealthView { addresses: evaluation.published_health.addresses.clone(), ..HealthView::default() };
         for verdict in view.addresses.values_mut().filter(|verdict| **verdict == AddressVerdict::Failing) {
             *verdict = AddressVerdict::Passing;

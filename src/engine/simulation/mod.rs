@@ -63,6 +63,8 @@ struct RecordAnswers {
     /// The records that share a host with this one, if it is their lead.
     members: Vec<RecordId>,
     ttl: Ttl,
+    /// Whether no endpoint is ready. Such a record loses nothing in a failure, and blocks no drain.
+    is_idle: bool,
     /// The pools whose addresses are all probed, each with the time that its check takes to fail.
     checked: BTreeMap<ClusterName, Duration>,
     /// Host names of load balancers that have no address, each with its cluster.
@@ -250,8 +252,12 @@ impl Simulator {
             let is_own = |name: &OwnerName| {
                 layer.winner(name).is_some_and(|winner| winner.claimant().key() == *key) && !layer.is_reserved(name)
             };
-            let mut record =
-                RecordAnswers { ttl: computed.ttl, checked: self.checked(&evaluation), ..RecordAnswers::default() };
+            let mut record = RecordAnswers {
+                ttl: computed.ttl,
+                is_idle: evaluation.is_idle(),
+                checked: self.checked(&evaluation),
+                ..RecordAnswers::default()
+            };
             for (name, coverage) in names.iter().filter(|(name, _)| is_own(name)) {
                 record.names.insert(name.clone(), self.answers_at(&evaluation, &names, coverage));
             }
@@ -357,6 +363,7 @@ impl Simulator {
             });
             let outcome = match (is_lost(&after) || lost.is_some(), is_kept) {
                 (_, false) if after == *before => continue,
+                (true, _) | (_, true) if record.is_idle && !matches!(cause, PoolEvent::Action) => continue,
                 (true, _) => SimulatedOutcome::NoHealthyTarget,
                 (_, true) => SimulatedOutcome::Kept,
                 _ => SimulatedOutcome::Moved,

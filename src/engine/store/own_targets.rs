@@ -24,6 +24,8 @@ pub(crate) struct OwnTarget {
     /// The answer at the name, for all other clusters.
     pub(crate) global: Vec<LoadBalancerItem>,
     pub(crate) ttl: Option<Ttl>,
+    /// Whether no endpoint is ready behind that answer.
+    pub(crate) is_idle: bool,
     /// Whether only other views have addresses at the name.
     pub(crate) is_elsewhere: bool,
 }
@@ -79,7 +81,8 @@ pub(super) fn resolve<'a>(
         };
         kept.extend(ip.map(|ip| LoadBalancerItem { ip: Some(ip), hostname: None }));
         let local = target.clusters.get(cluster);
-        if resolved.followed.insert(host.clone(), local.is_some_and(|(_, is_down)| *is_down)).is_some() {
+        let is_down = local.map_or(target.is_idle, |(_, is_down)| *is_down);
+        if resolved.followed.insert(host.clone(), is_down).is_some() {
             continue;
         }
         resolved.ttl = resolved.ttl.into_iter().chain(target.ttl).min();
@@ -87,7 +90,7 @@ pub(super) fn resolve<'a>(
         resolved.is_elsewhere |= target.is_elsewhere || is_hidden;
         pending.extend_from_slice(match (local, if_down) {
             _ if is_hidden => &[],
-            (Some((_, true)), IfDown::Nothing) => &[],
+            (_, IfDown::Nothing) if is_down => &[],
             (Some((_, true)), IfDown::Global) | (None, _) => &target.global,
             (Some((items, _)), _) => items,
         });

@@ -17,24 +17,29 @@ use mcdns_model::{
     report::UnknownList,
     steering::{Choice, Chosen, ClusterTarget, Target, Terms},
     traffic::{
-        AddressVerdict, Decision, Drain, DrainEffect, DrainPhase, Eligibility, ExternalTarget, Family, FamilyDecision,
-        HealthCheck, HealthView, Location, Pool, Probe, ProbeKey, Protocol, ReadyEndpoints, TrafficPolicy, Weights,
-        after,
+        AddressVerdict, Backends, Decision, Drain, DrainEffect, DrainPhase, Eligibility, ExternalTarget, Family,
+        FamilyDecision, HealthCheck, HealthView, Location, Pool, Probe, ProbeKey, Protocol, ReadyEndpoints, Removal,
+        TrafficPolicy, Weights, after,
     },
 };
 
-use super::{Evaluator, names::Coverage, policies::GoverningPolicy};
+use super::{Evaluator, Shortages, has_ready_cluster, names::Coverage, policies::GoverningPolicy};
 use crate::{
     adapters::{NameClaim, Names, Workload},
     facts::ClusterState,
     options::EmptyLevels,
 };
 
-/// Traffic management of a record that has a policy, implies one, or is in a cluster that is being drained.
+/// The highest TTL while it is unknown which of several pools will get a ready endpoint first.
+const IDLE_TTL: Ttl = 30;
+
+/// The decision about a record that has a policy, implies one, is being drained, or has no ready cluster.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Evaluation {
     /// The vocabulary for messages about the record.
     pub(crate) terms: Terms,
+    /// Whether a policy or a drain applies. Otherwise the zone's content answers all queries.
+    pub(crate) is_steered: bool,
     /// The TrafficPolicy that governs the record.
     pub(crate) source: Option<NamespacedName>,
     /// Its spec; empty without one.
@@ -114,6 +119,41 @@ impl Evaluation {
         self.stages.last().map_or(&self.published, |(_, decision)| decision)
     }
 
+    /// Returns the pools that are in the zone's content although their backends are down.
+    pub(crate) fn kept_pools(&self) -> impl Iterator<Item = &Pool> {
+        let all = self.pools.iter().zip(&self.published.pools);
+        all.filter(|(pool, decided)| pool.backends.are_down() && decided.is_in_levels()).map(|(pool, _)| pool)
+    }
+
+    /// Whether the zone's content has pools without a ready endpoint.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.kept_pools().any(|pool| pool.backends.are_idle())
+    }
+
+    /// Updates the load balancers in use, their reasons and their TTL to those of the best class.
+    pub(crate) fn revise(&self, chosen: &mut Chosen, shortages: &Shortages) {
+        let mut idle = 0;
+        for (pool, decided) in self.pools.iter().zip(&self.published.pools) {
+            let Ok(index) = chosen.contributions.binary_search_by(|one| one.cluster.cmp(&pool.name)) else { continue };
+            let one = &mut chosen.contributions[index];
+            if let Some((_, ttl)) =
+                shortages.get(&pool.name).filter(|_| pool.backends.are_down() && decided.is_in_levels())
+            {
+                one.items = one.targets.iter().map(Target::to_item).collect();
+                chosen.ttl_limit = chosen.ttl_limit.into_iter().chain(*ttl).min();
+            } else if decided.removal == Some(Removal::Ineligible(Choice::Withdrawn)) {
+                (one.choice, one.items) = (Choice::Withdrawn, Vec::new());
+            }
+            idle += usize::from(
+                pool.backends.are_idle() && !pool.targets.is_empty() && pool.standing != Standing::Cordoned,
+            );
+        }
+        chosen.all_down &= chosen.contributions.iter().any(|one| one.choice == Choice::KeptAllDown);
+        if idle > 1 && self.is_idle() {
+            chosen.ttl_limit = chosen.ttl_limit.into_iter().chain([IDLE_TTL]).min();
+        }
+    }
+
     /// Whether a tier other than the first is active. Tiers that have no pool in a view have not failed there.
     pub(crate) fn is_failed_over(&self) -> bool {
         let mut active = self.health.all_tiers().filter_map(|tiers| tiers.active);
@@ -148,29 +188,32 @@ impl Evaluation {
 }
 
 impl Evaluator<'_> {
-    /// Evaluates a record; `None` if neither a policy nor a drain applies. `chosen` is the choice for a record without
-    /// either.
+    /// Evaluates a record; `None` if `chosen` already is its best class, and neither a policy nor a drain applies.
     pub(crate) fn evaluate(
         &self,
         workload: Workload<'_>,
         claim: &NameClaim<'_>,
         chosen: &Chosen,
+        shortages: &Shortages,
     ) -> Option<Evaluation> {
         let key = workload.record_id()?;
         let governing = self.governing(&key);
         let mut drains = self.traffic.drains.applying(&key, self.model);
         let is_implied = self.implies_traffic(&key, workload);
-        if governing.is_none() && !is_implied && !drains.iter().any(|drain| workload.is_in(&drain.spec.cluster)) {
+        let is_steered =
+            governing.is_some() || is_implied || drains.iter().any(|drain| workload.is_in(&drain.spec.cluster));
+        if !is_steered && (has_ready_cluster(chosen) || chosen.contributions.iter().all(|one| one.addresses.is_empty()))
+        {
             return None;
         }
         let falls_back = self.facts.options().empty_levels == EmptyLevels::Climb;
-        let mut evaluation = Evaluation { terms: claim.rules.terms, falls_back, ..Evaluation::default() };
+        let mut evaluation = Evaluation { terms: claim.rules.terms, is_steered, falls_back, ..Evaluation::default() };
         if let Some(GoverningPolicy { name, policy, .. }) = &governing {
             evaluation.retry_interval = policy.retry_interval;
             evaluation.check = policy.spec.health_check.as_ref().map(|check| with_default_host(check, claim.names));
             (evaluation.source, evaluation.policy) = (Some((*name).clone()), Arc::clone(&policy.spec));
         }
-        self.add_clusters(&mut evaluation, workload, chosen);
+        self.add_clusters(&mut evaluation, workload, chosen, shortages);
         let policy = Arc::clone(&evaluation.policy);
         let external =
             policy.external_targets.iter().filter(|one| !self.facts.clusters().states.contains_key(&one.name));
@@ -259,7 +302,13 @@ impl Evaluator<'_> {
     }
 
     /// Adds a pool for each cluster that has objects of the workload or is in its placement.
-    fn add_clusters(&self, evaluation: &mut Evaluation, workload: Workload<'_>, chosen: &Chosen) {
+    fn add_clusters(
+        &self,
+        evaluation: &mut Evaluation,
+        workload: Workload<'_>,
+        chosen: &Chosen,
+        shortages: &Shortages,
+    ) {
         let policy = Arc::clone(&evaluation.policy);
         let has_placement = evaluation.source.is_some() && workload.placement().is_some();
         let everywhere = has_placement.then(|| self.choose_targets(workload, true).0);
@@ -282,18 +331,21 @@ impl Evaluator<'_> {
             if let Some(expiry) = expiry.filter(|_| !is_expired) {
                 evaluation.note_deadline(expiry);
             }
-            let (region, availability_zones) = (state.locality.region.clone(), &state.locality.availability_zones);
+            let Some(pool) = self.cluster_pool(contribution, shortages) else { continue };
             let ready = evaluation.ready.get(name).and_then(|ready| ready.total);
             let weight = |weights: &Weights| weights.of_cluster(name, ready, contribution.addresses.len());
             evaluation.pools.push(Pool {
-                name: name.clone(),
-                is_external: false,
-                tier: policy.failover.tier_of(name, region.as_deref(), Some(&state.fact().labels)),
-                location: Location { cluster: name.clone(), region, availability_zones: availability_zones.clone() },
-                targets: self.cluster_targets(contribution).collect(),
+                tier: policy.failover.tier_of(name, pool.location.region.as_deref(), Some(&state.fact().labels)),
                 eligibility: Eligibility { choice, is_expired },
                 weight: policy.weights.as_ref().map_or(1, weight),
+                ..pool
             });
+        }
+        // If no cluster is ready, the fault is probably ours, and the order in which they were lost means nothing.
+        let is_kept = |pool: &Pool| pool.eligibility.choice == Choice::KeptAllDown;
+        let mut standings = evaluation.pools.iter().filter(|pool| is_kept(pool)).map(|pool| pool.standing);
+        if let Some(in_grace) = standings.find(|standing| *standing != Standing::Withdrawn) {
+            evaluation.pools.iter_mut().filter(|pool| is_kept(pool)).for_each(|pool| pool.standing = in_grace);
         }
     }
 
@@ -326,6 +378,8 @@ impl Evaluator<'_> {
             location: Location { cluster: name.clone(), region, availability_zones },
             targets: addresses.into_iter().map(to_target).collect(),
             eligibility: Eligibility { choice, is_expired: false },
+            standing: Standing::Counted,
+            backends: Backends::Enough,
             weight: policy.weights.as_ref().map_or(1, |weights| weights.of_external(target)),
         }
     }

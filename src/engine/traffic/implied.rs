@@ -7,7 +7,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason},
     export::{ClientPolicy, Export},
     steering::Choice,
-    traffic::{Decision, Drain, DrainEffect, ExternalTarget, Pool, TrafficPolicy, Weights},
+    traffic::{Backends, Decision, Drain, DrainEffect, ExternalTarget, Pool, Removal, TrafficPolicy, Weights},
 };
 
 use super::{Evaluator, evaluate::Evaluation};
@@ -98,11 +98,14 @@ impl Evaluation {
     /// Applies a policy to the same pools.
     fn for_clients(&self, implied: &Arc<ClientPolicy>, drains: &[Vec<&Drain>]) -> Self {
         let (policy, mut pools) = (Arc::clone(&implied.policy), self.pools.clone());
-        for pool in &mut pools {
+        for (pool, general) in pools.iter_mut().zip(&self.own().pools) {
             pool.tier = policy.failover.tier_of(&pool.name, pool.location.region.as_deref(), None);
             pool.weight = policy.weights.as_ref().map_or(1, |weights| weights.of_cluster(&pool.name, None, 0));
             if !implied.allows(&pool.name) {
-                pool.eligibility.choice = Choice::NotPlaced;
+                (pool.eligibility.choice, pool.backends) = (Choice::NotPlaced, Backends::Enough);
+            } else if let Some(Removal::Ineligible(choice)) = general.removal {
+                // The class is that of the whole workload.
+                (pool.eligibility.choice, pool.targets) = (choice, Vec::new());
             }
         }
         let stage = |((percent, general), drains): (&(u8, Decision), &Vec<&Drain>)| {

@@ -45,6 +45,7 @@ pub(crate) use self::{
     evaluate::Evaluation,
     names::{Coverage, merge_addresses},
     shares::{count_as_f64, is_down, is_present},
+    targets::{Shortages, has_ready_cluster},
     track::{RecordHealthState, RecordTraffic, TrackedHealth},
 };
 use self::{
@@ -171,6 +172,7 @@ impl Traffic {
         let views = self.views.iter().map(|(name, _)| (name.clone(), TrafficLayer::default())).collect();
         let mut copy = Self { options: self.options.clone(), is_simulated: true, views, ..Self::default() };
         copy.drains.shared.clone_from(&self.drains.shared);
+        copy.policies.held.clone_from(&self.policies.held);
         copy.recover(self.memory());
         for kind in [ResourceKind::TrafficPolicy, ResourceKind::Drain] {
             let objects = facts.model().objects_of_kind(kind, &Scope::Host);

@@ -90,7 +90,10 @@ impl Evaluation {
         let is_lost = self.falls_back
             && decision.families.iter().any(|other| other.family != family.family && has_remaining(other, coverage))
             && !has_remaining(family, coverage)
-            && self.pools.iter().any(|pool| coverage.includes(pool) && family.family.is_in(pool));
+            && self
+                .pools
+                .iter()
+                .any(|pool| coverage.includes(pool) && !pool.backends.are_down() && family.family.is_in(pool));
         if !is_lost {
             return Cow::Borrowed(coverage);
         }

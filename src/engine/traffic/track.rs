@@ -40,6 +40,7 @@ pub(crate) struct RecordTraffic {
 
 /// The last health of a record with a policy. The next evaluation starts from it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct TrackedHealth {
     pub(crate) health: HealthView,
     /// The `retryInterval` of the check when `health` was computed.
@@ -49,6 +50,7 @@ pub(crate) struct TrackedHealth {
     /// Set if only one family has failed open.
     pub(crate) failed_family: Option<Family>,
     failed_over: bool,
+    is_idle: bool,
     /// Whether a server that restarted without this state would answer differently.
     pub(super) must_persist: bool,
     /// The counts of ready endpoints for publishers and the status. They ignore changes below [`DAMPING_PERCENT`].
@@ -73,7 +75,7 @@ pub enum TrafficEventKind {
     Failover,
     /// Traffic has returned to a preferred tier.
     Failback,
-    /// No address passes, so checks and tiers are ignored.
+    /// No address passes, so the check is ignored.
     FailOpen,
     /// An address passes again.
     Recovered,
@@ -82,6 +84,7 @@ pub enum TrafficEventKind {
 /// The health of a record, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RecordHealthState {
+    NoReadyEndpoints,
     FailedOpen,
     FailedOver,
     TargetsFailing,
@@ -95,7 +98,9 @@ impl TrackedHealth {
 
     /// Returns the worst state that applies.
     pub(crate) fn state(&self) -> RecordHealthState {
-        if self.failed_open {
+        if self.is_idle {
+            RecordHealthState::NoReadyEndpoints
+        } else if self.failed_open {
             RecordHealthState::FailedOpen
         } else if self.failed_over {
             RecordHealthState::FailedOver
@@ -111,6 +116,9 @@ impl TrackedHealth {
     }
 
     fn event_since(&self, before: &Self) -> Option<TrafficEventKind> {
+        if self.is_idle {
+            return None;
+        }
         if self.failed_open != before.failed_open {
             return Some(if self.failed_open { TrafficEventKind::FailOpen } else { TrafficEventKind::Recovered });
         }
@@ -125,7 +133,7 @@ impl Evaluation {
     fn is_close_to(&self, other: &BTreeMap<ClusterName, ReadyEndpoints>) -> bool {
         let hosts = self.ready.values().flat_map(|ready| ready.by_host.keys()).map(|host| Some(&**host));
         let is_close = |host: Option<&str>| {
-            let pools = self.pools.iter().filter(|pool| !pool.targets.is_empty());
+            let pools = self.pools.iter().filter(|pool| !pool.targets.is_empty() && !pool.backends.are_down());
             let weights: Vec<[u128; 2]> =
                 pools.map(|pool| [&self.ready, other].map(|ready| self.weight(pool, host, ready).into())).collect();
             let [total, old_total] = [0, 1].map(|index| weights.iter().map(|pair| pair[index]).sum::<u128>());
@@ -243,6 +251,7 @@ impl Evaluator<'_> {
             failed_open: evaluation.own().failed_open(),
             failed_family: evaluation.own().only_failed_family(),
             failed_over: evaluation.is_failed_over(),
+            is_idle: evaluation.is_idle(),
             must_persist: evaluation.must_persist(),
             damped: damped.unwrap_or(&evaluation.ready).clone(),
         };
@@ -263,7 +272,7 @@ impl Evaluator<'_> {
     pub(crate) fn probe_findings(&self, evaluation: &Evaluation) -> Vec<Diagnostic> {
         let Some(check) = &evaluation.check else { return Vec::new() };
         let mut findings = Vec::new();
-        for pool in &evaluation.pools {
+        for pool in evaluation.pools.iter().filter(|pool| pool.is_probed()) {
             for probe in pool.addresses().into_iter().filter_map(|address| evaluation.probe(address)) {
                 let result = self.traffic.probes.result(&probe).filter(|one| one.verdict != AddressVerdict::Passing);
                 let reason = result.map(|result| format!(": {}", result.reason));
@@ -290,7 +299,7 @@ impl Evaluator<'_> {
         }
         if evaluation.own().failed_open() {
             let address = Family::address_noun(evaluation.own().only_failed_family());
-            let message = format!("no {address} passes its health check, so checks and tiers are ignored");
+            let message = format!("no {address} passes its health check, so the check is ignored");
             let help = failing_check_help(check);
             findings.push(Diagnostic::new(Reason::AllChecksFailing, message).help(help));
         }

@@ -7,9 +7,10 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
+use super::PoolDecision;
 use crate::{
     ClusterName, Timestamp,
-    traffic::{self, AddressVerdict, DrainEffect, PoolDecision, TierState},
+    traffic::{self, AddressVerdict, DrainEffect, TierState},
 };
 
 /// What happens to each pool of a record.

@@ -10,8 +10,11 @@ mod findings;
 mod health;
 mod markers;
 mod objects;
+mod pools;
 mod records;
 #[cfg(test)]
 mod tests;
 
-pub use self::{clusters::*, convert::*, extension::*, findings::*, health::*, markers::*, objects::*, records::*};
+pub use self::{
+    clusters::*, convert::*, extension::*, findings::*, health::*, markers::*, objects::*, pools::*, records::*,
+};

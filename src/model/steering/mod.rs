@@ -2,9 +2,8 @@
 //!
 //! The order of the rules: a cluster must be placed, be observed, hold the object, and (for services) have a ready
 //! endpoint; then its load balancer gives addresses. Of the clusters that have addresses, the ready ones are used, and
-//! the others during their grace period. If *every* cluster that has addresses is unready, the last known ones stay:
-//! all down means all up. A cordoned cluster is left out of all of that: it was taken out on purpose, so a record whose
-//! last cluster is cordoned is empty.
+//! the others during their grace period. If no ready cluster has addresses, this choice only supplies the reasons, and
+//! the classes of [`traffic`](crate::traffic) decide.
 
 mod target;
 

@@ -2,11 +2,14 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt,
     net::IpAddr,
 };
 
-use super::{AddressVerdict, Drain, Failover, Family, HealthView, Pool, TierState, TrafficPolicy, view::TierHealth};
+use super::{
+    AddressVerdict, Drain, Failover, Family, HealthView, Pool, TierState, TrafficPolicy,
+    class::{Check, Class},
+    view::TierHealth,
+};
 use crate::{
     ClusterName, Timestamp,
     steering::{Choice, Terms},
@@ -28,7 +31,7 @@ pub struct Decision {
 pub struct FamilyDecision {
     /// The family.
     pub family: Family,
-    /// Whether checks and tiers are ignored because none of its addresses passes.
+    /// Whether the check is ignored because none of its addresses passes.
     pub failed_open: bool,
     /// The first and the last active tier.
     pub active_tiers: Option<(usize, usize)>,
@@ -47,6 +50,7 @@ pub struct PoolDecision {
     pub tier: usize,
     /// The indices of the drained pools whose weight and clients it has taken over.
     pub replaces: Vec<usize>,
+    class: Option<Class>,
 }
 
 /// Why a pool is not in an answer.
@@ -62,6 +66,13 @@ pub enum Removal {
     Pending,
     /// It is drained, to this pool if one is named.
     Drained(Option<ClusterName>),
+    /// It has fewer ready endpoints than `minEndpoints`, and another pool has enough.
+    Scarce,
+    /// Its weight is 0, so it must not take over from a pool that was removed only for its number of endpoints.
+    Weightless {
+        /// Whether that pool is in the same region.
+        is_near: bool,
+    },
     /// A better tier is active.
     Standby,
     /// Its tier is healthy again, but `failbackDelay` has not passed.
@@ -82,11 +93,12 @@ pub enum DrainEffect {
 }
 
 impl Decision {
-    /// Runs eligibility, health, drains and failover.
+    /// Selects the best class of pools, and applies drains and failover.
     pub fn new(pools: &[Pool], policy: &TrafficPolicy, view: &HealthView, drains: &[&Drain]) -> Self {
-        let mut families = after_health(pools, policy, view);
+        let mut families = best_class(pools, policy, view);
         // In order, so that a later drain never gives traffic back to the cluster of an earlier one.
         let drains = drains.iter().map(|drain| apply_drain(&mut families, pools, drain)).collect();
+        prefer_more_endpoints(&mut families, pools);
         for one in &mut families {
             one.fail_over(&policy.failover, view.tiers_of(one.family));
         }
@@ -104,7 +116,7 @@ impl Decision {
         Self { families, pools, drains }
     }
 
-    /// Whether checks and tiers are ignored for any family.
+    /// Whether the check is ignored for any family.
     pub fn failed_open(&self) -> bool {
         self.families.iter().any(|one| one.failed_open)
     }
@@ -123,7 +135,7 @@ impl Decision {
             return self;
         }
         for one in &mut self.families {
-            for pool in one.pools.iter_mut().flatten().filter(|pool| pool.is_live()) {
+            for pool in one.pools.iter_mut().flatten().filter(|pool| pool.is_in_levels()) {
                 if pool.addresses.iter().all(|address| view.verdict(*address) == AddressVerdict::Failing) {
                     pool.removal = Some(Removal::Failing);
                 }
@@ -134,21 +146,80 @@ impl Decision {
     }
 }
 
-/// Runs eligibility and health.
-fn after_health(pools: &[Pool], policy: &TrafficPolicy, view: &HealthView) -> Vec<FamilyDecision> {
+/// Removes the pools that are not in the best [coarse](Class::coarse) class.
+fn best_class(pools: &[Pool], policy: &TrafficPolicy, view: &HealthView) -> Vec<FamilyDecision> {
     let view = policy.health_check.is_some().then_some(view);
-    let mut families: Vec<FamilyDecision> = Vec::new();
-    for family in Family::ALL.into_iter().filter(|family| pools.iter().any(|pool| family.is_in(pool))) {
-        let mut decision = FamilyDecision::new(family, pools, view);
-        if view.is_some() && !decision.has_answer() {
-            decision.fail_open(pools, families.first());
+    let mut families = Family::ALL.map(|family| FamilyDecision::new(family, pools, view));
+    let best_of = |index| families.iter().filter_map(|one| one.pool(index)?.class).min().map(Class::coarse);
+    let classes: Vec<_> = (0..pools.len()).map(best_of).collect();
+    let [ipv4, ipv6] = &mut families;
+    match classes.iter().flatten().min() {
+        // Only checks differ by family, so a family without a healthy pool uses those that fail nothing else.
+        Some(Class::Healthy) => {
+            let is_up = |index: usize| {
+                matches!(classes[index], Some(Class::Healthy | Class::Failing)) && !pools[index].backends.are_down()
+            };
+            ipv4.fall_back(pools, is_up);
+            // Dual-stack clients prefer IPv6 (RFC 6724), so it would undo a failover of IPv4.
+            let has_left = |index| ipv4.is_healthy() && ipv4.pool(index).is_some_and(|pool| !pool.is_live());
+            ipv6.fall_back(pools, |index| is_up(index) && !has_left(index));
         }
-        families.push(decision);
+        best => families.iter_mut().for_each(|one| one.fall_back(pools, |index| classes[index].as_ref() == best)),
     }
-    if families.is_empty() {
-        families.push(FamilyDecision::new(Family::V4, pools, view));
+    let [has_ipv4, has_ipv6] = families
+        .each_ref()
+        .map(|one| one.has_answer() || pools.iter().any(|pool| !pool.backends.are_down() && one.family.is_in(pool)));
+    families.into_iter().zip([has_ipv4 || !has_ipv6, has_ipv6]).filter_map(|(one, has)| has.then_some(one)).collect()
+}
+
+/// Removes the pools that have too few endpoints for the best class. That gives no traffic to a pool of weight 0.
+fn prefer_more_endpoints(families: &mut [FamilyDecision], pools: &[Pool]) {
+    // As in `best_class`, IPv6 leaves the pools that IPv4 has left.
+    let mut removed = BTreeSet::new();
+    for family in families {
+        let has_weight = |index: usize, pool: &PoolDecision| {
+            pool.replaces.iter().chain([&index]).any(|index| pools[*index].weight > 0)
+        };
+        let live = || family.pools().filter(|(_, pool)| pool.is_live());
+        let best = live().min_by_key(|(index, pool)| (!has_weight(*index, pool), pool.class));
+        let Some(best) = best.and_then(|(_, pool)| pool.class) else { continue };
+        let has_fewer = |pool: &PoolDecision| pool.class.is_some_and(|class| class > best && class.coarse() == best);
+        removed.extend(live().filter(|(_, pool)| has_fewer(pool)).map(|(index, _)| index));
+        let vacated = live().filter(|(index, pool)| removed.contains(index) && has_weight(*index, pool));
+        let vacated: Vec<_> = vacated.map(|(index, pool)| (pool.tier, &pools[index].location.region)).collect();
+        for (index, (decided, pool)) in family.pools.iter_mut().zip(pools).enumerate() {
+            let Some(decided) = decided.as_mut().filter(|decided| decided.is_live()) else { continue };
+            if removed.contains(&index) {
+                let idle = pool.backends.are_idle().then_some(Removal::Ineligible(pool.eligibility.choice));
+                decided.removal = idle.or(Some(Removal::Scarce));
+            } else if !has_weight(index, decided) && vacated.iter().any(|(tier, _)| *tier <= decided.tier) {
+                let is_near = vacated.iter().any(|(_, region)| **region == pool.location.region);
+                decided.removal = Some(Removal::Weightless { is_near });
+            }
+        }
     }
-    families
+}
+
+/// Returns what the check says about the addresses that a pool has in one family.
+fn check_of(pool: &Pool, family: Family, view: Option<&HealthView>) -> Check {
+    let Some(view) = view.filter(|_| pool.is_probed()) else {
+        return if pool.eligibility.is_expired { Check::Expired } else { Check::None };
+    };
+    let addresses = pool.targets.iter().flat_map(|target| &target.addresses);
+    let verdicts = addresses.map(|address| (family.contains(*address), view.verdict(*address)));
+    let own = |verdict| verdicts.clone().any(|one| one == (true, verdict));
+    // A family that cannot be probed from here follows the pool's other one.
+    let follows = own(AddressVerdict::Unknown) && !own(AddressVerdict::Failing);
+    let any = |verdict| own(verdict) || follows && verdicts.clone().any(|one| one == (false, verdict));
+    if any(AddressVerdict::Passing) {
+        Check::Passing
+    } else if any(AddressVerdict::Failing) {
+        Check::Failing
+    } else if any(AddressVerdict::Unknown) {
+        Check::None
+    } else {
+        Check::Pending
+    }
 }
 
 /// Moves the traffic of all families, or of none.
@@ -158,6 +229,7 @@ fn apply_drain(families: &mut [FamilyDecision], pools: &[Pool], drain: &Drain) -
     let to = drain.to.as_ref().and_then(position);
     let moving = families.iter_mut().filter(|one| one.pool(source).is_some_and(PoolDecision::is_live));
     match moving.map(|one| Ok((one.destination(source, to)?, one))).collect::<Result<Vec<_>, DrainEffect>>() {
+        Err(_) if pools[source].backends.are_idle() => DrainEffect::Idle,
         Err(obstacle) => obstacle,
         Ok(moves) if moves.is_empty() => DrainEffect::Idle,
         Ok(moves) => {
@@ -194,16 +266,19 @@ impl FamilyDecision {
         !self.failed_open && self.has_answer()
     }
 
-    /// Ignores the check. Dual-stack clients prefer IPv6 (RFC 6724), so IPv6 does not return to a pool that `ipv4` has
-    /// left for a healthy one: that would undo the failover.
-    fn fail_open(&mut self, pools: &[Pool], ipv4: Option<&Self>) {
-        let ipv4 = ipv4.filter(|ipv4| ipv4.is_healthy());
-        for (index, pool) in pools.iter().enumerate() {
-            if ipv4.and_then(|ipv4| ipv4.pool(index)).is_none_or(PoolDecision::is_live) {
-                self.pools[index] = PoolDecision::new(pool, self.family, None);
-            }
+    /// If no pool is left, restores the selected ones with all their addresses.
+    fn fall_back(&mut self, pools: &[Pool], is_selected: impl Fn(usize) -> bool) {
+        if self.has_answer() {
+            return;
         }
-        self.failed_open = self.has_answer();
+        for (index, decided) in self.pools.iter_mut().enumerate() {
+            let Some(decided) = decided.as_mut().filter(|one| one.class.is_some() && is_selected(index)) else {
+                continue;
+            };
+            self.failed_open |=
+                matches!(decided.removal.take(), Some(Removal::Failing | Removal::Pending | Removal::Expired));
+            decided.addresses.extend(pools[index].addresses().into_iter().filter(|one| self.family.contains(*one)));
+        }
     }
 
     /// Returns the pool that takes over from a drained one, `None` if all others do, or why the traffic stays.
@@ -231,9 +306,6 @@ impl FamilyDecision {
     }
 
     fn fail_over(&mut self, failover: &Failover, state: &TierState) {
-        if self.failed_open {
-            return;
-        }
         // Healthy and placed pools by tier. A pool that was drained to another one lives on in that.
         let mut tiers: BTreeMap<usize, (usize, usize)> = BTreeMap::new();
         for pool in self.pools.iter().flatten().filter(|pool| !matches!(pool.removal, Some(Removal::Drained(Some(_)))))
@@ -262,38 +334,27 @@ impl FamilyDecision {
 }
 
 impl PoolDecision {
-    /// Runs eligibility and, with a view, health.
+    /// Classifies a pool, and removes it unless it is healthy. `view` is `None` without a check.
     fn new(pool: &Pool, family: Family, view: Option<&HealthView>) -> Option<Self> {
         if !family.may_be_in(pool) {
             return None;
         }
-        let (choice, mut addresses) = (pool.eligibility.choice, pool.addresses());
-        let is_stale = matches!(choice, Choice::Withdrawn | Choice::KeptAllDown) && !addresses.is_empty();
-        let removal = match view.filter(|_| is_stale || choice.is_used()) {
-            None => (!choice.is_used()).then_some(Removal::Ineligible(choice)),
-            Some(_) if pool.eligibility.is_expired => Some(Removal::Expired),
-            Some(view) => {
-                let verdicts = addresses.iter().map(|address| (family.contains(*address), view.verdict(*address)));
-                let own = |verdict| verdicts.clone().any(|one| one == (true, verdict));
-                // A family that cannot be probed from here follows the pool's other one.
-                let follows = own(AddressVerdict::Unknown) && !own(AddressVerdict::Failing);
-                let any = |verdict| own(verdict) || follows && verdicts.clone().any(|one| one == (false, verdict));
-                let removal = if any(AddressVerdict::Passing) {
-                    None
-                } else if any(AddressVerdict::Failing) {
-                    Some(Removal::Failing)
-                } else if !choice.is_used() {
-                    // Only a passing check vouches for a cluster that cannot be read.
-                    Some(Removal::Ineligible(choice))
-                } else {
-                    (!any(AddressVerdict::Unknown)).then_some(Removal::Pending)
-                };
-                addresses.retain(|one| matches!(view.verdict(*one), AddressVerdict::Passing | AddressVerdict::Unknown));
-                removal
-            }
+        let (choice, check) = (pool.eligibility.choice, check_of(pool, family, view));
+        let is_offered = choice.is_used() || choice == Choice::Withdrawn || pool.backends.are_down();
+        let class = Class::of(pool.backends, pool.standing, check).filter(|_| is_offered && family.is_in(pool));
+        let removal = match check {
+            _ if class.map(Class::coarse) == Some(Class::Healthy) => None,
+            _ if class.is_none() || pool.backends.are_down() => Some(Removal::Ineligible(choice)),
+            Check::Expired => Some(Removal::Expired),
+            Check::Failing => Some(Removal::Failing),
+            Check::Pending if choice.is_used() => Some(Removal::Pending),
+            _ => Some(Removal::Ineligible(Choice::Withdrawn)),
         };
-        addresses.retain(|address| family.contains(*address));
-        Some(Self { removal, addresses, tier: pool.tier, replaces: Vec::new() })
+        let may_serve = |address| {
+            view.is_none_or(|view| matches!(view.verdict(address), AddressVerdict::Passing | AddressVerdict::Unknown))
+        };
+        let addresses = pool.addresses().into_iter().filter(|one| family.contains(*one) && may_serve(*one)).collect();
+        Some(Self { removal, addresses, tier: pool.tier, replaces: Vec::new(), class })
     }
 
     /// Whether no step has removed the pool.
@@ -303,11 +364,20 @@ impl PoolDecision {
 
     /// Whether the pool is in the names of its region and availability zones.
     pub fn is_in_levels(&self) -> bool {
-        matches!(self.removal, None | Some(Removal::Standby | Removal::Recovering))
+        matches!(
+            self.removal,
+            None | Some(Removal::Standby | Removal::Recovering | Removal::Weightless { is_near: false })
+        )
+    }
+
+    /// Whether only `minEndpoints` keeps the pool out, so that it would answer if the others failed.
+    pub fn is_reserve(&self) -> bool {
+        matches!(self.removal, Some(Removal::Scarce | Removal::Weightless { .. }))
     }
 
     fn tier_health(&self) -> TierHealth {
         match self.removal {
+            _ if matches!(self.class, Some(Class::Scarce | Class::Unready | Class::Empty)) => TierHealth::Failed,
             None => TierHealth::Healthy,
             Some(
                 Removal::Failing
@@ -338,7 +408,9 @@ impl HealthView {
             decision.fail_over(&policy.failover, &state);
             TierState { active: decision.active_tiers, ..state }
         };
-        let mut states = after_health(pools, policy, self).into_iter().map(settle);
+        let mut families = best_class(pools, policy, self);
+        prefer_more_endpoints(&mut families, pools);
+        let mut states = families.into_iter().map(settle);
         let (first, second) = (states.next().unwrap_or_default(), states.next());
         self.ipv6 = second.filter(|second| *second != first).map(Box::new);
         self.tiers = first;
@@ -367,21 +439,18 @@ impl HealthView {
 impl Removal {
     /// Says why the pool is not in an answer.
     pub fn describe(&self, terms: Terms) -> String {
-        if let Self::Ineligible(choice) = self { choice.describe(terms).into_owned() } else { self.to_string() }
-    }
-}
-
-impl fmt::Display for Removal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Ineligible(choice) => choice.fmt(f),
-            Self::Expired => f.write_str("the cluster was last read longer ago than healthCheck.maxStale"),
-            Self::Failing => f.write_str("it fails its health check"),
-            Self::Pending => f.write_str("it has not passed its first health check yet"),
-            Self::Drained(None) => f.write_str("it is drained"),
-            Self::Drained(Some(destination)) => write!(f, "it is drained to {destination}"),
-            Self::Standby => f.write_str("a preferred tier is active"),
-            Self::Recovering => f.write_str("it is healthy again, but failover.failbackDelay has not passed"),
-        }
+        let text = match self {
+            Self::Ineligible(choice) => return choice.describe(terms).into_owned(),
+            Self::Expired => "the cluster was last read longer ago than healthCheck.maxStale",
+            Self::Failing => "it fails its health check",
+            Self::Pending => "it has not passed its first health check yet",
+            Self::Drained(None) => "it is drained",
+            Self::Drained(Some(destination)) => return format!("it is drained to {destination}"),
+            Self::Scarce => "it has fewer ready endpoints than readiness.minEndpoints",
+            Self::Weightless { .. } => "its weight is 0",
+            Self::Standby => "a preferred tier is active",
+            Self::Recovering => "it is healthy again, but failover.failbackDelay has not passed",
+        };
+        text.to_owned()
     }
 }

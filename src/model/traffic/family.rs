@@ -34,9 +34,9 @@ impl Family {
         pool.targets.iter().flat_map(|target| &target.addresses).any(|address| self.contains(*address))
     }
 
-    /// Like [`Family::is_in`], but also true for a pool without addresses, whose families are unknown.
+    /// Like [`Family::is_in`], but also true for a pool without addresses or backends, which fails in both families.
     pub fn may_be_in(self, pool: &Pool) -> bool {
-        pool.targets.is_empty() || self.is_in(pool)
+        pool.targets.is_empty() || pool.backends.are_down() || self.is_in(pool)
     }
 
     /// What messages call an address of one family, or of any.

@@ -1,9 +1,9 @@
 //! Traffic management: which of a record's pools answer, and for whom.
 //!
-//! A *pool* is the addresses of one cluster or external target. Every step after eligibility runs for each [`Family`].
+//! A *pool* is the addresses of one cluster or external target. Every step runs for each [`Family`].
 //!
 //! ```text
-//!   eligibility ─► health ─► drains ─► failover ─► weight 0 ─► proximity ─► weights ─► maxAddresses
+//!   class ─► drains ─► minEndpoints ─► failover ─► weight 0 ─► proximity ─► weights ─► maxAddresses
 //!   └──────────────────── Decision, per change ───────────┘   └────── SteeredName, per query ─────┘
 //! ```
 //!
@@ -12,6 +12,7 @@
 
 mod answer;
 mod check;
+mod class;
 mod decision;
 mod drain;
 mod family;
@@ -21,12 +22,14 @@ mod view;
 
 pub use answer::{AnswerPool, Selection, Stage, SteeredName};
 pub use check::{AddressVerdict, HealthCheck, Probe, ProbeKey, ProbeLimits, ProbeResult, Protocol, Vote};
+pub use class::Backends;
 pub use decision::{Decision, DrainEffect, FamilyDecision, PoolDecision, Removal};
 pub use drain::DrainFacts;
 pub use drain::{Confirmation, Drain, DrainPhase, DrainStatus};
 pub use family::Family;
 pub use policy::{
-    Affinity, ExternalTarget, Failover, Policy, PolicyStatus, RecordHealth, TargetRef, Tier, TrafficPolicy, Weights,
+    Affinity, ExternalTarget, Failover, Policy, PolicyStatus, ReadinessPolicy, RecordHealth, TargetRef, Tier,
+    TrafficPolicy, Weights, WhenNone,
 };
 pub use pool::{Eligibility, Location, Pool, ReadyEndpoints, ReportedPool};
 pub use view::{HealthView, TierState};

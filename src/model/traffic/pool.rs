@@ -7,8 +7,10 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
+use super::Backends;
 use crate::{
     ClusterName, LoadBalancerItem,
+    health::Standing,
     steering::{Choice, ClusterTarget},
 };
 
@@ -25,6 +27,10 @@ pub struct Pool {
     pub targets: Vec<ClusterTarget>,
     /// Whether it may receive traffic before health is considered.
     pub eligibility: Eligibility,
+    /// The state of its cluster. An external target counts as ready.
+    pub standing: Standing,
+    /// What is behind its addresses.
+    pub backends: Backends,
     /// The index of its failover tier.
     pub tier: usize,
     /// Its weight; 1 without `weights`. With `ReadyEndpoints`, the hosts of an ingress record differ from this.
@@ -69,7 +75,7 @@ pub struct ReportedPool {
     pub cluster: ClusterName,
     /// Its load balancer as last read.
     pub items: Vec<LoadBalancerItem>,
-    /// Filled in only if weights follow ready endpoints.
+    /// Filled in only if weights or `readiness` depend on them.
     pub ready_endpoints: ReadyEndpoints,
 }
 
@@ -79,9 +85,10 @@ impl Pool {
         self.targets.iter().flat_map(|target| &target.addresses).copied().collect()
     }
 
-    /// Whether its addresses are probed. A cordoned cluster is, so that it can return at once.
+    /// Whether its addresses are probed. A cordoned cluster is, so that it can return at once. Backends that are down
+    /// are not, because a restart would then count as flapping.
     pub fn is_probed(&self) -> bool {
-        !self.eligibility.is_expired
+        !self.eligibility.is_expired && !self.backends.are_down()
     }
 }
 

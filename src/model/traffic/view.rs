@@ -32,7 +32,7 @@ pub struct TierState {
     pub failed: BTreeSet<usize>,
     /// Tiers that are healthy again, with the end of their `failbackDelay`.
     pub recovering: BTreeMap<usize, Timestamp>,
-    /// The first and the last active tier; `None` while checks and tiers are ignored, or nothing is eligible.
+    /// The first and the last active tier; `None` if no pool is left.
     pub active: Option<(usize, usize)>,
 }
 

@@ -72,7 +72,7 @@ pub(super) fn held(text: &str, record: &ObjectKey) -> Vec<StatusObject> {
             }
         } else {
             facts.push((key(ResourceKind::Service, &record.name), Resource::LoadBalancer(items)));
-            facts.push(endpoints(record.name.clone(), ready_endpoints.total.unwrap_or(1).max(1)));
+            facts.push(endpoints(record.name.clone(), ready_endpoints.total.unwrap_or(1)));
         }
         held.extend(facts.into_iter().map(|(key, fact)| (cluster.clone(), key, Arc::new(Object::new(fact)))));
     }

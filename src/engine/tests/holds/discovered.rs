@@ -100,10 +100,10 @@ fn slices_with_new_names_replace_the_old_ones() {
     assert_eq!(held(&federation), [""; 0]);
     federation.load(all_gone(&slices(0..112, "b")));
     federation.load(slices(1..12, "c"));
-    assert_eq!((held(&federation).len(), federation.rrsets_at(NAME).len()), (1, 1));
+    assert_eq!((held(&federation).len(), federation.report().matches("no endpoints").count()), (1, 0));
     federation.now = federation.engine.next_deadline();
     federation.load(Vec::new());
-    assert_eq!((held(&federation).len(), federation.rrsets_at(NAME).len()), (0, 0));
+    assert_eq!((held(&federation).len(), federation.report().matches("no endpoints").count()), (0, 1));
 }
 
 #[rstest]

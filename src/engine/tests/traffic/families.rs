@@ -52,7 +52,7 @@ fn shares(federation: &Federation) -> Vec<String> {
 #[rstest]
 #[case::ipv4_fails_over(DUAL, &["10.0.0.1"], "A 2, AAAA fd::1", NameState::FailedOver)]
 #[case::ipv6_fails_over(DUAL, &["fd::1"], "A 1, AAAA fd::2", NameState::FailedOver)]
-#[case::ipv4_fails_open(DUAL, &["10.0.0.1", "10.0.0.2", "10.0.0.3"], "A 1 2 3, AAAA fd::1", NameState::FailedOpen)]
+#[case::ipv4_fails_open(DUAL, &["10.0.0.1", "10.0.0.2", "10.0.0.3"], "A 1, AAAA fd::1", NameState::FailedOpen)]
 #[case::ipv6_fails_open(IPV4_STANDBY, &["fd::1"], "A 1, AAAA fd::1", NameState::FailedOpen)]
 #[case::the_only_ipv4_pool_fails(SPLIT, &["10.0.0.1"], "A 1, AAAA fd::2", NameState::FailedOpen)]
 #[case::only_the_standby_has_ipv6(SPLIT, &[], "A 1, AAAA fd::2", NameState::Healthy)]

@@ -32,10 +32,10 @@ fn a_failing_address_leaves_all_levels_and_returns() {
 }
 
 #[test]
-fn checks_and_tiers_are_ignored_if_no_address_passes() {
+fn the_primary_keeps_its_traffic_if_no_address_passes() {
     let mut federation = with_policy(THREE, TrafficPolicy { failover: tiers("a"), ..checked() });
     federation.fail(&["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
-    assert_eq!((federation.content(""), federation.content("eu")), ("A 1 2 3".into(), "A 3".into()));
+    assert_eq!((federation.content(""), federation.content("eu")), ("A 1".into(), "A 3".into()));
     assert_eq!(federation.policy_conditions("web"), "!Healthy:FailedOpen");
     assert!(federation.findings().contains(&"all-down".to_owned()));
 }

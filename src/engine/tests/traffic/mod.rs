@@ -1,5 +1,6 @@
 //! Traffic policies and drains in the engine.
 
+mod classes;
 mod drains;
 mod families;
 mod health;

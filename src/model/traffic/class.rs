@@ -1,0 +1,141 @@
+//! Ranks pools by how likely they are to serve. A workload uses its best class of pools, and tiers, weights and
+//! proximity choose within that class.
+//!
+//! Even the last class is better than a denial, which resolvers cache: Route 53's for 900 seconds by default. A class
+//! depends on no history, so servers with equal inputs agree.
+
+use crate::{export::EndpointCount, health::Standing};
+
+/// The class of a pool in one address family, the best first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Class {
+    Healthy,
+    /// Healthy, but with fewer ready endpoints than `minEndpoints`.
+    Scarce,
+    /// Its cluster reports ready endpoints, but its check or its proxy is down.
+    Failing,
+    /// Its cluster cannot be read, and nothing says that it is down.
+    Unreadable,
+    /// It has endpoints, but none is ready.
+    Unready,
+    /// It has no endpoints.
+    Empty,
+    /// Its cluster cannot be read, and it is probably down.
+    Lost,
+}
+
+/// What is behind the addresses of a pool, as last seen.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Backends {
+    /// At least `minEndpoints` are ready, or they are not counted.
+    #[default]
+    Enough,
+    /// This many are ready, which is fewer than `minEndpoints`.
+    Scarce(u32),
+    /// Some are ready, but a proxy or another hop before them is down.
+    Blocked,
+    /// There are endpoints, but none is ready.
+    Unready,
+    /// There are no endpoints.
+    Empty,
+}
+
+/// What the health check says about a pool in one address family.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Check {
+    /// There is no check, or it cannot run.
+    None,
+    Passing,
+    Pending,
+    Failing,
+    /// The cluster was last read longer ago than `maxStale`, so its addresses may belong to someone else.
+    Expired,
+}
+
+impl Class {
+    /// Returns the class of a pool that is placed and has an address. A cordoned pool has none.
+    pub(super) fn of(backends: Backends, cluster: Standing, check: Check) -> Option<Self> {
+        use Backends::{Blocked, Empty, Enough, Scarce, Unready};
+        let is_up = check == Check::Passing || check == Check::None && cluster != Standing::Withdrawn;
+        Some(match (backends, cluster) {
+            (_, Standing::Cordoned) => return None,
+            (Enough, _) if is_up => Self::Healthy,
+            (Scarce(_), _) if is_up => Self::Scarce,
+            (Enough | Scarce(_) | Blocked, Standing::Counted) => Self::Failing,
+            (Enough | Scarce(_) | Blocked, _) if !matches!(check, Check::Failing | Check::Expired) => Self::Unreadable,
+            (Unready, Standing::Counted) => Self::Unready,
+            (Empty, Standing::Counted) => Self::Empty,
+            _ => Self::Lost,
+        })
+    }
+
+    /// Returns the class without regard to the number of endpoints, which counts only after drains and weight 0.
+    pub(super) fn coarse(self) -> Self {
+        match self {
+            Self::Scarce => Self::Healthy,
+            Self::Empty => Self::Unready,
+            other => other,
+        }
+    }
+}
+
+impl Backends {
+    /// Compares counted endpoints with `minEndpoints`.
+    pub fn of(count: EndpointCount, minimum: u32) -> Self {
+        match u32::try_from(count.ready) {
+            Ok(0) if count.total == 0 => Self::Empty,
+            Ok(0) => Self::Unready,
+            Ok(ready) if ready < minimum => Self::Scarce(ready),
+            _ => Self::Enough,
+        }
+    }
+
+    /// Whether no endpoint is ready.
+    pub fn are_idle(self) -> bool {
+        matches!(self, Self::Unready | Self::Empty)
+    }
+
+    /// Whether no request reaches a ready endpoint.
+    pub fn are_down(self) -> bool {
+        self.are_idle() || self == Self::Blocked
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Class::*, *};
+    use crate::Timestamp;
+
+    #[test]
+    fn each_state_has_its_class() {
+        let every = &[Check::None, Check::Passing, Check::Pending, Check::Failing][..];
+        let clusters = [Standing::Counted, Standing::InGrace { until: Timestamp(0) }, Standing::Withdrawn];
+        for (backends, checks, classes) in [
+            (Backends::Enough, &[Check::Passing][..], [Healthy, Healthy, Healthy]),
+            (Backends::Enough, &[Check::None], [Healthy, Healthy, Unreadable]),
+            (Backends::Enough, &[Check::Pending], [Failing, Unreadable, Unreadable]),
+            (Backends::Enough, &[Check::Failing, Check::Expired], [Failing, Lost, Lost]),
+            (Backends::Scarce(1), &[Check::Passing], [Scarce, Scarce, Scarce]),
+            (Backends::Scarce(1), &[Check::None], [Scarce, Scarce, Unreadable]),
+            (Backends::Scarce(1), &[Check::Pending], [Failing, Unreadable, Unreadable]),
+            (Backends::Scarce(1), &[Check::Failing, Check::Expired], [Failing, Lost, Lost]),
+            (Backends::Blocked, &every[..3], [Failing, Unreadable, Unreadable]),
+            (Backends::Blocked, &[Check::Failing, Check::Expired], [Failing, Lost, Lost]),
+            (Backends::Unready, every, [Unready, Lost, Lost]),
+            (Backends::Empty, every, [Empty, Lost, Lost]),
+        ] {
+            for &check in checks {
+                let class = |cluster| Class::of(backends, cluster, check);
+                assert_eq!(clusters.map(class), classes.map(Some), "{backends:?}, {check:?}");
+                assert_eq!(class(Standing::Cordoned), None);
+            }
+        }
+    }
+
+    #[test]
+    fn the_minimum_itself_is_enough() {
+        let all =
+            [(0, 0), (0, 5), (2, 5), (3, 5)].map(|(ready, total)| Backends::of(EndpointCount { ready, total }, 3));
+        assert_eq!(all, [Backends::Empty, Backends::Unready, Backends::Scarce(2), Backends::Enough]);
+    }
+}
