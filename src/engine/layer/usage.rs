@@ -68,9 +68,12 @@ impl RecordUsage {
             let usage = |(pool, percent): (&Pool, f64)| PoolUsage {
                 name: pool.name.clone(),
                 parts: parts(percent),
-                is_down: is_down(pool.eligibility.choice)
-                    || pool.backends != Backends::Enough
-                    || pool.addresses().iter().any(fails),
+                is_down: match pool.backends {
+                    Backends::Enough => is_down(pool.eligibility.choice) || pool.addresses().iter().any(fails),
+                    // `Degraded` would mean that other pools answer. The finding `hop-down` reports this case.
+                    Backends::Blocked => !traffic.kept_pools().any(|kept| kept.name == pool.name),
+                    _ => true,
+                },
             };
             traffic.pools.iter().zip(traffic.actual_shares(&Coverage::Global, None)).map(usage).collect()
         } else {

@@ -70,9 +70,10 @@ fn a_label_gives_names_and_so_does_an_export_whose_crd_comes_later() {
     member.patch(kinds::SERVICE, "test/nginx", "", &label(json!("true")));
     mcdns.until_data(GLOBAL, &[ONE]);
     mcdns.until_data(FIRST, &[ONE]);
-    for (is_ready, data) in [(false, &[][..]), (true, &[ONE])] {
+    for is_ready in [false, true] {
         member.pod("test/nginx", "nginx", "10.0.0.1", is_ready);
-        mcdns.until_data(GLOBAL, data);
+        mcdns.until_page("/findings", |_, page| page.contains("the name keeps its addresses") != is_ready);
+        mcdns.until_data(GLOBAL, &[ONE]);
     }
     mcdns.until_page("/findings", |_, page| !page.contains("\"error\""));
     mcdns.stop();

@@ -102,7 +102,7 @@ fn routes_and_ingresses_follow_the_status_that_traefik_writes() {
         mcdns.until_data(&format!("{host}.example.com"), &[ONE]);
     }
     // Acceptance proves neither a backend nor every host.
-    mcdns.until_code("broken.example.com", "NXDOMAIN");
+    until_kept_without_backend(&mut mcdns, "broken.example.com");
     mcdns.until_code("example.com", "NOERROR");
     for (is_ready, expected) in [(false, &[TWO][..]), (true, &[ONE, TWO])] {
         first.pod("shop/web-0", "web", "192.0.2.80", is_ready);
@@ -130,6 +130,11 @@ fn routes_and_ingresses_follow_the_status_that_traefik_writes() {
         api.delete(kinds::CLUSTER_ROLE_BINDING, ROLE);
         api.delete(kinds::CLUSTER_ROLE, ROLE);
     }
+}
+
+fn until_kept_without_backend(mcdns: &mut Mcdns, host: &str) {
+    mcdns.until_page(&format!("/api/v1/explain?name={host}"), |_, page| page.contains("the name keeps its addresses"));
+    mcdns.until_data(host, &[ONE]);
 }
 
 /// Returns Traefik's response for a host. At the host of its API, that lists the endpoints which it would forward to.
@@ -165,7 +170,7 @@ fn an_ingress_route_gives_the_hosts_that_traefik_serves() {
         });
     };
 
-    let mcdns = start(&world, &["traefik"]);
+    let mut mcdns = start(&world, &["traefik"]);
     for host in ["a.example.com", "b.example.com"] {
         until_response(host, "HTTP/1.0 418", true);
         mcdns.until_data(host, &[ONE]);
@@ -184,7 +189,7 @@ fn an_ingress_route_gives_the_hosts_that_traefik_serves() {
     });
     api.slice("shop/web", &[], false);
     until_response("api.example.com", "192.0.2.80", false);
-    mcdns.until_code("web.example.com", "NXDOMAIN");
+    until_kept_without_backend(&mut mcdns, "web.example.com");
     mcdns.until_data("a.example.com", &[ONE]);
 
     drop(mcdns);
