@@ -121,6 +121,8 @@ impl Inspector<'_> {
         explanation.hints.extend(self.owner_of(name).and_then(|record| {
             Some(format!("{record} comes from site {}", self.facts.record_object(&record)?.site()?))
         }));
+        let replaced = self.layer.context().replacement_findings(self.owner_of(name).as_ref());
+        explanation.hints.extend(replaced.into_iter().map(|one| one.finding.message));
         let discovered = self.discovery_hints(name);
         // Discovery hints repeat some of the others and add help, so drop the shorter versions.
         explanation.hints.retain(|hint| !discovered.iter().any(|other| other.starts_with(hint)));

@@ -140,7 +140,8 @@ impl<'a> Inspector<'a> {
     /// Whether records wait for a resolver while there is nothing to serve: no record has an address, and there are no
     /// third-party DNSEndpoints or static zones.
     pub fn waits_for_addresses(&self) -> bool {
-        !self.layer.waiting().is_empty()
+        let mut waits = self.layer.waiting().iter().filter_map(|key| self.layer.records().get(key)?.unsettled.as_ref());
+        waits.any(|wait| !wait.is_negative)
             && !self.layer.records().values().any(RecordState::has_address)
             && self.layer.foreign().names().next().is_none()
             && self.facts.options().zones.iter().all(|zone| zone.static_zone.is_none())

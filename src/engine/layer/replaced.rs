@@ -135,7 +135,7 @@ impl Context<'_> {
         is_service_record(key) && self.traffic.governing_policy(key).is_none()
     }
 
-    pub(super) fn replacement_findings(&self, key: Option<&RecordId>) -> Vec<Diagnostic> {
+    pub(crate) fn replacement_findings(&self, key: Option<&RecordId>) -> Vec<Diagnostic> {
         let finding = |one: &KeptLoadBalancer| {
             let why = one
                 .successors

@@ -60,6 +60,8 @@ pub(crate) struct UnsettledNames {
     why: Arc<str>,
     /// The names whose contents could change with the answers.
     pub(crate) names: BTreeSet<OwnerName>,
+    /// Whether it has only negative answers. One typo makes those last, so neither readiness nor a drain waits for it.
+    pub(crate) is_negative: bool,
     /// The addresses of Ready clusters that are known.
     known: BTreeSet<IpAddr>,
 }
@@ -159,8 +161,8 @@ impl Context<'_> {
         let unknown = unknown.filter(|_| !targets.can_ignore_unknown_members(self, key, computed));
         // Only the wait for a resolver ends by itself.
         let may_end = unknown.is_none();
-        let (why, mut names) = match unknown {
-            Some(why) => (why, self.all_names_of(computed)),
+        let (why, mut names, is_negative) = match unknown {
+            Some(why) => (why, self.all_names_of(computed), false),
             None => self.unresolved(key, computed)?,
         };
         for refusal in &computed.refusals {
@@ -170,11 +172,12 @@ impl Context<'_> {
         }
         let ready = computed.chosen.contributions.iter().filter(|one| one.choice == Choice::Ready);
         let known = ready.filter(|_| may_end).flat_map(|one| one.addresses.iter().copied()).collect();
-        Some(UnsettledNames { why: why.into(), names, known })
+        Some(UnsettledNames { why: why.into(), names, is_negative, known })
     }
 
-    /// Says which host names no resolver has answered for, and returns the names that depend on them.
-    fn unresolved(&self, key: &RecordId, computed: &ComputedRecord) -> Option<(String, BTreeSet<OwnerName>)> {
+    /// Says which host names lack addresses. Also returns the names that depend on them, and
+    /// [`UnsettledNames::is_negative`].
+    fn unresolved(&self, key: &RecordId, computed: &ComputedRecord) -> Option<(String, BTreeSet<OwnerName>, bool)> {
         let is_unread =
             |host: &str| !self.facts.options().host_names_are_final && self.model.addresses_of(host) == Lookup::Unread;
         let has_nothing = computed.used_pools().is_empty() && !self.is_plain_service_record(key);
@@ -210,7 +213,11 @@ impl Context<'_> {
             self.all_names_of(computed)
         };
         let what = if is_unread(first) { "no resolver has answered" } else { "there is no address" };
-        Some((format!("{what} for the load balancer {first} yet{more}"), names))
+        Some((
+            format!("{what} for the load balancer {first} yet{more}"),
+            names,
+            !hosts.iter().any(|host| is_unread(host)),
+        ))
     }
 }
 

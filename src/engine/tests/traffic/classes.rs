@@ -13,7 +13,7 @@ use proptest::{collection::vec, prelude::*, sample::select};
 use rstest::rstest;
 
 use super::{THREE, checked, federation, in_file, in_host, level, nginx, policy, record, tiers, weights};
-use crate::federation::{Federation, cluster_at, domain, slice};
+use crate::federation::{Federation, cluster_at, domain, resolves, service_alone, slice};
 
 const CLUSTERS: [(&str, &str); 3] = [("a", "us/us1"), ("b", "us/us2"), ("c", "eu/eu1")];
 
@@ -167,6 +167,18 @@ fn a_drain_does_not_wait_for_endpoints(#[case] clusters: &str, #[case] states: &
     federation.wait_until(10_000);
     let status = federation.engine.inspect().report_drain("a", federation.now).unwrap().status.unwrap();
     assert_eq!((status.phase, federation.content("")), (DrainPhase::Drained, content.into()));
+}
+
+#[test]
+fn a_host_name_that_does_not_exist_delays_neither_readiness_nor_a_drain() {
+    let mut federation = federation("a us/us1: 10.0.0.1", vec![keeping(policy()), service_alone("a", &["typo.test"])]);
+    federation.engine.set_local_drain(&"a".into(), Some(Drain::new("a".into())), federation.now);
+    let waits = |one: &Federation| {
+        [one.engine.inspect().waits_for_addresses(), !one.engine.default_view().drained_names("a").names.is_empty()]
+    };
+    assert_eq!(waits(&federation), [true; 2]);
+    federation.load(vec![resolves("typo.test", &[])]);
+    assert_eq!(waits(&federation), [false; 2]);
 }
 
 #[test]
