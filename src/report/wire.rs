@@ -137,6 +137,8 @@ struct WireCluster {
     traffic_control: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     identity: Option<Arc<str>>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    known_exports: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -422,6 +424,7 @@ impl WireCluster {
             inventory: fact.inventory.map(|inventory| inventory.as_str().to_owned()),
             traffic_control: fact.is_under_traffic_control,
             identity: fact.identity.clone(),
+            known_exports: fact.has_known_exports,
             secret,
             labels,
             region,
@@ -449,6 +452,7 @@ impl WireCluster {
             secret,
             is_under_traffic_control: self.traffic_control,
             identity: self.identity,
+            has_known_exports: self.known_exports,
             ..ClusterFact::default()
         };
         let object = Object { created: self.created, ..Object::new(Resource::Cluster(fact.into())) };

@@ -11,7 +11,8 @@ use mcdns_model::{
     view::ViewNames,
 };
 
-use super::view::View;
+use super::view::{Dependency, Output, View};
+use crate::store::Model;
 
 /// The weight of the local cluster, and of a target whose weight is missing or 0.
 const DEFAULT_WEIGHT: u32 = 100;
@@ -21,8 +22,11 @@ pub(super) fn derive(view: &mut View<'_>, fact: &FlomeshFact) {
     match fact {
         FlomeshFact::Gateway { .. } => {}
         FlomeshFact::Export { rejection: Some(reason), .. } => {
-            let finding = warning(Reason::InvalidExport, format!("the export is not published: {reason}"));
-            view.report(finding.field("status.conditions").help("it is published once the controller accepts it"));
+            let finding = Diagnostic::new(Reason::InvalidExport, format!("the export is not published: {reason}"))
+                .with_severity(Severity::Warning);
+            let help = "it needs its Service, and a path that no other export or Ingress in the cluster has; the \
+                        controller checks again when the export is edited";
+            view.report(finding.field("status.conditions").help(help));
         }
         FlomeshFact::Export { path, .. } => export(view, member, path.as_deref()),
         FlomeshFact::Import(gateways) => gateways.iter().for_each(|(cluster, target)| import(view, cluster, target)),
@@ -41,16 +45,28 @@ fn export(view: &mut View<'_>, member: &ClusterName, path: Option<&str>) {
 /// An import has no readiness, so it only stands in for a ServiceExport that is not read.
 fn import(view: &mut View<'_>, cluster: &ClusterName, target: &FlomeshTarget) {
     let workload = view.workload(WorkloadKind::Service);
-    if view.get(ResourceKind::FlomeshExport, &Scope::Member(cluster.clone()), &workload.name).is_some() {
+    let is_member = view.cluster(cluster).is_some_and(|fact| fact.inventory != Some(Inventory::Flomesh));
+    if view.model.known_exports.contains(cluster)
+        || view.get(ResourceKind::FlomeshExport, &Scope::Member(cluster.clone()), &workload.name).is_some()
+    {
         return;
     }
     let field = "spec.ports[].endpoints[]";
     let Ok(host) = gateway(view, cluster).map_err(|finding| view.report(finding.field(field))) else { return };
     let export = Export::new(SourceKind::Flomesh, cluster.clone(), targets(target.host.as_ref().or(host)));
-    // The ServiceExport of a member may be confined to views, and an import outlasts it for a moment.
-    let is_member = view.cluster(cluster).is_some_and(|fact| fact.inventory != Some(Inventory::Flomesh));
+    // The unread ServiceExport of a member may be confined to views.
     view.export(&workload, Export { views: is_member.then(ViewNames::default), ..export });
     report_path(view, cluster, target.path.as_deref(), field);
+}
+
+/// Removes the clusters whose exports are known from an import. The site that reported it may not know them.
+pub(super) fn drop_known_exporters(output: &mut Output, model: &Model) {
+    let Output { exports, objects, dependencies, .. } = output;
+    dependencies.extend(exports.iter().map(|(_, export)| Dependency::Cluster(export.cluster.clone())));
+    let is_kept = |export: &Export| !model.known_exports.contains(&export.cluster);
+    let mut kept = exports.iter().map(|(_, export)| is_kept(export));
+    objects.retain(|_| kept.next() == Some(true));
+    exports.retain(|(_, export)| is_kept(export));
 }
 
 fn policy(view: &mut View<'_>, local: &ClusterName, balancing: FlomeshBalancing, targets: &BTreeMap<ClusterName, u32>) {
@@ -102,10 +118,7 @@ fn gateway<'a>(view: &mut View<'a>, cluster: &ClusterName) -> Result<Option<&'a 
 fn report_path(view: &mut View<'_>, cluster: &str, path: Option<&str>, field: &str) {
     let Some(path) = path.map(shorten) else { return };
     let message = format!("the gateway of {cluster} serves it at the path {path}, which DNS cannot convey");
-    let help = "the name is published; clients must use that path, or export the service at /";
-    view.report(warning(Reason::ExportPath, message).field(field).help(help));
-}
-
-fn warning(reason: Reason, message: String) -> Diagnostic {
-    Diagnostic::new(reason, message).with_severity(Severity::Warning)
+    let help = "clients must use that path; to serve the name at /, add an Ingress of class pipy with the name as its \
+                host, unless an export in that cluster has the path /";
+    view.report(Diagnostic::new(Reason::ExportPath, message).with_severity(Severity::Info).field(field).help(help));
 }

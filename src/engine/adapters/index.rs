@@ -18,7 +18,7 @@ use mcdns_model::{
 };
 
 use super::{
-    ImportedNames, Imports, carry_over, derive, parent,
+    Import, Imports, carry_over, derive, flomesh, parent,
     references::References,
     view::{Children, Dependency, Output, View},
 };
@@ -175,12 +175,15 @@ impl Discovery {
             };
             let found = self.merge(&key, found, model);
             let mut records = self.withdraw(&key, model);
-            if let Some((object, output)) = found {
+            if let Some((object, mut output)) = found {
+                if key.kind == ResourceKind::FlomeshImport {
+                    flomesh::drop_known_exporters(&mut output, model);
+                }
                 records.extend(output.exports.iter().map(|(record, _)| record.clone()));
                 records.extend(output.client_policies.iter().map(|(record, ..)| record.clone()));
                 self.enter(&key, &object, output, model);
             } else {
-                self.imports.replace(&key, ImportedNames::new());
+                self.imports.replace(&key, Import::default());
             }
             if !records.is_empty() {
                 self.changed_exporters.insert(key);
@@ -222,7 +225,7 @@ impl Discovery {
 
     fn enter(&mut self, key: &ObjectKey, object: &Arc<Object>, output: Output, model: &mut Model) {
         let Output { exports, objects, client_policies, imported, findings, mut dependencies, deadline } = output;
-        let has_result = !exports.is_empty() || !client_policies.is_empty() || !imported.is_empty();
+        let has_result = !exports.is_empty() || !client_policies.is_empty() || !imported.names.is_empty();
         self.imports.replace(key, imported);
         if !has_result && findings.is_empty() && dependencies.is_empty() && deadline.is_none() {
             return;

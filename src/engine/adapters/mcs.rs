@@ -5,7 +5,7 @@ mod zone;
 
 use mcdns_model::{check::Reason, discovery::McsFact};
 
-pub(crate) use imported::{ImportedNames, Imports};
+pub(crate) use imported::{Import, Imports};
 use mcdns_model::{
     Resource, ResourceKind,
     check::{Diagnostic, shorten},

@@ -42,7 +42,7 @@ use mcdns_model::{
 pub(crate) use self::{
     claim::{ClaimRules, NameClaim, NameTemplate, Names, Placement},
     index::Discovery,
-    mcs::{ImportedNames, Imports},
+    mcs::{Import, Imports},
     route::status_cleared,
     workload::Workload,
 };

@@ -11,7 +11,7 @@ use mcdns_model::{
 };
 
 use super::{
-    ImportedNames,
+    Import,
     references::{Reference, References, labels},
 };
 use crate::{options::Options, small::SmallSet, store::Model};
@@ -39,7 +39,7 @@ pub(super) struct Output {
     pub(super) objects: Vec<Arc<Object>>,
     pub(super) client_policies: Vec<(RecordId, ClusterName, ClientPolicy)>,
     /// Names in the zone of `sources.clusterSet`.
-    pub(super) imported: ImportedNames,
+    pub(super) imported: Import,
     pub(super) findings: Vec<Diagnostic>,
     pub(super) dependencies: Vec<Dependency>,
     /// When the result changes without any input.

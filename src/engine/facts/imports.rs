@@ -49,7 +49,7 @@ impl Facts {
             for (cluster, names) in &mut changed {
                 let imports: BTreeSet<_> = names.iter().filter_map(|name| options.import_of(name)).collect();
                 let imports = imports.iter().filter_map(|import| self.discovery.imports.get(cluster, import));
-                names.extend(imports.flat_map(BTreeMap::keys).cloned());
+                names.extend(imports.flat_map(|import| import.names.keys()).cloned());
             }
         }
         changed
@@ -59,6 +59,6 @@ impl Facts {
     pub(crate) fn default_import_names(&self) -> impl Iterator<Item = &OwnerName> {
         let default = self.cluster_set().map(|options| &options.cluster);
         let imports = self.discovery.imports.iter().filter(move |(cluster, ..)| Some(*cluster) == default);
-        imports.flat_map(|(.., names)| names.keys())
+        imports.flat_map(|(.., import)| import.names.keys())
     }
 }

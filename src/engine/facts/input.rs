@@ -52,6 +52,8 @@ impl Facts {
                 }
                 if key.kind == ResourceKind::Cluster {
                     self.discovery.note_cluster(key);
+                } else if key.kind == ResourceKind::FlomeshGateway {
+                    all.insert(Touched::Cluster(key.name.clone()));
                 } else if key.kind == ResourceKind::DomainRules {
                     all.insert(Touched::Domain(key.namespaced_name()));
                 }
@@ -68,6 +70,7 @@ impl Facts {
     /// Runs the adapters whose inputs have changed, and adds their results to `touched`. Returns the records among
     /// those, each with the object that caused its change.
     pub(crate) fn run_adapters(&mut self, touched: &mut BTreeSet<Touched>) -> BTreeMap<RecordId, ObjectKey> {
+        self.review_known_exports(touched);
         let mut changed = self.discovery.refresh(&mut self.model, &self.options, self.now);
         for key in self.discovery.refresh_backends(&mut self.model) {
             let one = Touched::by_entry(&key);
@@ -98,7 +101,9 @@ impl Facts {
     /// Updates the states of all clusters. Returns those whose records must be recomputed, and whether the set of
     /// regions and availability zones has changed.
     pub(crate) fn refresh_clusters(&mut self) -> (Vec<ClusterName>, bool) {
-        self.clusters.refresh(&self.model, &self.options, self.now)
+        let (changed, levels_changed) = self.clusters.refresh(&self.model, &self.options, self.now);
+        self.discovery.imports.change_exporters(&changed);
+        (changed, levels_changed)
     }
 
     /// Restores what was known about unready clusters before a restart.

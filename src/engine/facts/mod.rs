@@ -5,6 +5,7 @@ mod clusters;
 mod cordon;
 mod imports;
 mod input;
+mod known_exports;
 mod remote;
 mod report;
 mod unknown;

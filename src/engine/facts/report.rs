@@ -18,6 +18,10 @@ impl Facts {
             (self.model.reported.all_unknown().cloned().collect(), self.own_record_lists());
         let namespace = self.options.system_namespace.clone();
         let clusters = self.model.own_cluster_entries(&namespace);
+        let known = |facts: &Self| -> BTreeSet<_> {
+            clusters.keys().filter(|name| facts.knows_own_exports(name)).cloned().collect()
+        };
+        let was_known = known(self);
         self.model.reported.clusters = report.clusters().map(|(name, entry)| (name.clone(), entry.clone())).collect();
         let before = std::mem::replace(&mut self.model.reported.lists, lists);
         self.discovery.use_report(report, &before, &self.model);
@@ -29,6 +33,7 @@ impl Facts {
         let unknown = unknown.into_iter().map(UnknownList::One).collect();
         (self.model.reported.unknown, self.model.reported.states) = (unknown, states);
         self.stage_if_unknown_changed(&was_unknown);
+        self.stage((&was_known ^ &known(self)).into_iter().map(Touched::Cluster));
         let switched = &was_own ^ &self.own_record_lists();
         if link != self.model.reported.link {
             self.model.reported.link = link;
@@ -114,6 +119,8 @@ impl Facts {
             release: None,
             unreadable: [].into(),
             identity,
+            is_partly_read: false,
+            has_known_exports: self.knows_own_exports(name),
             ..(**fact).clone()
         };
         Arc::new(Object { created: object.created, ..Object::new(Resource::Cluster(fact.into())) })

@@ -5,6 +5,7 @@ use mcdns_model::{
     ResourceKind, Scope,
     check::{Diagnostic, FindingCode, Reason, shorten},
     discovery::ClusterSetOptions,
+    health::Standing,
 };
 
 use super::Inspector;
@@ -29,6 +30,16 @@ impl Inspector<'_> {
         if rrsets(default).is_none() && self.facts.has_default_imports() {
             hints.push(format!("no ServiceImport {import} gives this name in {default}, whose view is the default"));
         }
+        let exporters = self.facts.discovery().imports.get(default, &import).and_then(|one| one.shared.get(name));
+        for (exporter, _) in exporters.into_iter().flatten().filter(|(exporter, _)| !exporter.is_empty()) {
+            let state = match self.facts.clusters().states.get(exporter).map(|state| state.standing) {
+                None => "is not the name of a cluster, so it stays in the answer if it is lost",
+                Some(Standing::Withdrawn) => "is down, so it is used only if no working exporter remains",
+                Some(Standing::Cordoned) => "is cordoned, so it is used only if no other exporter remains",
+                Some(Standing::Counted | Standing::InGrace { .. }) => continue,
+            };
+            hints.push(format!("the exporter {} {state}", shorten(exporter)));
+        }
         for cluster in self.facts.clusters().states.keys().filter(|cluster| *cluster != default) {
             let answer = match rrsets(cluster) {
                 _ if !self.facts.has_read_imports(cluster) => "SERVFAIL, because its ServiceImports have not been read",
@@ -42,8 +53,8 @@ impl Inspector<'_> {
     }
 
     pub(super) fn cluster_set_findings(&self) -> Vec<Diagnostic> {
-        let refused = self.facts.discovery().imports.iter().filter_map(|(cluster, import, names)| {
-            let name = names.keys().find(|name| self.layer.zones().admit(&import.namespace, name).is_err())?;
+        let refused = self.facts.discovery().imports.iter().filter_map(|(cluster, import, records)| {
+            let name = records.names.keys().find(|name| self.layer.zones().admit(&import.namespace, name).is_err())?;
             let message = format!("{name} is omitted: a Domain above it does not admit namespace {}", import.namespace);
             let key = ResourceKind::ServiceImport.key(Scope::Member(cluster.clone()), import);
             let help = "allow the namespace in that Domain, or choose a sources.clusterSet.zone outside it";

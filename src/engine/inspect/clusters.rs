@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use mcdns_model::{
     ClusterName, Inventory, Locality, ObjectKey, ResourceKind, Scope,
-    check::{Diagnostic, FindingCode, Reason, nearest},
+    check::{Diagnostic, FindingCode, Reason, Severity, nearest},
     discovery::SourceKind,
     health::Health,
 };
 
 use super::Inspector;
-use crate::{adapters::Workload, facts::ClusterState};
+use crate::{adapters::Workload, facts::ClusterState, store::Discovered};
 
 const TOPOLOGY_LABELS: &str = "topology.kubernetes.io/region and topology.kubernetes.io/zone";
 
@@ -47,7 +47,41 @@ impl Inspector<'_> {
                 findings.push(self.unlisted_member(name).at_origin(member.origin.as_ref()));
             }
         }
+        findings.extend(self.unread_exports());
         findings
+    }
+
+    /// Reports the clusters of ErieCanal or FSM that are known only from imports, or that no cluster is read at all.
+    fn unread_exports(&self) -> Vec<Diagnostic> {
+        let (model, states) = (self.facts.model(), &self.facts.clusters().states);
+        let warning = |message: &str| Diagnostic::new(Reason::ExportsUnread, message).with_severity(Severity::Warning);
+        let join = |name: &ClusterName| format!("run `mcdns join {name}` with the control plane as the host");
+        let mut exports = model.discovered.values().flat_map(Discovered::exports);
+        if model.known_exports.is_empty() && !exports.any(|one| one.export.source == SourceKind::Flomesh) {
+            let unjoined = states.iter().find(|(_, state)| state.fact().inventory == Some(Inventory::Flomesh));
+            return Vec::from_iter(unjoined.map(|(name, _)| {
+                warning("no cluster of ErieCanal or FSM is read, so their exports have no names")
+                    .help(format!("{}, and likewise for each other exporting cluster", join(name)))
+            }));
+        }
+        let used =
+            model.discovered.values().flat_map(|one| one.clusters.keys().filter_map(|name| one.in_cluster(name)));
+        let imported: BTreeSet<_> =
+            used.filter(|one| one.key.kind == ResourceKind::FlomeshImport).map(|one| &one.export.cluster).collect();
+        let findings = states.iter().filter(|(name, _)| imported.contains(name)).map(|(name, state)| {
+            let key = ObjectKey::host(ResourceKind::Cluster, &self.facts.options().system_namespace, name);
+            let message = "its exports are known only from ServiceImports, so they cannot fail over when their Pods \
+                           are unready, and may outlast their Services";
+            let help = match &state.site {
+                Some(site) if state.fact().inventory != Some(Inventory::Flomesh) => {
+                    format!("{}; site {site} does not report all its exports", join(name))
+                }
+                _ if is_from_file(state) => format!("add its objects in members/{name}/"),
+                _ => join(name),
+            };
+            warning(message).help(help).with_subject(model.cluster_subject(key)).at_origin(state.object.origin.as_ref())
+        });
+        findings.collect()
     }
 
     fn unlisted_member(&self, name: &ClusterName) -> Diagnostic {
@@ -88,8 +122,11 @@ impl Inspector<'_> {
             }
             _ => format!("to undo that: mcdns uncordon {name}"),
         };
-        let finding =
-            Diagnostic::new(FindingCode::ClusterCordoned, "the cluster is cordoned and excluded from all answers");
+        let exception = self.facts.cluster_set().map(|options| {
+            format!(", except for names in {} that have a ClusterSetIP or no other exporter", options.zone)
+        });
+        let message = format!("the cluster is cordoned and excluded from all answers{}", exception.unwrap_or_default());
+        let finding = Diagnostic::new(FindingCode::ClusterCordoned, message);
         Some(finding.field("metadata.annotations[mcdns.io/cordon]").help(help))
     }
 

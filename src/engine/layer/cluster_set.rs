@@ -8,10 +8,11 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_answer::{Entry, ViewState, Views, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl, rdata_target};
-use mcdns_model::{ClusterName, NamespacedName, discovery::ClusterSetOptions};
+use mcdns_model::{ClusterName, NamespacedName, discovery::ClusterSetOptions, health::Standing};
 
 use super::{AffectedNames, Context, Layer, zones::Zones};
 use crate::{
+    adapters::Import,
     facts::{ChangedImports, Facts},
     options::{ZoneOptions, default_soa},
     store::ViewedModel,
@@ -94,7 +95,8 @@ impl Context<'_> {
 
     pub(crate) fn imported(&self, cluster: &ClusterName, name: &OwnerName) -> Option<(NamespacedName, Vec<Rrset>)> {
         let import = self.facts.discovery().options.cluster_set.as_ref()?.import_of(name)?;
-        let (model, names) = (self.model, self.facts.discovery().imports.get(cluster, &import)?);
+        let records = self.facts.discovery().imports.get(cluster, &import)?;
+        let (model, names) = (self.model, &records.names);
         let has_address = |owner: OwnerName| {
             let all = names.get(&owner).into_iter().flatten().filter(|one| one.record_type != RecordType::SRV);
             all.flat_map(Rrset::data).any(|data| model.has_encoded(data))
@@ -108,7 +110,40 @@ impl Context<'_> {
             (!data.is_empty()).then(|| Rrset::new(RecordType::SRV, rrset.ttl, data))
         };
         let rrsets: Vec<_> = names.get(name)?.iter().filter_map(narrow).collect();
+        let rrsets = self.of_best_exporters(records, cluster, name, rrsets);
         let is_in_view = model.view.is_none() || !rrsets.is_empty();
         (is_in_view && self.zones.admit(&import.namespace, name).is_ok()).then_some((import, rrsets))
+    }
+
+    /// Removes the records of withdrawn and cordoned exporters while a better one has records in this view. Nobody
+    /// updates the slices of a lost cluster, so they still show ready endpoints.
+    fn of_best_exporters(
+        &self,
+        import: &Import,
+        local: &ClusterName,
+        name: &OwnerName,
+        rrsets: Vec<Rrset>,
+    ) -> Vec<Rrset> {
+        let Some(exporters) = import.shared.get(name).filter(|all| all.len() > 1) else { return rrsets };
+        let rank = |cluster: &ClusterName| match self.facts.clusters().states.get(cluster).map(|one| one.standing) {
+            None | Some(Standing::Counted | Standing::InGrace { .. }) => 0,
+            Some(Standing::Withdrawn) => 1,
+            Some(Standing::Cordoned) => 2,
+        };
+        let rank_of = |data: &[u8]| {
+            let owners = exporters.iter().filter(|(_, all)| all.contains(data));
+            owners.map(|(cluster, _)| (rank(cluster), import.prefers_local && cluster != local)).min()
+        };
+        let ranks: Vec<Vec<_>> =
+            rrsets.iter().map(|one| one.data().iter().map(|data| rank_of(data)).collect()).collect();
+        let best = ranks.iter().flatten().flatten().map(|(rank, _)| *rank).min();
+        let narrowed = rrsets.iter().zip(&ranks).filter_map(|(rrset, ranks)| {
+            // The local cluster is preferred only in the address families that it has.
+            let wanted = ranks.iter().flatten().copied().filter(|(rank, _)| Some(*rank) == best).min();
+            let data = rrset.data().iter().zip(ranks).filter(|(_, rank)| rank.is_none() || **rank == wanted);
+            let data: Vec<_> = data.map(|(data, _)| data.clone()).collect();
+            (!data.is_empty()).then(|| Rrset::new(rrset.record_type, rrset.ttl, data))
+        });
+        narrowed.collect()
     }
 }

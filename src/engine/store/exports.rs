@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_model::{ClusterName, Object, ObjectKey, RecordId, Timestamp, export::Export};
+use mcdns_model::{ClusterName, Object, ObjectKey, RecordId, ResourceKind, Timestamp, export::Export};
 
 use crate::small::SmallMap;
 
@@ -66,8 +66,9 @@ impl Discovered {
 
     pub(crate) fn insert(&mut self, exported: Exported) {
         let exports = self.clusters.get_or_insert_with(exported.export.cluster.clone(), Vec::new);
-        let rank = (exported.export.source, &exported.key);
-        let position = exports.partition_point(|other| (other.export.source, &other.key) <= rank);
+        // An import has no readiness, so the cluster's own export precedes it.
+        let rank = |one: &Exported| (one.export.source, one.key.kind == ResourceKind::FlomeshImport);
+        let position = exports.partition_point(|other| (rank(other), &other.key) <= (rank(&exported), &exported.key));
         exports.reserve_exact(1);
         exports.insert(position, exported);
     }

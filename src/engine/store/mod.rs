@@ -89,6 +89,8 @@ pub(crate) struct Model {
     pub(crate) discovered: BTreeMap<RecordId, Discovered>,
     /// Derived by the adapters, by the cluster of the clients.
     pub(crate) client_policies: BTreeMap<RecordId, BTreeMap<ClusterName, Arc<ClientPolicy>>>,
+    /// The clusters whose ServiceExports of ErieCanal or FSM are all known.
+    pub(crate) known_exports: BTreeSet<ClusterName>,
     /// What is taken from the site's report.
     pub(crate) reported: reported::Reported,
     /// Service of each EndpointSlice, to find where it was when its label changes.

@@ -135,6 +135,8 @@ reasons! {
         RepeatedZone = "repeated-zone",
         /// A gateway serves an export at a path, which DNS cannot convey.
         ExportPath = "export-path",
+        /// ErieCanal or FSM reports a conflict for a valid ServiceExport.
+        ExportConflict = "export-conflict",
         /// An entry of a TrafficPolicy's `targetRefs` matches nothing.
         PolicyTargetMissing = "policy-target-missing",
         /// The settings do not allow probes of an address or a port.
@@ -211,6 +213,8 @@ reasons! {
         NamesUnknown = "names-unknown",
         /// The ServiceImports of the cluster set's default cluster have never been listed.
         ImportsUnread = "imports-unread",
+        /// The ServiceExports of an ErieCanal or FSM cluster are not read.
+        ExportsUnread = "exports-unread",
     }
     ClusterUnready {
         /// The cluster's Ready condition is not True.
@@ -257,6 +261,8 @@ reasons! {
     TargetLeftOut {
         /// A target is neither a host name nor an address that clients can reach.
         UnusableTarget = "unusable-target",
+        /// The annotated names of a `NodePort` Service get its nodes, although it has an external address.
+        LoadBalancerIgnored = "load-balancer-ignored",
         /// An external target has the name of a cluster.
         ExternalTargetShadowed = "external-target-shadowed",
         /// An address fails its health check.
@@ -297,6 +303,8 @@ reasons! {
         ParentMissing = "parent-missing",
         /// A backend Service of an Ingress has no EndpointSlice.
         BackendMissing = "backend-missing",
+        /// A name keeps a cluster even if no Pod is ready there.
+        CannotFailOver = "cannot-fail-over",
         /// A parent of a route is neither a Gateway, a ListenerSet nor part of a service mesh.
         ParentUnsupported = "parent-unsupported",
         /// No listener of a parent admits the route.

@@ -38,6 +38,7 @@ pub struct DomainFact {
 
 /// A cluster as its inventory lists it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct ClusterFact {
     /// Condition `Ready`.
     pub ready: Option<Condition>,
@@ -65,6 +66,10 @@ pub struct ClusterFact {
     pub is_host: bool,
     /// The UID of its namespace `kube-system`, if that has been read. It is reported, but not stored.
     pub identity: Option<Arc<str>>,
+    /// Whether only some of its namespaces are read. It is neither reported nor stored.
+    pub is_partly_read: bool,
+    /// Only in a report: whether the site knows all its ServiceExports of ErieCanal or FSM, and its gateway.
+    pub has_known_exports: bool,
 }
 
 /// A cluster's readiness according to its inventory.

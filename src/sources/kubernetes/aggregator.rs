@@ -652,6 +652,7 @@ impl Aggregator {
             let mut fact = fact.clone();
             if let Some(member) = self.members.get_mut(name) {
                 fact.identity.clone_from(&member.identity);
+                fact.is_partly_read = !member.reach().namespaces.is_empty();
                 let own = member.monitor.conditions();
                 let is_fresh = member.has_fresh_health(fresh);
                 member.written_counts = is_fresh || own.is_none();

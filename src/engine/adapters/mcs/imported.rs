@@ -5,20 +5,43 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_dns::{OwnerName, Rrset};
 use mcdns_model::{ClusterName, NamespacedName, ObjectKey, ResourceKind, Scope};
 
-/// The names of one `ServiceImport`, with their RRsets.
-pub(crate) type ImportedNames = BTreeMap<OwnerName, Vec<Rrset>>;
+/// The record data at one name by exporting cluster. Slices that name no cluster have the empty name.
+pub(super) type Exporters = BTreeMap<ClusterName, BTreeSet<Box<[u8]>>>;
+
+/// The records of one `ServiceImport`, whatever the state of its exporters.
+#[derive(Debug, Default)]
+pub(crate) struct Import {
+    pub(crate) names: BTreeMap<OwnerName, Vec<Rrset>>,
+    /// The origin of the records at the names that all exporters share.
+    pub(crate) shared: BTreeMap<OwnerName, Exporters>,
+    /// Whether clients get only the address of their own cluster, if it has one.
+    pub(crate) prefers_local: bool,
+}
+
+impl Import {
+    fn exporters(&self) -> impl Iterator<Item = &ClusterName> {
+        self.shared.values().flat_map(BTreeMap::keys)
+    }
+
+    fn differs_at(&self, other: &Self, name: &OwnerName) -> bool {
+        self.names.get(name) != other.names.get(name)
+            || self.shared.get(name) != other.shared.get(name)
+            || self.prefers_local != other.prefers_local
+    }
+}
 
 /// The names of all imports, and those that the engine has yet to serve.
 #[derive(Debug, Default)]
 pub(crate) struct Imports {
-    names: BTreeMap<(ClusterName, NamespacedName), ImportedNames>,
+    names: BTreeMap<(ClusterName, NamespacedName), Import>,
+    by_exporter: BTreeMap<ClusterName, BTreeSet<(ClusterName, NamespacedName)>>,
     /// The clusters whose views may have changed, each with the names that have.
     pub(crate) changed: BTreeMap<ClusterName, BTreeSet<OwnerName>>,
 }
 
 impl Imports {
     /// Takes the result of the adapter of any object.
-    pub(in crate::adapters) fn replace(&mut self, key: &ObjectKey, names: ImportedNames) {
+    pub(in crate::adapters) fn replace(&mut self, key: &ObjectKey, new: Import) {
         let (Scope::Member(cluster), kind @ (ResourceKind::ServiceImport | ResourceKind::ImportsListed)) =
             (&key.scope, key.kind)
         else {
@@ -30,27 +53,43 @@ impl Imports {
         }
         let import = (cluster.clone(), key.namespaced_name());
         let before = self.names.remove(&import).unwrap_or_default();
-        let differing = before.keys().chain(names.keys()).filter(|name| before.get(*name) != names.get(*name));
+        let differing = before.names.keys().chain(new.names.keys()).filter(|name| before.differs_at(&new, name));
         changed.extend(differing.cloned());
-        if !names.is_empty() {
-            self.names.insert(import, names);
+        for exporter in before.exporters() {
+            if self.by_exporter.get_mut(exporter).is_some_and(|all| all.remove(&import) && all.is_empty()) {
+                self.by_exporter.remove(exporter);
+            }
+        }
+        for exporter in new.exporters() {
+            self.by_exporter.entry(exporter.clone()).or_default().insert(import.clone());
+        }
+        if !new.names.is_empty() {
+            self.names.insert(import, new);
+        }
+    }
+
+    /// Notes the names as changed that depend on the state of these clusters.
+    pub(crate) fn change_exporters(&mut self, clusters: &[ClusterName]) {
+        for key in clusters.iter().filter_map(|cluster| self.by_exporter.get(cluster)).flatten() {
+            let names = self.names.get(key).into_iter().flat_map(|import| import.shared.keys());
+            self.changed.entry(key.0.clone()).or_default().extend(names.cloned());
         }
     }
 
     /// Notes all names as changed.
     pub(crate) fn change_all(&mut self) {
-        for ((cluster, _), names) in &self.names {
+        for ((cluster, _), Import { names, .. }) in &self.names {
             self.changed.entry(cluster.clone()).or_default().extend(names.keys().cloned());
         }
     }
 
     /// Returns the names of an import in a cluster.
-    pub(crate) fn get(&self, cluster: &ClusterName, import: &NamespacedName) -> Option<&ImportedNames> {
+    pub(crate) fn get(&self, cluster: &ClusterName, import: &NamespacedName) -> Option<&Import> {
         self.names.get(&(cluster.clone(), import.clone()))
     }
 
     /// Returns all imports that have names.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&ClusterName, &NamespacedName, &ImportedNames)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&ClusterName, &NamespacedName, &Import)> {
         self.names.iter().map(|((cluster, import), names)| (cluster, import, names))
     }
 }

@@ -11,11 +11,12 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, SIGNATURE_ROOM, encoded_record_length, is_ldh_label, max_rrset_octets};
 use mcdns_model::{
-    Resource, ResourceKind,
+    ClusterName, Resource, ResourceKind,
     check::{Diagnostic, Reason, Severity, shorten},
     discovery::{ClusterSetOptions, ImportedPort, ImportedSlice, McsFact, SOURCE_CLUSTER_LABEL},
 };
 
+use super::imported::Exporters;
 use crate::adapters::view::View;
 
 /// Priority 0 and weight 100: all targets are equal.
@@ -25,6 +26,7 @@ const PRIORITY_AND_WEIGHT: [u8; 4] = [0, 0, 0, 100];
 struct Service {
     name: OwnerName,
     records: BTreeMap<(OwnerName, RecordType), Vec<Box<[u8]>>>,
+    shared: BTreeMap<OwnerName, Exporters>,
     /// Whether a name below the service's was too long.
     lacks_names: bool,
 }
@@ -37,9 +39,9 @@ pub(super) fn cluster_set_ip(view: &mut View<'_>, addresses: &[IpAddr], ports: &
     check_ports(view, "spec.ports", ports);
     let name = service.name.clone();
     for address in addresses {
-        service.add_address(&name, *address);
+        service.add_address(&name, *address, None);
     }
-    service.add_ports(&name, ports);
+    service.add_ports(&name, ports, None);
     service.finish(view);
 }
 
@@ -65,22 +67,16 @@ fn cluster_ips(view: &mut View<'_>, mut service: Service) {
         let finding = Diagnostic::new(Reason::ImportWithoutAddress, format!("{name} has no records, because {why}"));
         return view.report(finding.field("spec.ips").help(help));
     }
-    let local = view.member().map(|member| &**member);
-    for is_ipv4 in [true, false] {
-        let family = || ready().filter(|(_, address)| address.is_ipv4() == is_ipv4);
-        let has_local = family().any(|(cluster, _)| cluster == local);
-        for (cluster, address) in family() {
-            if !has_local || cluster == local {
-                service.add_address(&name, address);
-            }
-            if let Some(owner) = cluster.filter(|id| is_cluster_id(id)).and_then(|id| service.below(id)) {
-                service.add_address(&owner, address);
-            }
+    view.output.imported.prefers_local = true;
+    for (cluster, address) in ready() {
+        service.add_address(&name, address, Some(&cluster.unwrap_or_default().into()));
+        if let Some(owner) = cluster.filter(|id| is_cluster_id(id)).and_then(|id| service.below(id)) {
+            service.add_address(&owner, address, None);
         }
     }
     let mut ports = slices[0].ports.clone();
     ports.retain(|port| slices.iter().all(|slice| slice.ports.contains(port)));
-    service.add_ports(&name, &ports);
+    service.add_ports(&name, &ports, None);
     service.finish(view);
 }
 
@@ -94,15 +90,16 @@ pub(super) fn headless(view: &mut View<'_>) {
             _ => continue,
         };
         let cluster = slice.cluster.as_deref().filter(|cluster| is_cluster_id(cluster));
+        let exporter = ClusterName::from(slice.cluster.as_deref().unwrap_or_default());
         for (address, hostname) in &slice.ready {
-            service.add_address(&name, *address);
+            service.add_address(&name, *address, Some(&exporter));
             let host = match hostname.as_deref().filter(|hostname| is_ldh_label(hostname.as_bytes())) {
                 Some(hostname) => hostname.to_owned(),
                 None => address_label(*address),
             };
             if let Some(endpoint) = cluster.and_then(|cluster| service.below(&format!("{host}.{cluster}"))) {
-                service.add_address(&endpoint, *address);
-                service.add_ports(&endpoint, &slice.ports);
+                service.add_address(&endpoint, *address, None);
+                service.add_ports(&endpoint, &slice.ports, Some(&exporter));
             }
         }
     }
@@ -159,7 +156,7 @@ impl Service {
             let finding = Diagnostic::new(Reason::InvalidName, format!("{text} is omitted: {error}"));
             view.report(finding.field("metadata.name").help("choose a shorter sources.clusterSet.zone"));
         });
-        Some(Self { name: name.ok()?, records: BTreeMap::new(), lacks_names: false })
+        Some(Self { name: name.ok()?, records: BTreeMap::new(), shared: BTreeMap::new(), lacks_names: false })
     }
 
     fn below(&mut self, labels: &str) -> Option<OwnerName> {
@@ -168,21 +165,29 @@ impl Service {
         name
     }
 
-    fn add_address(&mut self, owner: &OwnerName, address: IpAddr) {
+    /// Adds a record. With an `exporter`, it is served only while that cluster is among the best at the name.
+    fn add(&mut self, owner: OwnerName, record_type: RecordType, data: Box<[u8]>, exporter: Option<&ClusterName>) {
+        if let Some(exporter) = exporter {
+            self.shared.entry(owner.clone()).or_default().entry(exporter.clone()).or_default().insert(data.clone());
+        }
+        self.records.entry((owner, record_type)).or_default().push(data);
+    }
+
+    fn add_address(&mut self, owner: &OwnerName, address: IpAddr, exporter: Option<&ClusterName>) {
         let (record_type, data): (_, Box<[u8]>) = match address {
             IpAddr::V4(address) => (RecordType::A, Box::new(address.octets())),
             IpAddr::V6(address) => (RecordType::AAAA, Box::new(address.octets())),
         };
-        self.records.entry((owner.clone(), record_type)).or_default().push(data);
+        self.add(owner.clone(), record_type, data, exporter);
     }
 
-    fn add_ports(&mut self, target: &OwnerName, ports: &[ImportedPort]) {
+    fn add_ports(&mut self, target: &OwnerName, ports: &[ImportedPort], exporter: Option<&ClusterName>) {
         for port in ports {
             let data: Box<[u8]> =
                 [&PRIORITY_AND_WEIGHT, &port.number.to_be_bytes()[..], target.as_wire()].concat().into();
             let labels = port.invalid_label().is_none().then(|| format!("_{}._{}", port.name, port.protocol));
             for owner in labels.and_then(|labels| self.below(&labels)).into_iter().chain([self.name.clone()]) {
-                self.records.entry((owner, RecordType::SRV)).or_default().push(data.clone());
+                self.add(owner, RecordType::SRV, data.clone(), exporter);
             }
         }
     }
@@ -193,6 +198,7 @@ impl Service {
             let message = format!("names below {} are omitted: they, or one of their labels, are too long", self.name);
             view.report(Diagnostic::new(Reason::InvalidName, message).help("use shorter host and port names"));
         }
+        view.output.imported.shared = self.shared;
         for ((owner, record_type), mut data) in self.records {
             data.sort_unstable();
             data.dedup();
@@ -207,7 +213,11 @@ impl Service {
                 let finding = Diagnostic::new(Reason::RrsetTooLarge, message).help("split the service");
                 view.report(finding.with_severity(Severity::Warning));
             }
-            view.output.imported.entry(owner).or_default().push(Rrset::new(record_type, ClusterSetOptions::TTL, data));
+            view.output.imported.names.entry(owner).or_default().push(Rrset::new(
+                record_type,
+                ClusterSetOptions::TTL,
+                data,
+            ));
         }
     }
 }

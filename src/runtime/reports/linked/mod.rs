@@ -1,5 +1,6 @@
 //! A test fixture: two servers and an agent, with one replica each, that exchange their reports.
 
+mod flomesh;
 mod tests;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -98,7 +99,7 @@ fn name(service: &str) -> OwnerName {
 
 impl Site {
     fn new(index: usize, report: Objects, nacos: Option<&str>, now: Timestamp) -> Self {
-        let sources = [SourceKind::Labels, SourceKind::Nacos].into();
+        let sources = [SourceKind::Labels, SourceKind::Nacos, SourceKind::Flomesh].into();
         let advertise = vec![[198, 51, 100, u8::try_from(index).unwrap() + 1].into()];
         let setup = Setup {
             options: Some(Options { advertise, ..Options::default() }),

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, LabelSelector, Resource, ResourceKind,
-    check::shorten,
+    check::{Reason, shorten},
     discovery::{DiscoveryOptions, FlomeshBalancing, FlomeshFact, FlomeshTarget, SourceKind},
 };
 use serde::Deserialize;
@@ -118,8 +118,14 @@ fn export(input: &mut Input<'_>) -> Parsed {
         let message = message.map(|message| format!(" ({})", shorten(&message))).unwrap_or_default();
         format!("its condition {kind} is {state}{message}")
     };
-    let conflict = object.is("Conflict").then(|| reason("Conflict", "True"));
-    let rejection = conflict.or_else(|| (!object.is("Valid")).then(|| reason("Valid", "not True")));
+    let rejection = (!object.is("Valid")).then(|| reason("Valid", "not True"));
+    // The controller also sets Conflict if another member is unreachable. The gateway serves the export in either case.
+    if rejection.is_none() && object.is("Conflict") {
+        let message = format!("the export is used although {}", reason("Conflict", "True"));
+        let help = "the controller never clears the condition; once all clusters are up and their Services have the \
+                    same type and ports, remove it with `kubectl edit --subresource=status`";
+        input.warnings.push(FieldError::new(Reason::ExportConflict, "status.conditions", message).help(help));
+    }
     let rules = object.spec.and_then(|spec| spec.rules).unwrap_or_default();
     Ok(Some(resource(FlomeshFact::Export { rejection, path: rules.into_iter().find_map(|rule| subpath(rule.path)) })))
 }

@@ -7,6 +7,7 @@ use mcdns_core::{
     dns::{OwnerName, display_rdata},
 };
 use proptest::prelude::*;
+use rstest::rstest;
 
 use super::files::Files;
 
@@ -50,6 +51,26 @@ fn slice(name: &str, cluster: &str, endpoints: &str) -> String {
           metadata: {{name: {name}, namespace: shop, labels: {{multicluster.kubernetes.io/service-name: db,
                                                                multicluster.kubernetes.io/source-cluster: '{cluster}'}}}}}}"
     )
+}
+
+/// A slice of Lighthouse with one address.
+fn exported(cluster: &str, address: &str, is_ready: bool) -> String {
+    let endpoint = format!("{{addresses: ['{address}'], conditions: {{ready: {is_ready}}}}}");
+    let labels = "labels: {endpointslice.kubernetes.io/managed-by: lighthouse-agent.submariner.io, ";
+    slice(&format!("db-{cluster}"), cluster, &endpoint).replace("labels: {", labels)
+}
+
+fn set_ready(files: &mut Files, cluster: &str, status: &str) {
+    let text = format!(
+        "{{apiVersion: core.kubefed.io/v1beta1, kind: KubeFedCluster,
+          metadata: {{name: {cluster}, namespace: kube-federation-system}},
+          status: {{region: us, zones: [us1], conditions: [{{type: Ready, status: '{status}'}}]}}}}"
+    );
+    files.put(&format!("host/{cluster}.yaml"), &text);
+}
+
+fn cordon(files: &mut Files, cluster: &str, is_cordoned: bool) {
+    files.engine.request_cordon(&cluster.into(), is_cordoned, Some(files.now));
 }
 
 /// Answers `NAME TYPE` for a client. The zone is left out of the name and of the data.
@@ -178,11 +199,6 @@ fn the_imports_of_two_clusters_are_never_united() {
 
 #[test]
 fn an_import_of_lighthouse_has_the_cluster_ips_of_its_ready_exporters() {
-    let exported = |cluster: &str, address: &str, is_ready: bool| {
-        let endpoint = format!("{{addresses: ['{address}'], conditions: {{ready: {is_ready}}}}}");
-        let labels = "labels: {endpointslice.kubernetes.io/managed-by: lighthouse-agent.submariner.io, ";
-        slice(&format!("db-{cluster}"), cluster, &endpoint).replace("labels: {", labels)
-    };
     let mut files = ohio();
     files.put("members/ohio/db.yaml", &import("db", "type: ClusterSetIP"));
     files.put("members/ohio/pods.yaml", &slice("db-pods", "c1", "{addresses: [10.1.0.5]}"));
@@ -206,6 +222,54 @@ fn an_import_of_lighthouse_has_the_cluster_ips_of_its_ready_exporters() {
     files.put("members/ohio/internal.yaml", &web("10.96.0.2").replace("namespace: shop", internal));
     check(&files, &[("db.shop.svc A", "10.42.0.7"), ("web.submariner.svc A", "NXDOMAIN")]);
     assert_eq!(files.findings(), "");
+}
+
+#[rstest]
+#[case("ClusterSetIP", "b.db.shop.svc A", "0 100 5432 db.shop.svc")]
+#[case("Headless", "10-97-0-1.b.db.shop.svc A", "0 100 5432 10-98-0-1.c.db.shop.svc")]
+fn a_lost_or_cordoned_exporter_leaves_while_another_remains(#[case] kind: &str, #[case] own: &str, #[case] srv: &str) {
+    let mut files = ohio();
+    let objects =
+        [import("db", &format!("type: {kind}")), exported("b", "10.97.0.1", true), exported("c", "10.98.0.1", true)];
+    for (member, exporter) in [("ohio", "b"), ("paris", "c")] {
+        files.put(&format!("members/{member}/db.yaml"), &objects.join("\n---\n"));
+        set_ready(&mut files, exporter, "True");
+    }
+    let answers = |files: &Files| [OUTSIDE, PARIS].map(|client| ask_from(files, client, "db.shop.svc A"));
+    set_ready(&mut files, "b", "False");
+    assert_eq!(answers(&files), ["10.97.0.1, 10.98.0.1"; 2], "during the grace period");
+    files.wait(600);
+    assert_eq!(answers(&files), ["10.98.0.1"; 2]);
+    check(&files, &[(own, "10.97.0.1"), ("db.shop.svc SRV", srv), ("_pg._tcp.db.shop.svc SRV", srv)]);
+    let hints = files.engine.explain(&name("db.shop.svc.clusterset.local")).hints;
+    assert!(hints.concat().contains("the exporter b is down"), "{hints:?}");
+
+    cordon(&mut files, "c", true);
+    assert_eq!(answers(&files), ["10.97.0.1"; 2]);
+    cordon(&mut files, "b", true);
+    assert_eq!(answers(&files), ["10.97.0.1, 10.98.0.1"; 2]);
+    check_finding(&files, "except for names in clusterset.local");
+    cordon(&mut files, "c", false);
+    assert_eq!(answers(&files), ["10.98.0.1"; 2]);
+}
+
+#[test]
+fn a_cordon_overrides_the_local_preference_in_both_families_but_empties_no_view() {
+    let mut files = ohio();
+    files.put("members/ohio/db.yaml", &import("db", "type: ClusterSetIP"));
+    files.put("members/ohio/4.yaml", &exported("ohio", "10.96.0.1", true));
+    files.put("members/ohio/6.yaml", &exported("ohio", "fd00::1", true).replace("db-ohio", "db-6"));
+    files.put("members/ohio/paris.yaml", &exported("paris", "192.0.2.1", true));
+    check(&files, &[("db.shop.svc A", "10.96.0.1"), ("db.shop.svc AAAA", "fd00::1")]);
+    cordon(&mut files, "ohio", true);
+    check(&files, &[("db.shop.svc A", "192.0.2.1"), ("db.shop.svc AAAA", "NODATA")]);
+
+    let addresses = Some(vec!["private".parse().expect("a range")]);
+    files.restart(&[mcdns_model::view::View { name: "private".into(), clients: None, addresses }]);
+    cordon(&mut files, "ohio", true);
+    let view = files.engine.in_view(Some("private")).expect("a view");
+    let zone = view.snapshot().authoritative(&name("clusterset.local")).expect("a zone");
+    assert_eq!(zone.rrsets_at(&name("db.shop.svc.clusterset.local")).len(), 3, "A, AAAA and SRV");
 }
 
 #[test]

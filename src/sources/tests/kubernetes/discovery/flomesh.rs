@@ -12,6 +12,10 @@ const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 const ERIECANAL: &str = "flomesh.io";
 const FSM: &str = "multicluster.flomesh.io";
 const VALID: &str = "{type: Valid, status: 'True'}";
+const PATH_TAKEN: &str =
+    r#"{type: Valid, status: 'False', message: 'The path "/" has been defined in Ingress shop/svcexp-ing-api'}"#;
+const CONFLICT: &str = "{type: Conflict, status: 'True',
+    message: 'ServiceExport shop/web conflicts, [us/us2/default/c2] Failed get Service shop/web: connection refused'}";
 
 fn cluster(group: &str, name: &str, spec: &str, managed: &str) -> String {
     format!(
@@ -50,7 +54,8 @@ fn put_policy(files: &mut Files, member: &str, balancing: &str, targets: &str) {
     files.put(&format!("members/{member}/policy.yaml"), &object(FSM, "GlobalTrafficPolicy", &spec));
 }
 
-/// The clusters `c1` to `c3` with the gateways 192.0.2.1 to 192.0.2.3. The service runs in `c1` and `c3`.
+/// The clusters `c1` to `c3` with the gateways 192.0.2.1 to 192.0.2.3. The service runs in `c1` and `c3`, and
+/// each cluster has an import that lists the other exporters.
 fn three_clusters() -> Files {
     let mut files = Files::new(&[SourceKind::Flomesh]);
     for number in 1..=3 {
@@ -60,6 +65,10 @@ fn three_clusters() -> Files {
     for member in ["c1", "c3"] {
         files.put(&format!("members/{member}/export.yaml"), &export(FSM, "/", VALID));
         files.put(&format!("members/{member}/slice.yaml"), &slice("web", true));
+    }
+    let exporters = [("c1", "192.0.2.1"), ("c3", "192.0.2.3")];
+    for (member, others) in [("c1", &exporters[1..]), ("c2", &exporters[..]), ("c3", &exporters[..1])] {
+        files.put(&format!("members/{member}/import.yaml"), &import(FSM, others));
     }
     files
 }
@@ -92,8 +101,12 @@ fn an_export_needs_a_managed_cluster_a_valid_condition_and_a_ready_endpoint(#[va
     files.put("members/ohio/slice.yaml", &slice("web", true));
     for (conditions, finding) in [
         ("", "Valid is not True"),
-        ("{type: Valid, status: 'False', message: no Service}", "Valid is not True (no Service)"),
-        (&format!("{VALID}, {{type: Conflict, status: 'True'}}"), "Conflict is True"),
+        (
+            "{type: Valid, status: 'False', message: Service shop/web not found}",
+            "Valid is not True (Service shop/web not found)",
+        ),
+        (PATH_TAKEN, "has been defined in Ingress"),
+        (&format!("{PATH_TAKEN}, {CONFLICT}"), "Valid is not True"),
     ] {
         files.put("members/ohio/export.yaml", &export(group, "/", conditions));
         assert!(files.addresses(GLOBAL).is_empty(), "{conditions}");
@@ -116,6 +129,47 @@ fn an_import_stands_in_for_exports_that_are_not_read(#[values(ERIECANAL, FSM)] g
 
     files.put("members/c1/export.yaml", &export(group, "/", VALID));
     assert_eq!(files.addresses(GLOBAL), ["192.0.2.99"], "c1 has no ready endpoint");
+}
+
+#[test]
+fn imports_that_outlast_an_export_do_not_keep_its_cluster() {
+    let mut files = three_clusters();
+    for file in ["slice", "export"] {
+        files.remove(&format!("members/c1/{file}.yaml"));
+        assert_eq!(files.addresses(GLOBAL), ["192.0.2.3"]);
+    }
+    files.restart(&[]);
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.3"]);
+    files.remove("members/c3/export.yaml");
+    assert!(files.addresses(GLOBAL).is_empty());
+    assert_eq!(files.findings(), "");
+}
+
+#[test]
+fn a_valid_export_with_a_conflict_is_published_with_a_warning() {
+    let mut files = three_clusters();
+    files.put("members/c1/export.yaml", &export(FSM, "/", &format!("{VALID}, {CONFLICT}")));
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.1", "192.0.2.3"]);
+    assert_finding(&files, "warning[wrong-object]");
+    assert_finding(&files, "the export is used although its condition Conflict is True");
+    files.put("members/c1/slice.yaml", &slice("web", false));
+    assert_eq!(files.addresses(GLOBAL), ["192.0.2.3"]);
+}
+
+#[test]
+fn unread_clusters_get_a_warning_until_the_exporters_are_read() {
+    let mut files = Files::new(&[SourceKind::Flomesh]);
+    for name in ["c1", "c2", "c3"] {
+        let spec = "region: us, zone: us1, gatewayHost: 192.0.2.1";
+        files.put(&format!("host/{name}.yaml"), &cluster(ERIECANAL, name, spec, "True"));
+    }
+    assert_finding(&files, "warning[cluster-unobserved]");
+    assert_finding(&files, "mcdns join c1");
+    files.put("members/c2/import.yaml", &import(ERIECANAL, &[("c1", "192.0.2.1")]));
+    assert_finding(&files, "c1: its exports are known only from ServiceImports, so they cannot fail over");
+    files.put("members/c1/slice.yaml", &slice("other", true));
+    assert!(files.addresses(GLOBAL).is_empty());
+    assert_eq!(files.findings(), "");
 }
 
 #[test]
@@ -208,7 +262,14 @@ fn an_invalid_policy_leaves_the_previous_one(#[case] balancing: &str, #[case] ta
 #[test]
 fn an_import_does_not_expose_what_a_member_confines() {
     let mut files = Files::with_views(&[SourceKind::Flomesh], &VIEWS);
-    for name in ["ohio", "c1"] {
+    files.put(
+        "host/unread.yaml",
+        "{apiVersion: core.kubefed.io/v1beta1, kind: KubeFedCluster,
+          metadata: {name: unread, namespace: kube-federation-system},
+          status: {conditions: [{type: Ready, status: 'True'}]}}",
+    );
+    let of_unread = import(FSM, &[("unread", "192.0.2.1")]);
+    for name in ["ohio", "unread", "c1"] {
         files.put(
             &format!("host/gateway-{name}.yaml"),
             &cluster(FSM, name, "region: us, gatewayHost: 192.0.2.1", "True"),
@@ -219,7 +280,9 @@ fn an_import_does_not_expose_what_a_member_confines() {
     for (objects, expected) in [
         (format!("{}\n---\n{of_member}", annotated(&export(FSM, "/", VALID), "internal")), &VIEWS[..1]),
         (of_member.clone(), &[]),
-        (annotated(&of_member, "public"), &VIEWS[1..]),
+        (annotated(&of_member, "public"), &[]),
+        (of_unread.clone(), &[]),
+        (annotated(&of_unread, "public"), &VIEWS[1..]),
         (import(FSM, &[("c1", "192.0.2.1")]), &VIEWS),
     ] {
         files.put("members/ohio/web.yaml", &objects);
