@@ -36,7 +36,7 @@ pub struct Export<A = Vec<LoadBalancerItem>> {
     pub outside: Option<Box<Outside>>,
     /// The key of the annotation that the addresses come from, if any.
     pub target_annotation: Option<Arc<str>>,
-    /// Set for a route or an Ingress in a member, and for a template that has no backend Service.
+    /// Set for a route or an Ingress in a member, and for a template that has no rule with a Service for the host.
     pub forwarding: Option<Arc<Forwarding>>,
     /// The views that it is confined to; `None` for all.
     pub views: Option<ViewNames>,
@@ -66,6 +66,12 @@ pub struct Path {
     pub hops: BTreeSet<Hop>,
     /// The addresses behind which a hop is down. They are used only if no cluster has any other.
     pub blocked: BTreeSet<LoadBalancerItem>,
+    /// Whether all addresses are cluster IPs of the proxy.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_internal: bool,
+    /// Whether no rule of an Ingress matches the host. Its backends then yield to those of an object with such a rule.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_unmatched: bool,
 }
 
 /// One hop of a [`Path`].
@@ -101,7 +107,7 @@ impl Path {
         !self.hops.is_empty() && self.hops.iter().all(|hop| hop.state == HopState::Down)
     }
 
-    /// Adds the contents of another path.
+    /// Adds the proxies, hops and blocked addresses of another path.
     pub fn add(&mut self, other: &Self) {
         self.proxies.extend(other.proxies.iter().cloned());
         self.hops.extend(other.hops.iter().cloned());

@@ -52,6 +52,11 @@ impl Backends {
         Some(self.services.values().copied().chain([self.unlisted?]).sum())
     }
 
+    /// Whether the rules forward nothing, like a redirect or a fixed response.
+    pub(super) fn is_empty(&self) -> bool {
+        !self.has_others && self.unlisted.is_none()
+    }
+
     /// Whether no request can be served.
     pub(super) fn is_down(&self) -> bool {
         !self.has_others && self.total().is_some_and(|count| count.ready == 0)
@@ -63,8 +68,8 @@ impl Backends {
 pub(super) struct RuleTable {
     exact: BTreeMap<String, Matched>,
     prefixes: BTreeMap<String, Matched>,
-    /// Of the rules that match any host; `None` if there are none.
-    common: Option<Backends>,
+    /// Of the rules that match any host.
+    common: Backends,
     all: Backends,
 }
 
@@ -80,7 +85,7 @@ impl RuleTable {
     pub(super) fn push(&mut self, hosts: &[HostMatch], is_final: bool, backends: &Backends) {
         self.all.add(backends);
         if hosts.is_empty() {
-            self.common.get_or_insert_default().add(backends);
+            self.common.add(backends);
         }
         for host in hosts {
             let matched = match host {
@@ -92,8 +97,8 @@ impl RuleTable {
             }
             matched.backends.add(backends);
             matched.is_closed = is_final;
-            if let Some(common) = self.common.as_ref().filter(|_| is_final) {
-                matched.backends.add(common);
+            if is_final {
+                matched.backends.add(&self.common);
             }
         }
     }
@@ -107,10 +112,11 @@ impl RuleTable {
     pub(super) fn of(&self, host: &str) -> Backends {
         let prefixes = (0..=host.len()).filter_map(|length| self.prefixes.get(host.get(..length)?));
         let matched: Vec<_> = prefixes.chain(self.exact.get(host)).collect();
-        if matched.is_empty() && (self.common.is_none() || host.starts_with('*')) {
+        if matched.is_empty() && (self.common.is_empty() || host.starts_with('*')) {
             return self.all.clone();
         }
-        let mut backends = self.common.clone().filter(|_| !matched.iter().any(|one| one.is_closed)).unwrap_or_default();
+        let mut backends =
+            if matched.iter().any(|one| one.is_closed) { Backends::default() } else { self.common.clone() };
         for one in matched {
             backends.add(&one.backends);
         }

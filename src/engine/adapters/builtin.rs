@@ -84,13 +84,16 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
     for (host, mut export) in exports {
         let mut forwarding =
             Forwarding { load_balancers: load_balancer.iter().cloned().collect(), ..Forwarding::default() };
-        if let Some((rule, written)) = ingress.rule_of(&host) {
-            let backends = counted.entry(rule).or_insert_with(|| count(view, cluster, written));
-            (export.endpoints, export.allows_unready) = (backends.total(), backends.has_others);
-            forwarding.services.clone_from(&backends.services);
-            if written.is_idle_canary {
-                forwarding.path.block(&export.addresses, &format!("the canary {workload} has weight 0"));
-            }
+        let rule = ingress.rule_of(&host).map(|(rule, _)| rule);
+        let (backends, is_idle_canary) = counted.entry(rule).or_insert_with(|| {
+            let written = ingress.backends_of(&host);
+            (count(view, cluster, &written), written.is_idle_canary)
+        });
+        (export.endpoints, export.allows_unready) = (backends.total(), backends.has_others);
+        forwarding.services.clone_from(&backends.services);
+        forwarding.path.is_unmatched = rule.is_none() && !backends.is_empty();
+        if *is_idle_canary {
+            forwarding.path.block(&export.addresses, &format!("the canary {workload} has weight 0"));
         }
         view.export_host(&workload, &host, Export { forwarding: Some(forwarding.into()), ..export });
     }

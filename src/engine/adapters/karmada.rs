@@ -8,8 +8,8 @@ use std::sync::{Arc, LazyLock};
 
 use mcdns_model::{
     ClusterName, Inventory, NamespacedName, Resource, ResourceKind, Scope, Timestamp, WorkloadKind, WorkloadRef,
-    discovery::{HostBackends, KarmadaBinding, KarmadaFact, ServiceType, SourceKind, normal_host},
-    export::{EndpointCount, Export},
+    discovery::{HostBackends, Ingress, KarmadaBinding, KarmadaFact, ServiceType, SourceKind, normal_host},
+    export::{EndpointCount, Export, Forwarding, Path},
     health::Health,
 };
 
@@ -99,6 +99,7 @@ struct Bound<'a> {
     backends: Vec<Backend<'a>>,
     /// The backends in the template of an Ingress, if they are known.
     rule: Option<HostBackends>,
+    forwarding: Option<Arc<Forwarding>>,
 }
 
 impl<'a> Bound<'a> {
@@ -108,9 +109,15 @@ impl<'a> Bound<'a> {
         host: Option<&str>,
         binding: &'a KarmadaBinding,
     ) -> Self {
-        let rule = host
-            .filter(|_| workload.kind == WorkloadKind::Ingress)
-            .and_then(|host| backends_of(view, &workload.name, host));
+        let (mut rule, mut forwarding) = (None, None);
+        if let Some(host) = host.filter(|_| workload.kind == WorkloadKind::Ingress).map(normal_host)
+            && let Some(template) = ingress_template(view, &workload.name)
+        {
+            let has_services = !rule.insert(template.backends_of(&host)).services.is_empty();
+            let path = Path { is_unmatched: has_services && template.rule_of(&host).is_none(), ..Path::default() };
+            forwarding =
+                (!has_services || path.is_unmatched).then(|| Arc::new(Forwarding { path, ..Forwarding::default() }));
+        }
         let services = match (workload.kind, &rule) {
             (WorkloadKind::Service, _) => vec![workload.name.clone()],
             (_, Some(rule)) => {
@@ -123,7 +130,7 @@ impl<'a> Bound<'a> {
             let workloads = selected.iter().filter_map(|one| binding_of(view, &service.namespace, one)).collect();
             Backend { service, workloads }
         });
-        Self { workload: workload.clone(), binding, backends: backends.collect(), rule }
+        Self { workload: workload.clone(), binding, backends: backends.collect(), rule, forwarding }
     }
 
     fn export(&self, view: &mut View<'_>, cluster: &ClusterName) -> Export {
@@ -138,7 +145,7 @@ impl<'a> Bound<'a> {
             endpoints: self.endpoints(view, cluster),
             allows_unready: self.rule.as_ref().is_some_and(|rule| rule.allows_unready)
                 || self.backends.iter().any(|backend| view.allows_unready(&backend.service)),
-            forwarding: self.rule.as_ref().filter(|rule| rule.services.is_empty()).map(|_| Arc::default()),
+            forwarding: self.forwarding.clone(),
             ..Export::new(SourceKind::Karmada, cluster.clone(), addresses)
         }
     }
@@ -216,12 +223,9 @@ fn current_service<'a>(view: &mut View<'a>, cluster: &ClusterName, name: &Namesp
     view.get(ResourceKind::DiscoveredService, &Scope::Member(cluster.clone()), name)
 }
 
-/// Returns the backends to which the template of an Ingress sends the requests for a host.
-fn backends_of(view: &mut View<'_>, ingress: &NamespacedName, host: &str) -> Option<HostBackends> {
-    let Resource::Ingress(template) = view.get(ResourceKind::IngressBackends, &Scope::Host, ingress)? else {
-        return None;
-    };
-    Some(template.backends_of(&normal_host(host)).cloned().unwrap_or_default())
+fn ingress_template<'a>(view: &mut View<'a>, name: &NamespacedName) -> Option<&'a Ingress> {
+    let found = view.get(ResourceKind::IngressBackends, &Scope::Host, name)?;
+    if let Resource::Ingress(template) = found { Some(template) } else { None }
 }
 
 /// Returns `KIND/NAME` of the workloads whose pods a Service selects. Without templates, those of its name are assumed.

@@ -166,7 +166,9 @@ impl<'a> Objects<'a> {
         let count = |host: &String| {
             let host = host.trim_end_matches('.').to_ascii_lowercase();
             let wildcard = host.split_once('.').map(|(_, parent)| format!("*.{parent}")).unwrap_or_default();
-            let names = [&*host, &*wildcard, ""].into_iter().find_map(|rule| rules.get(rule)).into_iter().flatten();
+            let matched = [&*host, &*wildcard, ""].into_iter().find_map(|rule| rules.get(rule));
+            // Any backend may serve a host that no rule matches.
+            let names = matched.map_or_else(|| rules.values().collect(), |one| vec![one]).into_iter().flatten();
             let behind: BTreeSet<_> = names.map(|name| NamespacedName::new(&self.name.namespace, name)).collect();
             let ready = behind.iter().filter_map(endpoints).map(|count| count.ready).reduce(usize::saturating_add);
             services.extend(behind);

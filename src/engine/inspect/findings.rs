@@ -57,6 +57,7 @@ impl Inspector<'_> {
         findings.extend(self.layer.foreign_findings());
         findings.extend(self.layer.dynamic_findings());
         findings.extend(self.wildcard_findings());
+        findings.extend(self.failover_findings());
         findings
     }
 

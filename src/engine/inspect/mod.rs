@@ -11,6 +11,7 @@ mod domains;
 mod drains;
 mod explain;
 mod explain_traffic;
+mod failover;
 mod findings;
 mod holds;
 mod missing;

@@ -2,7 +2,7 @@
 //!
 //! The host's [holder](super::holders), or else the namespace of the oldest admitted object, owns it and alone supplies
 //! its addresses. In each cluster, all admitted objects behind the same Gateway or load balancer pool their backends. One
-//! of them, the *lead*, has the name and the policy.
+//! of them, the *lead*, has the name and the policy. [Chains](super::chains) are joined first.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +16,7 @@ use mcdns_model::{
     holders::ViewHolders,
 };
 
-use super::{Context, LayerScope, hops::pool_paths};
+use super::{Context, LayerScope, chains::Route, hops::pool_paths};
 use crate::{
     facts::Facts,
     store::{Discovered, Exported, Model, SharedHost},
@@ -33,7 +33,6 @@ struct HostCandidate<'a> {
     discovered: &'a Discovered,
     /// The effective export in each cluster of the view.
     exports: BTreeMap<&'a ClusterName, &'a Exported>,
-    created: Option<Timestamp>,
     has_backends: bool,
     policy: Option<&'a NamespacedName>,
 }
@@ -105,26 +104,30 @@ impl Context<'_> {
     fn share(&self, host: &str, requesters: &BTreeSet<RecordId>, holders: &ViewHolders) -> Option<SharedHost> {
         let name = OwnerName::parse_host(host, true).ok()?;
         let admitted = requesters.iter().filter(|id| self.zones.admit(&id.name.namespace, &name).is_ok());
-        let candidates = admitted.filter_map(|id| {
-            let discovered = self.model.discovered.get(id).filter(|one| self.model.admits_workload(one))?;
+        let mut routes: Vec<Route<'_>> = admitted.filter_map(|id| Some((id, self.model.discovered.get(id)?))).collect();
+        let created = |route: &Route<'_>| route.1.oldest().and_then(|one| one.object.created);
+        let age = |route: &Route<'_>| (created(route).is_none(), created(route));
+        routes.sort_by(|one, other| age(one).cmp(&age(other)).then_with(|| one.0.compare_by_name(other.0)));
+        let in_view = || routes.iter().filter(|(_, one)| self.model.admits_workload(one));
+        let holder = holders.get(&name).and_then(|holder| in_view().find(|(id, _)| id.name.namespace == *holder));
+        let oldest = holder.or_else(|| in_view().next())?;
+        let (namespace, created) = (oldest.0.name.namespace.clone(), created(oldest));
+        let joined = if routes.len() > 1 { self.join_chains(&routes, &namespace) } else { BTreeMap::new() };
+        let candidates = in_view().map(|&(id, discovered)| {
+            let discovered = joined.get(id).unwrap_or(discovered);
             let export = |cluster| Some((cluster, self.model.export_of(discovered, cluster)?));
             let exports = discovered.clusters.keys().filter_map(export).collect();
-            let (created, policy) = (discovered.oldest()?.object.created, self.traffic.governing_policy(id));
             let has_backends = discovered.exports().any(|one| has_backends(&one.export));
-            Some(HostCandidate { id, discovered, exports, created, has_backends, policy })
+            HostCandidate { id, discovered, exports, has_backends, policy: self.traffic.governing_policy(id) }
         });
         let mut all: Vec<HostCandidate<'_>> = candidates.collect();
         if let [only] = &all[..]
+            && joined.is_empty()
             && only.exports().all(|one| has_backends(&one.export) == only.has_backends)
         {
             return None;
         }
-        let age = |one: &HostCandidate<'_>| (one.created.is_none(), one.created);
-        all.sort_by(|one, other| age(one).cmp(&age(other)).then_with(|| one.id.compare_by_name(other.id)));
-        let holder = holders.get(&name).and_then(|holder| all.iter().find(|one| one.id.name.namespace == *holder));
-        let (namespace, created) =
-            holder.or(all.first()).map(|oldest| (oldest.id.name.namespace.clone(), oldest.created))?;
-        let routes: Vec<_> = all.iter().map(|one| one.discovered).collect();
+        let routes: Vec<_> = routes.iter().map(|&(id, own)| joined.get(id).unwrap_or(own)).collect();
         all.retain(|one| !one.exports.is_empty());
         // A host name without addresses may belong to another view, and must not displace a load balancer of this one.
         let is_unresolved = |one: &HostCandidate<'_>| {
@@ -132,7 +135,9 @@ impl Context<'_> {
             self.model.view.is_some()
                 && exports.map(|one| self.model.has_any(&one.cluster, &one.addresses)).max() == Some(None)
         };
-        all.sort_by_cached_key(|one| (is_unresolved(one), !one.has_backends));
+        let is_hidden =
+            |one: &HostCandidate<'_>| joined.contains_key(one.id) && !one.exports().any(|one| one.export.is_placed);
+        all.sort_by_cached_key(|one| (is_hidden(one), is_unresolved(one), !one.has_backends));
 
         let mut owners = all.iter().filter(|one| one.id.name.namespace == namespace);
         let first = owners.next()?;
@@ -187,11 +192,18 @@ fn group(
             if let Some((_, behind)) =
                 cluster.filter(|(chosen, _)| shares_load_balancer(&chosen.export, export, is_owner(one)))
             {
-                behind.extend((export.is_placed && has_backends(export)).then_some(export));
+                behind.extend((export.is_placed && (has_backends(export) || is_unmatched(export))).then_some(export));
                 members.entry(one.id.clone()).or_default();
             }
         }
         members.entry(one.id.clone()).and_modify(|clusters| *clusters = unused);
+    }
+
+    // An Ingress often lists the TLS hosts of others, and its backends must not hide that theirs are down.
+    if clusters.values().flat_map(|(_, behind)| behind).any(|one| has_backends(one)) {
+        for (_, behind) in clusters.values_mut() {
+            behind.retain(|one| has_backends(one));
+        }
     }
 
     // Another namespace leads only where the owner has neither backends nor a policy, as with a redirect to HTTPS.
@@ -241,7 +253,7 @@ fn with_backends(mut export: Export, behind: &[&Export]) -> Export {
 
 /// Whether two exports in one cluster reach the same Gateway or load balancer. Anyone can annotate any target, so that
 /// counts only within a namespace.
-fn shares_load_balancer(one: &Export, other: &Export, is_same_namespace: bool) -> bool {
+pub(super) fn shares_load_balancer(one: &Export, other: &Export, is_same_namespace: bool) -> bool {
     fn reported(export: &Export) -> impl Iterator<Item = &LoadBalancerItem> {
         let plain = export.addresses.iter().filter(|_| export.target_annotation.is_none());
         plain.chain(export.forwarding.iter().flat_map(|forwarding| &forwarding.load_balancers))
@@ -253,12 +265,16 @@ fn shares_load_balancer(one: &Export, other: &Export, is_same_namespace: bool) -
         || is_same_namespace && one.addresses.iter().any(|address| other.addresses.contains(address))
 }
 
-/// False if the export is known to forward to nothing, as a redirect does.
-fn has_backends(export: &Export) -> bool {
-    export.endpoints.is_some() || export.allows_unready || export.forwarding.is_none()
+/// False if the export has no rule that forwards the host, like a redirect.
+pub(super) fn has_backends(export: &Export) -> bool {
+    (export.endpoints.is_some() || export.allows_unready || export.forwarding.is_none()) && !is_unmatched(export)
 }
 
-fn has_addresses(export: &Export) -> bool {
+fn is_unmatched(export: &Export) -> bool {
+    export.forwarding.as_ref().is_some_and(|forwarding| forwarding.path.is_unmatched)
+}
+
+pub(super) fn has_addresses(export: &Export) -> bool {
     export.is_placed && !export.addresses.is_empty()
 }
 

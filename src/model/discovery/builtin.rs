@@ -17,6 +17,51 @@ use crate::{LoadBalancerItem, Timestamp};
 pub const GATEWAY_LABELS: [&str; 2] =
     ["gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name"];
 
+/// The ports of HTTP and HTTPS, on which a proxy serves the routes that name no port.
+pub const WEB_PORTS: [u32; 2] = [80, 443];
+
+/// A Service with its details.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ServiceObject {
+    /// The fields of its released form.
+    pub fact: ServiceFact,
+    /// The other fields.
+    pub details: ServiceDetails,
+}
+
+/// The fields that identify a Service as the proxy of a route.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ServiceDetails {
+    /// Its TCP ports; `None` if its ports are not known.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ports: Option<Box<[u32]>>,
+    /// `spec.clusterIPs`, if its type is `ClusterIP` or `NodePort`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub cluster_ips: Box<[Arc<str>]>,
+}
+
+impl ServiceDetails {
+    /// False if the Service is known to have none of these TCP ports.
+    pub fn may_listen_on(&self, ports: &[u32]) -> bool {
+        self.ports.as_ref().is_none_or(|own| own.iter().any(|port| ports.contains(port)))
+    }
+}
+
+impl std::ops::Deref for ServiceObject {
+    type Target = ServiceFact;
+
+    fn deref(&self) -> &ServiceFact {
+        &self.fact
+    }
+}
+
+impl From<ServiceFact> for Arc<ServiceObject> {
+    fn from(fact: ServiceFact) -> Self {
+        Self::new(ServiceObject { fact, details: ServiceDetails::default() })
+    }
+}
+
 /// A Service.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -103,15 +148,25 @@ pub struct HostBackends {
 }
 
 impl Ingress {
-    /// Returns the backends of the most specific rule that matches a host.
-    pub fn backends_of(&self, host: &str) -> Option<&HostBackends> {
-        Some(self.rule_of(host)?.1)
-    }
-
-    /// Like [`Ingress::backends_of`], with the host of that rule.
+    /// Returns the most specific rule that matches a host. A catch-all that forwards nothing, such as a fixed 404
+    /// response, does not match.
     pub fn rule_of(&self, host: &str) -> Option<(&String, &HostBackends)> {
         let wildcard = host.split_once('.').map(|(_, parent)| format!("*.{parent}")).unwrap_or_default();
-        [host, &wildcard, ""].into_iter().find_map(|rule| self.backends.get_key_value(rule))
+        let found = [host, &wildcard, ""].into_iter().find_map(|rule| self.backends.get_key_value(rule));
+        found.filter(|(rule, backends)| !rule.is_empty() || !backends.services.is_empty() || backends.allows_unready)
+    }
+
+    /// Returns the backends of a host. If no rule matches, all count: requests reach such a name through a CNAME or a
+    /// CDN, and can carry the host of any rule.
+    pub fn backends_of(&self, host: &str) -> HostBackends {
+        if let Some((_, backends)) = self.rule_of(host) {
+            return backends.clone();
+        }
+        HostBackends {
+            services: self.backends.values().flat_map(|one| &one.services).cloned().collect(),
+            allows_unready: self.backends.values().any(|one| one.allows_unready),
+            is_idle_canary: self.backends.values().any(|one| one.is_idle_canary),
+        }
     }
 }
 

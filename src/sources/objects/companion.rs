@@ -61,7 +61,8 @@ impl Companion {
 
 /// Parses the Services behind each host of an Ingress.
 fn ingress_backends(body: Node<'_>) -> ParsedCompanion {
-    let hosts = ingress::backends(body)?.into_iter().filter(|(_, backends)| !backends.services.is_empty());
+    let hosts =
+        ingress::backends(body, &mut Vec::new())?.into_iter().filter(|(_, backends)| !backends.services.is_empty());
     let hosts: BTreeMap<_, _> = hosts.map(|(host, backends)| (host, Vec::from_iter(backends.services))).collect();
     Ok((!hosts.is_empty()).then_some(Resource::IngressBackends(hosts)))
 }

@@ -1,15 +1,26 @@
 //! Parses the backends of an Ingress, in any API version.
 
+mod actions;
+
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::discovery::{HostBackends, normal_host};
 use serde::Deserialize;
+use serde_json::{Value, value::RawValue};
 
 use super::field::{FieldError, Node};
 
 #[derive(Deserialize)]
-struct Ingress {
+struct Ingress<'a> {
+    #[serde(borrow)]
+    metadata: Option<Metadata<'a>>,
     spec: Option<Spec>,
+}
+
+#[derive(Deserialize)]
+struct Metadata<'a> {
+    #[serde(borrow)]
+    annotations: Option<BTreeMap<String, &'a RawValue>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -39,43 +50,67 @@ struct Route {
     backend: Option<Backend>,
 }
 
-#[derive(Clone, Deserialize)]
+#[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Backend {
     service: Option<Service>,
     service_name: Option<Arc<str>>,
+    service_port: Option<Value>,
 }
 
-#[derive(Clone, Deserialize)]
+#[derive(Deserialize)]
 struct Service {
     name: Option<Arc<str>>,
+    port: Option<Value>,
+}
+
+impl Backend {
+    /// Returns what it forwards to; `None` if it leaves the requests to other rules.
+    fn resolve(self, actions: &BTreeMap<&str, Option<HostBackends>>) -> Option<HostBackends> {
+        let Service { name, port } =
+            self.service.unwrap_or(Service { name: self.service_name, port: self.service_port });
+        let may_be_action = port.is_none_or(|port| port.get("name").unwrap_or(&port) == "use-annotation");
+        if let Some(action) = name.as_deref().filter(|_| may_be_action).and_then(|name| actions.get(name)) {
+            return action.clone();
+        }
+        // A resource, such as a storage bucket, has no endpoints.
+        Some(HostBackends {
+            allows_unready: name.is_none(),
+            services: name.into_iter().collect(),
+            is_idle_canary: false,
+        })
+    }
 }
 
 /// Returns the backends by the host of their rule. Rules without a host and the default backend have the empty host.
 /// The default backend is also behind each host whose paths do not match every request.
-pub(super) fn backends(body: Node<'_>) -> Result<BTreeMap<String, HostBackends>, FieldError> {
-    let spec = body.read::<Ingress>("")?.spec.unwrap_or_default();
+pub(super) fn backends(
+    body: Node<'_>,
+    warnings: &mut Vec<FieldError>,
+) -> Result<BTreeMap<String, HostBackends>, FieldError> {
+    let Ingress { metadata, spec } = body.read("")?;
+    let annotations = metadata.and_then(|metadata| metadata.annotations).unwrap_or_default();
+    let (spec, actions) = (spec.unwrap_or_default(), actions::parse(&annotations, warnings));
     let mut hosts: BTreeMap<String, HostBackends> = BTreeMap::new();
-    let mut add = |host: &str, backend: Option<Backend>| {
-        let Some(Backend { service, service_name }) = backend else { return };
-        let service = service.and_then(|service| service.name).or(service_name);
+    let mut add = |host: &str, more: &HostBackends| {
         let backends = hosts.entry(normal_host(host)).or_default();
-        // A resource, such as a storage bucket, has no endpoints.
-        backends.allows_unready |= service.is_none();
-        backends.services.extend(service);
+        backends.allows_unready |= more.allows_unready;
+        backends.services.extend(more.services.iter().cloned());
     };
     let mut has_catch_all: BTreeMap<String, bool> = BTreeMap::new();
     for Rule { host, http } in spec.rules.unwrap_or_default() {
         let host = host.unwrap_or_default();
         for Route { path, path_type, backend } in http.and_then(|http| http.paths).unwrap_or_default() {
+            let Some(backend) = backend.and_then(|backend| backend.resolve(&actions)) else { continue };
             let is_root = matches!(path.as_deref(), None | Some("" | "/" | "/*" | "/.*" | "/(.*)"));
             *has_catch_all.entry(host.clone()).or_default() |= is_root && path_type.as_deref() != Some("Exact");
-            add(&host, backend);
+            add(&host, &backend);
         }
     }
+    let Some(default) = spec.default_backend.and_then(|backend| backend.resolve(&actions)) else { return Ok(hosts) };
     has_catch_all.insert(String::new(), false);
     for (host, _) in has_catch_all.iter().filter(|(_, has_catch_all)| !**has_catch_all) {
-        add(host, spec.default_backend.clone());
+        add(host, &default);
     }
     Ok(hosts)
 }

@@ -7,7 +7,7 @@ use std::{
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Resource, ResourceKind, WorkloadKind,
-    check::{Diagnostic, Reason, Severity},
+    check::{Diagnostic, Reason, Severity, shorten},
     discovery::{
         AnnotatedService, Annotations, HeadlessPod, NodeAddresses, ServiceFact, ServiceType, SourceKind, targets,
     },
@@ -66,8 +66,12 @@ pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &Serv
             if public.is_empty() {
                 return;
             }
-            let addresses =
-                if kind == ServiceType::NodePort { node_port(view, details) } else { service.external_addresses() };
+            let addresses = if kind == ServiceType::NodePort {
+                report_unused_address(view, service, annotations);
+                node_port(view, details)
+            } else {
+                service.external_addresses()
+            };
             if kind == ServiceType::ClusterIp && addresses.is_empty() {
                 let help = "use type LoadBalancer or NodePort, set spec.externalIPs, or annotate internal-hostname \
                             instead of hostname";
@@ -78,6 +82,22 @@ pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &Serv
             }
         }
     }
+}
+
+/// Reports the external address of a `NodePort` Service, unless the annotation `access` asks for the nodes.
+fn report_unused_address(view: &mut View<'_>, service: &ServiceFact, annotations: &Annotations) {
+    let address = service.external_addresses().into_iter().find_map(|item| item.hostname.or(item.ip));
+    let Some(address) = address.filter(|_| annotations.entry("access").is_none()) else { return };
+    let prefix = annotations.entry("hostname").and_then(|(key, _)| key.strip_suffix("hostname")).unwrap_or_default();
+    let what = if service.external_ips.is_empty() { "load balancer" } else { "external IP" };
+    let message =
+        format!("the annotated names of a NodePort Service get its nodes, not its {what} {}", shorten(&address));
+    let help = format!(
+        "use type LoadBalancer, or annotate {prefix}target with that address; to keep the nodes, annotate \
+         {prefix}access with public or private"
+    );
+    let finding = Diagnostic::new(Reason::LoadBalancerIgnored, message).with_severity(Severity::Warning);
+    view.report(finding.field("spec.type").help(help));
 }
 
 /// Returns the addresses of the nodes that accept the traffic of a `NodePort` Service.

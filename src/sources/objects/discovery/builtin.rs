@@ -10,8 +10,8 @@ use mcdns_model::{
     check::{Reason, shorten},
     discovery::{
         AnnotatedService, Annotations, DiscoveryOptions, GATEWAY_LABELS, HeadlessPod, HostBackends, Ingress,
-        IngressFact, NodeAddresses, PUBLISH_LABEL, ServiceFact, ServiceType, SliceFact, SourceKind, TTL_ANNOTATION,
-        UNREADY_ANNOTATION, normal_host,
+        IngressFact, NodeAddresses, PUBLISH_LABEL, ServiceDetails, ServiceFact, ServiceObject, ServiceType, SliceFact,
+        SourceKind, TTL_ANNOTATION, UNREADY_ANNOTATION, WEB_PORTS, normal_host,
     },
     view::VIEW_ANNOTATION,
 };
@@ -180,8 +180,12 @@ fn labelled_or_annotated(options: &DiscoveryOptions) -> Option<LabelSelector> {
 /// Parses a Service, and drops it unless it asks for names, works without endpoints, or may be a proxy.
 fn notable_service(input: &mut Input<'_>) -> Parsed {
     let allows_unready = input.meta.allows_unready(ResourceKind::DiscoveredService);
-    let is_notable = |one: &ServiceFact| {
-        one.is_labelled || one.annotated.is_some() || one.external_name.is_some() || !one.load_balancer.is_empty()
+    let is_notable = |one: &ServiceObject| {
+        one.is_labelled
+            || one.annotated.is_some()
+            || one.external_name.is_some()
+            || !one.load_balancer.is_empty()
+            || !one.details.cluster_ips.is_empty() && one.details.may_listen_on(&WEB_PORTS)
     };
     Ok(service(input)?
         .filter(|resource| matches!(resource, Resource::Service(one) if allows_unready || is_notable(one))))
@@ -210,6 +214,12 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
         external_name: Option<Arc<str>>,
         external_traffic_policy: Option<String>,
         selector: Option<BTreeMap<String, serde_json::Value>>,
+        ports: Option<Vec<Port>>,
+    }
+    #[derive(Deserialize)]
+    struct Port {
+        port: Option<serde_json::Value>,
+        protocol: Option<String>,
     }
     let Service { metadata, spec, status } = input.body.read_fast("")?;
     let spec = spec.unwrap_or_default();
@@ -235,6 +245,13 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
     let annotations = metadata.external_dns(input)?;
     let mut keys = input.meta.labels.iter().flat_map(|labels| &labels.0).map(|(key, _)| key.as_str());
     let needs_labels = keys.any(|key| Annotations::short_key(key).is_some() || GATEWAY_LABELS.contains(&key));
+    // A port that is not a number leaves all ports unknown.
+    let ports = spec.ports.filter(|all| !all.is_empty()).and_then(|all| {
+        let tcp = all.into_iter().filter(|one| !matches!(one.protocol.as_deref(), Some("UDP" | "SCTP")));
+        tcp.map(|one| u32::try_from(one.port?.as_u64()?).ok()).collect()
+    });
+    let is_internal = matches!(kind, ServiceType::ClusterIp | ServiceType::NodePort);
+    let details = ServiceDetails { ports, cluster_ips: cluster_ips.iter().filter(|_| is_internal).cloned().collect() };
     let annotated = (!annotations.0.is_empty() || needs_labels).then(|| AnnotatedService {
         annotations,
         labels: labels(input),
@@ -250,7 +267,7 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
         external_name: spec.external_name.filter(|name| kind == ServiceType::ExternalName && !name.is_empty()),
         annotated: annotated.map(Box::new),
     };
-    Ok(Some(Resource::Service(fact.into())))
+    Ok(Some(Resource::Service(ServiceObject { fact, details }.into())))
 }
 
 /// Parses an EndpointSlice. One that belongs to no Service, or has the endpoints of another cluster, is ignored.
@@ -346,42 +363,45 @@ pub(super) fn ingress(input: &mut Input<'_>) -> Parsed {
         labels: labels(input),
     };
     metadata.report_unknown(&[PUBLISH_LABEL, UNREADY_ANNOTATION], input.warnings);
-    let backends =
-        if is_acme_solver(input) { BTreeMap::new() } else { backends(input.body, &metadata, input.warnings) };
+    let backends = if is_acme_solver(input) {
+        BTreeMap::new()
+    } else {
+        backends(input.body, &metadata, input.warnings).map_err(|error| input.warnings.push(error)).unwrap_or_default()
+    };
     Ok(Some(Resource::Ingress(Ingress { fact: fact.into(), backends, status_lost: None }.into())))
 }
 
 /// Returns the backends of an Ingress. Some controllers need a Service in rules that never forward to it.
-fn backends(body: Node<'_>, metadata: &Metadata<'_>, warnings: &mut Vec<FieldError>) -> BTreeMap<String, HostBackends> {
+fn backends(
+    body: Node<'_>,
+    metadata: &Metadata<'_>,
+    warnings: &mut Vec<FieldError>,
+) -> Result<BTreeMap<String, HostBackends>, FieldError> {
     let redirects = |kind| metadata.raw(&format!("nginx.ingress.kubernetes.io/{kind}-redirect")).is_some();
     if redirects("permanent") || redirects("temporal") {
-        return BTreeMap::new();
+        return Ok(BTreeMap::new());
     }
-    let mut hosts = crate::objects::ingress::backends(body).map_err(|error| warnings.push(error)).unwrap_or_default();
+    let mut hosts = crate::objects::ingress::backends(body, warnings)?;
     let allows_unready = metadata.allows_unready(warnings);
-    let action = |name: &Arc<str>| metadata.raw(&format!("alb.ingress.kubernetes.io/actions.{name}"));
     let is_idle_canary = matches!(metadata.word("nginx.ingress.kubernetes.io/canary"), Some("true" | "True"))
         && matches!(metadata.word("nginx.ingress.kubernetes.io/canary-weight"), None | Some("0"));
     for backends in hosts.values_mut() {
         backends.is_idle_canary = is_idle_canary;
-        let forwards = backends.services.iter().filter_map(action).any(|action| action.contains("forward"));
-        backends.allows_unready |= allows_unready || forwards;
-        backends.services.retain(|name| action(name).is_none());
+        backends.allows_unready |= allows_unready;
     }
-    hosts
+    Ok(hosts)
 }
 
 /// Parses only the backends of an Ingress, as the companion of a template.
-pub(super) fn template_backends(body: Node<'_>) -> Parsed {
+pub(super) fn template_backends(body: Node<'_>, warnings: &mut Vec<FieldError>) -> Parsed {
     #[derive(Deserialize)]
     struct Object<'a> {
         #[serde(borrow)]
         metadata: Option<Metadata<'a>>,
     }
-    let (metadata, mut warnings) = (body.read::<Object<'_>>("")?.metadata.unwrap_or_default(), Vec::new());
-    let ingress =
-        Ingress { fact: Arc::default(), backends: backends(body, &metadata, &mut warnings), status_lost: None };
-    warnings.pop().map_or(Ok(Some(Resource::Ingress(ingress.into()))), Err)
+    let metadata = body.read::<Object<'_>>("")?.metadata.unwrap_or_default();
+    let ingress = Ingress { fact: Arc::default(), backends: backends(body, &metadata, warnings)?, status_lost: None };
+    Ok(Some(Resource::Ingress(ingress.into())))
 }
 
 /// Parses a Node. Nothing in the fact changes with a heartbeat.

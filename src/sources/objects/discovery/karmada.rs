@@ -29,7 +29,7 @@ pub(super) static ROWS: &[ResourceType] = &[
     row(ResourceKind::KarmadaService, "karmada-service", "services", &["v1"], service),
     ResourceType {
         companion: Some(companion::Companion {
-            parser: super::builtin::template_backends,
+            parser: |body| super::builtin::template_backends(body, &mut Vec::new()),
             ..companion::INGRESS_BACKENDS
         }),
         ..row(ResourceKind::KarmadaIngress, "karmada-ingress", "ingresses", INGRESS_VERSIONS, ingress)
@@ -216,6 +216,8 @@ fn ingress(input: &mut Input<'_>) -> Parsed {
     struct Rule {
         host: Option<String>,
     }
+    // This only reports invalid annotations. The companion has the backends, and reports their errors.
+    drop(super::builtin::template_backends(input.body, input.warnings));
     let rules = input.body.read::<wire::WithSpec<Spec>>("")?.spec.and_then(|spec| spec.rules);
     let hosts: BTreeSet<String> = rules.into_iter().flatten().filter_map(|rule| rule.host).collect();
     Ok(Some(template(input, KarmadaFact::Ingress(hosts.into_iter().filter(|host| !host.is_empty()).collect()))))

@@ -136,6 +136,25 @@ fn a_node_port_avoids_unavailable_nodes_unless_all_are() {
     assert!(files.findings().contains("no node has an ExternalIP"), "{}", files.findings());
 }
 
+#[rstest]
+#[case("", "", "203.0.113.1 203.0.113.2", "not its load balancer 192.0.2.1")]
+#[case("", "externalIPs: [192.0.2.7]", "203.0.113.1 203.0.113.2", "not its external IP 192.0.2.7")]
+#[case("new/target: 192.0.2.1", "", "192.0.2.1", "")]
+#[case("new/access: private", "", "10.1.0.1 10.1.0.2", "")]
+fn a_node_port_reports_its_unused_load_balancer(
+    #[case] annotation: &str,
+    #[case] spec: &str,
+    #[case] answer: &str,
+    #[case] finding: &str,
+) {
+    let mut files = cluster(false);
+    let balanced = service(&format!("new/hostname: {HOST}, {annotation}"), &format!("type: LoadBalancer, {spec}"));
+    files.put(WEB, &balanced.replace("LoadBalancer", "NodePort"));
+    assert_eq!(files.addresses(HOST).join(" "), answer);
+    let findings = files.findings();
+    assert!(findings.contains(finding) && findings.is_empty() == finding.is_empty(), "{findings}");
+}
+
 #[test]
 fn a_target_needs_a_ready_endpoint_only_if_the_service_selects_pods() {
     let mut files = Files::new(&[SourceKind::Annotations]);

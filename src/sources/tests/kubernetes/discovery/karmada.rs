@@ -82,6 +82,8 @@ fn clusters_and_bindings_give_placement_and_addresses() {
     put(&mut files, &service(&json!({}), "203.0.113.9"));
     assert_eq!(files.addresses(GLOBAL), BOTH, "the status of the template is not read");
     assert_eq!(files.addresses("web.shop.galactic.svc.a.r-k2.example.com"), [BOTH[1]]);
+    assert!(files.findings().contains("cannot fail over from k1, k2"), "{}", files.findings());
+    put(&mut files, &replicas("web", [1, 1], &[]));
     assert_eq!(files.findings(), "");
 
     let mut moved = web(&[]);

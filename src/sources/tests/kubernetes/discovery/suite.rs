@@ -3,7 +3,9 @@
 //! Each case runs once for each [`Fixture`]. A record of KubeFed in both members stands for the other answers, which no
 //! fault may remove.
 
+mod failover;
 mod fixtures;
+mod layouts;
 
 use std::{
     collections::BTreeSet,

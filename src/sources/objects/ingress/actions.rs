@@ -1,0 +1,94 @@
+//! The actions of an ALB: annotations that the rules of an Ingress name in place of a Service.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use mcdns_model::{
+    check::{Reason, shorten},
+    discovery::HostBackends,
+};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use crate::objects::field::{FieldError, Node};
+
+const PREFIX: &str = "alb.ingress.kubernetes.io/actions.";
+/// Each host gets a copy of the Services of its actions.
+const MAX_TARGET_GROUPS: usize = 100;
+
+/// The controller accepts keys in any case, so the text is read in lower case.
+#[derive(Deserialize)]
+struct Action {
+    #[serde(default, rename = "type")]
+    kind: String,
+    #[serde(rename = "forwardconfig")]
+    forward: Option<Forward>,
+    #[serde(rename = "redirectconfig")]
+    redirect: Option<Redirect>,
+}
+
+#[derive(Deserialize)]
+struct Forward {
+    #[serde(rename = "targetgroups", alias = "servergroups")]
+    groups: Vec<TargetGroup>,
+}
+
+#[derive(Deserialize)]
+struct TargetGroup {
+    #[serde(rename = "servicename")]
+    service: Option<Arc<str>>,
+    weight: Option<u32>,
+}
+
+#[derive(Deserialize)]
+struct Redirect {
+    host: Option<String>,
+}
+
+/// Returns the backends of each action by its name; `None` for a redirect to the same host, as from HTTP to HTTPS,
+/// which leaves the requests to other rules.
+pub(super) fn parse<'a>(
+    annotations: &'a BTreeMap<String, &RawValue>,
+    warnings: &mut Vec<FieldError>,
+) -> BTreeMap<&'a str, Option<HostBackends>> {
+    let actions = annotations.iter().filter_map(|(key, value)| {
+        let name = key.strip_prefix(PREFIX)?;
+        let backends = backends(value).unwrap_or_else(|error| {
+            let field = format!("metadata.annotations[{PREFIX}{}]", shorten(name));
+            let cause = format!("{} {}", error.field, error.message);
+            let message = format!("is not a valid action ({}), so it always counts as ready", cause.trim_start());
+            let help = "write a string of JSON with `type`; a forward action lists `forwardConfig.targetGroups`";
+            warnings.push(FieldError::new(Reason::InvalidAnnotation, field, message).help(help));
+            // The load balancer keeps its previous rules.
+            Some(HostBackends { allows_unready: true, ..HostBackends::default() })
+        });
+        Some((name, backends))
+    });
+    actions.collect()
+}
+
+fn backends(value: &RawValue) -> Result<Option<HostBackends>, FieldError> {
+    let text = Node(value.get()).read::<String>("")?.trim().to_ascii_lowercase();
+    // Alibaba Cloud uses the same annotation for a list of actions.
+    let actions: Vec<Action> = if text.starts_with('[') { Node(&text).read("")? } else { vec![Node(&text).read("")?] };
+    let mut backends = HostBackends::default();
+    for Action { kind, forward, redirect } in actions {
+        match (kind.as_str(), forward) {
+            ("redirect", _) if redirect.is_some_and(|to| to.host.is_none_or(|host| host == "#{host}")) => {
+                return Ok(None);
+            }
+            ("redirect" | "fixed-response", _) => {}
+            (_, Some(Forward { groups })) => {
+                for TargetGroup { service, .. } in groups.into_iter().filter(|group| group.weight != Some(0)) {
+                    backends.allows_unready |= service.is_none();
+                    backends.services.extend(service);
+                }
+            }
+            // The short form has the ARN of a target group.
+            (kind, None) => backends.allows_unready |= kind == "forward",
+        }
+    }
+    if backends.services.len() > MAX_TARGET_GROUPS {
+        return Err(FieldError::about("", format!("more than {MAX_TARGET_GROUPS} target groups")));
+    }
+    Ok(Some(backends))
+}

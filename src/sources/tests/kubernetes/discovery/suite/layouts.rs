@@ -1,0 +1,257 @@
+//! For each source, the combinations of a way to ask for a name and a way to reach a backend.
+//!
+//! The Services `web` and `green` have the Pods of the application. `retired` is always ready, but gets no requests.
+
+use serde_json::{Value, json};
+
+use super::{FIRST, SECOND, fixtures::Fixture};
+
+/// The objects of an application, apart from its Pods.
+#[derive(Debug, Clone)]
+pub(super) struct Layout {
+    pub(super) in_host: Vec<String>,
+    pub(super) in_members: Vec<String>,
+    pub(super) names: Vec<&'static str>,
+    /// A part of the finding; empty if the names must fail over.
+    pub(super) why_kept: &'static str,
+}
+
+/// The text for `ASK` in an object, an annotation, and the resulting names.
+type Ask = (&'static str, &'static str, &'static [&'static str]);
+/// The text for `BACKEND` in an object, an annotation, and [`Layout::why_kept`].
+type Reach = (&'static str, &'static str, &'static str);
+
+const WWW: &str = "www.example.com";
+const ORIGIN: &str = "origin.example.com";
+const WILDCARD: &str = "*.example.com";
+const LEVELS: &[&str] = &["web.shop.galactic.svc.example.com"];
+const HOSTNAME: &str = "external-dns.kubernetes.io/hostname: origin.example.com,";
+const WAKES: &str = "mcdns.io/allow-without-endpoints: 'true',";
+const WAKES_WHY: &str = "allow-without-endpoints is set";
+
+pub(super) const OUTSIDE: &str = "{apiVersion: v1, kind: Service, metadata: {name: outside, namespace: shop},
+    spec: {type: ExternalName, externalName: web.shop.svc.cluster.local}}";
+
+const SERVICE: &str = "{apiVersion: v1, kind: Service, METADATA, spec: {type: LoadBalancer, BACKEND ASK},
+    status: {loadBalancer: {ingress: [{ip: ADDRESS}]}}}";
+const SERVICE_REACHES: &[Reach] = &[("selector: {app: web},", "", ""), ("selector: {app: web},", WAKES, WAKES_WHY)];
+
+const INGRESS: &str = "{apiVersion: networking.k8s.io/v1, kind: Ingress, METADATA, spec: {ASK},
+    status: {loadBalancer: {ingress: [{ip: ADDRESS}]}}}";
+const RULE_ASKS: &[Ask] = &[
+    ("rules: [{host: www.example.com, PATHS}]", "", &[WWW]),
+    ("rules: [{host: '*.example.com', PATHS}]", "", &[WILDCARD]),
+    ("rules: [{host: www.example.com, PATHS}, {host: origin.example.com}]", "", &[WWW, ORIGIN]),
+    ("rules: [{host: www.example.com}], defaultBackend: BACKEND", "", &[WWW]),
+];
+const TLS_ASKS: &[Ask] = &[
+    ("rules: [{host: www.example.com, PATHS}], tls: [{hosts: [origin.example.com]}]", "", &[WWW, ORIGIN]),
+    ("rules: [{host: '*.example.com', PATHS}], tls: [{hosts: [www.example.com]}]", "", &[WILDCARD, WWW]),
+];
+const ANNOTATION_ASKS: &[Ask] = &[
+    ("rules: [{host: www.example.com, PATHS}], tls: [{hosts: ['*.example.com']}]", HOSTNAME, &[WWW, ORIGIN, WILDCARD]),
+    ("rules: [{PATHS}]", HOSTNAME, &[ORIGIN]),
+    ("defaultBackend: BACKEND", HOSTNAME, &[ORIGIN]),
+    (
+        "rules: [{host: www.example.com, PATHS}], defaultBackend: {service: {name: none, port: {name: use-annotation}}}",
+        r#"external-dns.kubernetes.io/hostname: origin.example.com,
+           alb.ingress.kubernetes.io/actions.none: '{"type": "fixed-response"}',"#,
+        &[WWW, ORIGIN],
+    ),
+];
+const ACTION: &str = "{service: {name: split, port: {name: use-annotation}}}";
+const INGRESS_REACHES: &[Reach] = &[
+    ("{service: {name: web, port: {number: 80}}}", "", ""),
+    (
+        ACTION,
+        r#"alb.ingress.kubernetes.io/actions.split: '{"type": "forward", "forwardConfig": {"targetGroups": [
+           {"serviceName": "web", "weight": 70}, {"serviceName": "green", "weight": 30},
+           {"serviceName": "retired", "weight": 0}, {"targetGroupARN": "arn:aws:group", "weight": 0}]}}',"#,
+        "",
+    ),
+    (
+        "{serviceName: split, servicePort: use-annotation}",
+        r#"alb.ingress.kubernetes.io/actions.split: '{"Type": "forward",
+           "ForwardConfig": {"TargetGroups": [{"ServiceName": "web"}]}}',"#,
+        "",
+    ),
+    (
+        ACTION,
+        r#"alb.ingress.kubernetes.io/actions.split: '{"type": "forward", "forwardConfig": {"targetGroups": [
+           {"serviceName": "web", "weight": 1}, {"targetGroupARN": "arn:aws:group", "weight": 1}]}}',"#,
+        "a target group",
+    ),
+    ("{resource: {kind: Upstream, name: web}}", "", "a resource"),
+    ("{service: {name: web}}", WAKES, WAKES_WHY),
+];
+/// Backends of an Ingress that only its member can tell apart.
+const MEMBER_REACHES: &[Reach] = &[
+    ("{service: {name: outside}}", "", "ExternalName"),
+    ("{service: {name: placeholder}}", "", "no backend has an EndpointSlice"),
+];
+
+fn combine(objects: &[&str], asks: &[Ask], reaches: &[Reach]) -> Vec<Layout> {
+    let layout = |&(ask, asking, names): &Ask, &(backend, reaching, why_kept): &Reach| {
+        let metadata = format!(
+            "metadata: {{name: web, namespace: shop, annotations: {{{asking} {reaching}}},
+              labels: {{mcdns.io/publish: 'true', kubefed.io/managed: 'true'}}}}"
+        );
+        let ask = ask.replace("PATHS", "http: {paths: [{path: /, backend: BACKEND}]}");
+        let fill = |text: &&str| text.replace("ASK", &ask).replace("BACKEND", backend).replace("METADATA", &metadata);
+        Layout { in_host: Vec::new(), in_members: objects.iter().map(fill).collect(), names: names.into(), why_kept }
+    };
+    asks.iter().flat_map(|ask| reaches.iter().map(move |reach| layout(ask, reach))).collect()
+}
+
+pub(super) fn services() -> Vec<Layout> {
+    combine(&[SERVICE], &[("", "", LEVELS), ("externalIPs: [ADDRESS]", "", LEVELS)], SERVICE_REACHES)
+}
+
+pub(super) fn annotated_services() -> Vec<Layout> {
+    let target = "external-dns.kubernetes.io/target: ADDRESS,";
+    let asks: &[Ask] = &[
+        ("", HOSTNAME, &[ORIGIN]),
+        ("", "external-dns.kubernetes.io/hostname: '*.example.com',", &[WILDCARD]),
+        ("clusterIP: ADDRESS", "external-dns.kubernetes.io/internal-hostname: www.example.com,", &[WWW]),
+    ];
+    let reaches = [SERVICE_REACHES, &[("selector: {app: web},", target, ""), ("", target, "selects no Pods")]];
+    combine(&[SERVICE], asks, &reaches.concat())
+}
+
+pub(super) fn labelled_ingresses() -> Vec<Layout> {
+    combine(&[INGRESS], &[RULE_ASKS, TLS_ASKS].concat(), &[INGRESS_REACHES, MEMBER_REACHES].concat())
+}
+
+pub(super) fn annotated_ingresses() -> Vec<Layout> {
+    combine(&[INGRESS], &[RULE_ASKS, TLS_ASKS, ANNOTATION_ASKS].concat(), &[INGRESS_REACHES, MEMBER_REACHES].concat())
+}
+
+pub(super) fn record_objects() -> Vec<Layout> {
+    let record = |kind: &str, spec: Value| {
+        let record = json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": kind,
+            "metadata": {"name": "web", "namespace": "shop"}, "spec": spec});
+        vec![record.to_string()]
+    };
+    let services = [(false, ""), (true, "allowServiceWithoutEndpoints")].map(|(allows, why_kept)| Layout {
+        in_host: record("ServiceDNSRecord", json!({"domainRef": "galactic", "allowServiceWithoutEndpoints": allows})),
+        why_kept,
+        ..services().remove(0)
+    });
+    let ingresses = combine(&[INGRESS], RULE_ASKS, &INGRESS_REACHES[..4]).into_iter().map(|one| Layout {
+        in_host: record("IngressDNSRecord", json!({"hosts": one.names})),
+        why_kept: "an IngressDNSRecord",
+        ..one
+    });
+    ingresses.chain(services).collect()
+}
+
+/// The ServiceExport is the last object of the fixture.
+pub(super) fn exports(fixture: &Fixture) -> Vec<Layout> {
+    let export = fixture.in_member.last().expect("an export").replace("NAME", "web");
+    let in_host = fixture.in_host.iter().flat_map(|text| {
+        [("ohio", FIRST), ("paris", SECOND)]
+            .map(|(name, address)| text.replace("ohio", name).replace("ADDRESS", address))
+    });
+    let layouts = combine(&[SERVICE, &export], &[("", "", LEVELS)], SERVICE_REACHES);
+    layouts.into_iter().map(|one| Layout { in_host: in_host.clone().collect(), ..one }).collect()
+}
+
+pub(super) fn gateway_routes() -> Vec<Layout> {
+    let gateway = "{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: edge, namespace: shop},
+        spec: {listeners: [{name: http, port: 80, protocol: HTTP, hostname: '*.example.com'}]},
+        status: {addresses: [{value: ADDRESS}], conditions: [{type: Programmed, status: 'True'}]}}";
+    let route = "{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, METADATA,
+        spec: {hostnames: [ASK], parentRefs: [{name: edge}], rules: [{backendRefs: [BACKEND]}]},
+        status: {parents: [{parentRef: {name: edge}, conditions: [{type: Accepted, status: 'True'}]}]}}";
+    let import = ("{group: multicluster.x-k8s.io, kind: ServiceImport, name: web}", "", "another kind");
+    let asks: &[Ask] = &[(WWW, "", &[WWW]), (WWW, HOSTNAME, &[WWW, ORIGIN]), ("", "", &[WILDCARD])];
+    combine(&[gateway, route], asks, &[ROUTE_REACHES, &[import]].concat())
+}
+
+const ROUTE_REACHES: &[Reach] = &[
+    ("{name: web}", "", ""),
+    ("{name: web, weight: 7}, {name: green, weight: 3}, {name: retired, weight: 0}", "", ""),
+    ("{name: web}, {name: outside}", "", "ExternalName"),
+    ("{name: web}", WAKES, WAKES_WHY),
+];
+
+pub(super) fn virtual_services() -> Vec<Layout> {
+    let gateway = "{apiVersion: networking.istio.io/v1, kind: Gateway, metadata: {name: edge, namespace: shop},
+        spec: {selector: {app: proxy}, servers: [{port: {number: 80, protocol: HTTP}, hosts: ['*']}]}}";
+    let delegate =
+        "{apiVersion: networking.istio.io/v1, kind: VirtualService, metadata: {name: inner, namespace: shop},
+        spec: {http: [{route: [{destination: {host: web}}]}]}}";
+    let route = "{apiVersion: networking.istio.io/v1, kind: VirtualService, METADATA, spec: {gateways: [edge], ASK}}";
+    let asks: &[Ask] = &[
+        ("hosts: [www.example.com], http: [{BACKEND}]", HOSTNAME, &[WWW, ORIGIN]),
+        ("hosts: ['*.example.com'], http: [{match: [{authority: {prefix: www.}}], BACKEND}]", "", &[WILDCARD]),
+        (
+            "hosts: [www.example.com],
+             http: [{match: [{authority: {exact: www.example.com}}], BACKEND}, {directResponse: {status: 404}}]",
+            HOSTNAME,
+            &[WWW, ORIGIN],
+        ),
+    ];
+    let reaches = [
+        ("route: [{destination: {host: web.shop.svc.cluster.local}}]", "", ""),
+        ("route: [{destination: {host: web}, weight: 100}, {destination: {host: retired}}]", "", ""),
+        ("delegate: {name: inner}", "", ""),
+        ("route: [{destination: {host: web.global}}]", "", "a host outside"),
+        ("route: [{destination: {host: web}}]", WAKES, WAKES_WHY),
+    ];
+    combine(&[gateway, delegate, route], asks, &reaches)
+}
+
+pub(super) fn openshift_routes() -> Vec<Layout> {
+    let route = "{apiVersion: route.openshift.io/v1, kind: Route, METADATA,
+        spec: {to: {name: green}, alternateBackends: [BACKEND]},
+        status: {ingress: [{host: www.example.com, routerCanonicalHostname: ADDRESS, wildcardPolicy: ASK,
+          conditions: [{type: Admitted, status: 'True'}]}]}}";
+    combine(&[route], &[("None", HOSTNAME, &[WWW, ORIGIN]), ("Subdomain", "", &[WWW, WILDCARD])], ROUTE_REACHES)
+}
+
+pub(super) fn ingress_routes() -> Vec<Layout> {
+    let annotations =
+        "external-dns.kubernetes.io/target: ADDRESS, external-dns.kubernetes.io/hostname: origin.example.com,";
+    let route = "{apiVersion: traefik.io/v1alpha1, kind: IngressRoute, METADATA, spec: {routes: [{ASK}]}}";
+    let child = "{apiVersion: traefik.io/v1alpha1, kind: IngressRoute, metadata: {name: child, namespace: shop},
+        spec: {parentRefs: [{name: web}], routes: [{match: 'PathPrefix(`/`)', services: [BACKEND]}]}}";
+    let asks: &[Ask] = &[
+        ("match: 'Host(`www.example.com`)', services: [BACKEND]", annotations, &[WWW, ORIGIN]),
+        ("match: 'HostRegexp(`.+`)', services: [BACKEND]", annotations, &[ORIGIN]),
+        ("match: 'Host(`www.example.com`)'", annotations, &[WWW, ORIGIN]),
+    ];
+    let split = ("{name: split, kind: TraefikService}", "", "TraefikService");
+    combine(&[route, child], asks, &[ROUTE_REACHES, &[split]].concat())
+}
+
+/// Only Karmada has the objects.
+pub(super) fn karmada_templates() -> Vec<Layout> {
+    let unknown = ("{service: {name: rollout}}", "", "Deployment or StatefulSet");
+    let ingresses = combine(&[INGRESS], RULE_ASKS, &[INGRESS_REACHES, &[unknown]].concat());
+    let all = [propagate("v1", "Service", services()), propagate("networking.k8s.io/v1", "Ingress", ingresses)];
+    all.into_iter().flatten().map(|one| Layout { in_members: Vec::new(), ..one }).collect()
+}
+
+/// The copies in the members ask for further names.
+pub(super) fn karmada_copies() -> Vec<Layout> {
+    let ingresses = combine(&[INGRESS], &[TLS_ASKS, ANNOTATION_ASKS].concat(), INGRESS_REACHES);
+    propagate("networking.k8s.io/v1", "Ingress", ingresses)
+}
+
+fn propagate(api_version: &str, kind: &str, layouts: Vec<Layout>) -> Vec<Layout> {
+    let statuses = [FIRST, SECOND].map(|address| json!({"loadBalancer": {"ingress": [{"ip": address}]}}));
+    let binding = binding(api_version, kind, "web", &statuses);
+    layouts.into_iter().map(|one| Layout { in_host: vec![one.in_members[0].clone(), binding.clone()], ..one }).collect()
+}
+
+/// A binding with the statuses in `ohio` and `paris`.
+pub(super) fn binding(api_version: &str, kind: &str, name: &str, [ohio, paris]: &[Value; 2]) -> String {
+    json!({"apiVersion": "work.karmada.io/v1alpha2", "kind": "ResourceBinding",
+        "metadata": {"name": format!("{name}-{}", kind.to_lowercase()), "namespace": "shop"},
+        "spec": {"resource": {"apiVersion": api_version, "kind": kind, "name": name},
+            "clusters": [{"name": "ohio"}, {"name": "paris"}]},
+        "status": {"aggregatedStatus": [{"clusterName": "ohio", "applied": true, "status": ohio},
+            {"clusterName": "paris", "applied": true, "status": paris}]}})
+    .to_string()
+}
