@@ -15,7 +15,7 @@ use crate::{
     ServiceRecordFact, Timestamp,
     discovery::{
         FlomeshFact, GatewayObject, ImportedSlice, Ingress, KarmadaFact, McsFact, NacosFact, NodeAddresses,
-        RouterObject, ServiceFact, SliceFact,
+        RouterObject, ServiceObject, SliceFact,
     },
     traffic::{Drain, DrainStatus, Policy, PolicyStatus, ReportedPool},
     view::ViewNames,
@@ -68,7 +68,7 @@ pub enum Resource {
     /// For [`ResourceKind::Restored`].
     Restored(Arc<Restored>),
     /// For [`ResourceKind::DiscoveredService`].
-    Service(Arc<ServiceFact>),
+    Service(Arc<ServiceObject>),
     /// For [`ResourceKind::DiscoveredSlice`].
     Slice(Arc<SliceFact>),
     /// For [`ResourceKind::DiscoveredIngress`], and for [`ResourceKind::IngressBackends`] of a template in Karmada.

@@ -19,7 +19,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::{
     DomainRules, Object, ObjectKey, Observation, Origin, RecordId, RecordKey, Resource, ResourceKind, Timestamp,
     compat,
-    discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress},
+    discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress, ServiceDetails, ServiceObject},
     resource::{Content, Sharing},
     traffic::{Policy, PolicyStatus, ReadinessPolicy, RecordHealth, TierState, WhenNone},
     view::ViewNames,
@@ -92,6 +92,8 @@ pub struct StoredObject {
     min_endpoints: Option<NonZeroU32>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     when_none: Option<WhenNone>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    service_details: Option<ServiceDetails>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -154,6 +156,7 @@ impl StoredObject {
             ref views,
             min_endpoints,
             when_none,
+            ref service_details,
         } = *self;
         let resource = match fact.successor(key) {
             Resource::TrafficPolicy(released) => {
@@ -188,6 +191,10 @@ impl StoredObject {
             Resource::Gateway(released) => {
                 let details = gateway_details.as_deref().cloned().unwrap_or_default();
                 Resource::Gateway(GatewayObject { fact: released.fact.clone(), details }.into())
+            }
+            Resource::Service(mut service) => {
+                Arc::make_mut(&mut service).details = service_details.clone().unwrap_or_default();
+                Resource::Service(service)
             }
             other => other,
         };
@@ -230,6 +237,7 @@ impl From<&Object> for StoredObject {
             views: views.clone(),
             min_endpoints: None,
             when_none: None,
+            service_details: None,
         };
         // The fields that these patterns ignore are in `fact`, except for `last_valid`.
         match resource {
@@ -256,6 +264,10 @@ impl From<&Object> for StoredObject {
                     gateway_details: (*details != GatewayDetails::default()).then(|| details.clone().into()),
                     ..common
                 }
+            }
+            Resource::Service(service) => {
+                let ServiceObject { fact: _, details } = &**service;
+                Self { service_details: (*details != ServiceDetails::default()).then(|| details.clone()), ..common }
             }
             _ => common,
         }

@@ -95,7 +95,11 @@ fn every_field_is_read_back() {
         outside: Some(outside.into()),
         target_annotation: Some("external-dns.kubernetes.io/target".into()),
         forwarding: Some(Arc::new(Forwarding {
-            path: Path { blocked: targets(["2001:db8::1"]).into_iter().collect(), ..Path::default() },
+            path: Path {
+                blocked: targets(["2001:db8::1"]).into_iter().collect(),
+                is_internal: true,
+                ..Path::default()
+            },
             gateways: [NamespacedName::new("infra", "edge")].into(),
             load_balancers: targets(["192.0.2.1"]).into_iter().collect(),
             services: [(NamespacedName::new("shop", "web"), EndpointCount { ready: 1, total: 2 })].into(),

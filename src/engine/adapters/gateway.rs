@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 use mcdns_model::{
     WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
-    discovery::{Annotations, GatewayDetails, GatewayFact, GatewayObject, Parent, Route, SourceKind},
+    discovery::{Annotations, GatewayDetails, GatewayFact, GatewayObject, Listener, Parent, Route, SourceKind},
     export::Export,
 };
 
 pub(super) use self::history::carry_over;
 use self::parents::{Attachment, attach, report_gateway};
-use super::{backends::Backends, route::Served, view::View};
+use super::{backends::Backends, proxies::KnownProxies, route::Served, view::View};
 
 pub(super) fn derive(view: &mut View<'_>, object: &GatewayObject) {
     if !view.options.has(SourceKind::GatewayRoutes) {
@@ -45,7 +45,8 @@ pub(super) fn derive(view: &mut View<'_>, object: &GatewayObject) {
 fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotations: &Annotations) {
     let (Some(cluster), Some(kind)) = (view.member(), WorkloadKind::parse(view.key.kind.as_str())) else { return };
     let (uses_spec, annotated) = view.host_sources(annotations, "gateway-hostname-source");
-    let mut hosts: BTreeMap<String, Served<'_>> = BTreeMap::new();
+    // Each host has the ports of its listeners.
+    let mut hosts: BTreeMap<String, (Served<'_>, Vec<u32>)> = BTreeMap::new();
     // The hosts of the route, each with whether a listener serves it.
     let mut requested: BTreeMap<&str, bool> = BTreeMap::new();
     let mut is_attached = false;
@@ -61,11 +62,12 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
         let defined = rules.hostnames.iter().filter(|_| uses_spec);
         for wanted in defined.chain(&annotated).map(|host| Some(host.as_str())).chain(any) {
             let mut is_served = false;
-            for host in
-                attachment.listeners.iter().filter_map(|listener| intersection(wanted, listener.hostname.as_deref()))
-            {
+            for listener in &attachment.listeners {
+                let Some(host) = intersection(wanted, listener.hostname.as_deref()) else { continue };
                 is_served = true;
-                hosts.entry(host.to_owned()).or_default().add(&attachment, &backends);
+                let (served, ports) = hosts.entry(host.to_owned()).or_default();
+                served.add(&attachment, &backends);
+                ports.extend(service_port(listener));
             }
             if let Some(host) = wanted {
                 *requested.entry(host).or_default() |= is_served;
@@ -85,7 +87,8 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
         report(view, Severity::Info, finding.field("spec.hostnames").help("list the hosts that the route serves"));
     }
     let (workload, ttl) = (view.workload(kind), view.ttl(annotations));
-    for (host, served) in hosts {
+    let mut proxies = KnownProxies::new();
+    for (host, (served, ports)) in hosts {
         let is_annotated = annotated.contains(&host);
         if host.starts_with('*')
             && uses_spec
@@ -98,7 +101,8 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
             view.report_wildcard(&host, "spec.hostnames", "a route without hosts takes those of its listeners", help);
         }
         let field = if is_annotated { "metadata.annotations" } else { "spec.hostnames" };
-        let export = served.into_export(SourceKind::GatewayRoutes, cluster, details.allows_unready);
+        let mut export = served.into_export(SourceKind::GatewayRoutes, cluster, details.allows_unready);
+        view.check_proxy(&mut export, &ports, &mut proxies);
         view.export_host(&workload, &host, Export { ttl, field, ..export });
     }
 }
@@ -111,6 +115,15 @@ impl<'a> Served<'a> {
         self.forwarding.load_balancers.extend(attachment.gateway.addresses.iter().cloned());
         self.backends.add(backends);
     }
+}
+
+/// Returns the port of a listener in the Service of its proxy. The listeners in Traefik's chart have those of its Pods.
+fn service_port(listener: &Listener) -> Option<u32> {
+    Some(match (&*listener.name, listener.port?) {
+        ("web", 8000) => 80,
+        ("websecure", 8443) => 443,
+        (_, port) => port,
+    })
 }
 
 /// Returns the more specific of two hosts if they overlap. An absent host matches any other.

@@ -1,56 +1,90 @@
 //! Checks the proxy behind each address of a route or an Ingress, however that address was found.
+//!
+//! Services can share an address, as all load balancers of k3s do. So a proxy also needs one of the route's ports.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
-    NamespacedName, Scope,
-    export::{Hop, HopState, Path},
+    NamespacedName, Resource, ResourceKind, Scope,
+    discovery::WEB_PORTS,
+    export::{Export, Hop, HopState, Path},
 };
 
 use super::{references::Reference, view::View};
 
+/// The results of [`View::proxy_at`] in one run of an adapter, by its arguments.
+pub(super) type KnownProxies = BTreeMap<(Arc<str>, bool, Vec<u32>), Path>;
+
 impl View<'_> {
-    /// Adds to the exports of an adapter the Services whose load balancers have their addresses, or else those of
-    /// their Gateways.
+    /// Looks for a proxy on the ports of HTTP and HTTPS, for each export that has none yet. This includes Gateways,
+    /// because some controllers expect the port of their Pods in a listener.
     pub(super) fn check_proxies(&mut self) {
         if self.key.scope == Scope::Host {
             return;
         }
-        let (mut exports, mut known) = (std::mem::take(&mut self.output.exports), BTreeMap::new());
+        let (mut exports, mut known) = (std::mem::take(&mut self.output.exports), KnownProxies::new());
         for (_, export) in &mut exports {
-            let Some(forwarding) = export.forwarding.as_mut().filter(|one| one.path.proxies.is_empty()) else {
-                continue;
-            };
-            let forwarding = Arc::make_mut(forwarding);
-            for item in &export.addresses {
-                // An annotated target leads to the addresses in the status.
-                let behind = forwarding.load_balancers.iter().filter(|_| !forwarding.load_balancers.contains(item));
-                let mut found = Path::default();
-                for candidates in [vec![item], behind.collect()] {
-                    for text in candidates.into_iter().flat_map(|one| one.ip.iter().chain(&one.hostname)) {
-                        found.add(known.entry(text.clone()).or_insert_with(|| {
-                            let services = self.referring(Reference::Address(text.clone()));
-                            self.proxy(&services)
-                        }));
-                    }
-                    if !found.hops.is_empty() {
-                        break;
-                    }
-                }
-                found.blocked.extend(found.is_down().then(|| item.clone()));
-                forwarding.path.add(&found);
-            }
-            if forwarding.path.proxies.is_empty() {
-                let services = forwarding.gateways.iter().map(|name| self.referring(Reference::Gateway(name.clone())));
-                let services: Vec<_> = services.collect();
-                let mut found = self.proxy(&services.concat());
-                if found.is_down() && !services.iter().any(Vec::is_empty) {
-                    found.blocked.extend(export.addresses.iter().cloned());
-                }
-                forwarding.path.add(&found);
-            }
+            self.check_proxy(export, &WEB_PORTS, &mut known);
         }
         self.output.exports = exports;
+    }
+
+    /// Adds to an export the Services that have its addresses and one of `ports`, or else those of its Gateways.
+    pub(super) fn check_proxy(&mut self, export: &mut Export, ports: &[u32], known: &mut KnownProxies) {
+        let Some(forwarding) = export.forwarding.as_mut().filter(|one| one.path.proxies.is_empty()) else { return };
+        let forwarding = Arc::make_mut(forwarding);
+        forwarding.path.is_internal = !export.addresses.is_empty();
+        for item in &export.addresses {
+            let mut found = Path::default();
+            let is_in_status = forwarding.load_balancers.contains(item);
+            let mut look_up = |text: &Arc<str>, is_in_status, found: &mut Path| {
+                let path = known.entry((text.clone(), is_in_status, ports.to_vec()));
+                let path = path.or_insert_with(|| self.proxy_at(text, is_in_status, ports));
+                found.add(path);
+                path.is_internal
+            };
+            for text in item.ip.iter().chain(&item.hostname) {
+                forwarding.path.is_internal &= look_up(text, is_in_status, &mut found);
+            }
+            // An annotated target leads to the addresses in the status.
+            if found.hops.is_empty() && !is_in_status {
+                for text in forwarding.load_balancers.iter().flat_map(|one| one.ip.iter().chain(&one.hostname)) {
+                    look_up(text, true, &mut found);
+                }
+            }
+            found.blocked.extend(found.is_down().then(|| item.clone()));
+            forwarding.path.add(&found);
+        }
+        if forwarding.path.proxies.is_empty() {
+            forwarding.path.is_internal = false;
+            let services = forwarding.gateways.iter().map(|name| self.referring(Reference::Gateway(name.clone())));
+            let services: Vec<_> = services.collect();
+            let mut found = self.proxy(&services.concat());
+            if found.is_down() && !services.iter().any(Vec::is_empty) {
+                found.blocked.extend(export.addresses.iter().cloned());
+            }
+            forwarding.path.add(&found);
+        }
+    }
+
+    /// Describes the proxy at one address. Anyone can annotate any target, so only a status leads to a cluster IP in
+    /// another namespace.
+    fn proxy_at(&mut self, address: &Arc<str>, is_in_status: bool, ports: &[u32]) -> Path {
+        let (mut external, mut internal) = (Vec::new(), Vec::new());
+        for name in self.referring(Reference::Address(address.clone())) {
+            if let Some((_, Resource::Service(service))) =
+                self.model.resource(ResourceKind::DiscoveredService, &self.key.scope, name)
+                && service.details.may_listen_on(ports)
+            {
+                if !service.details.cluster_ips.contains(address) {
+                    external.push(name);
+                } else if is_in_status || name.namespace == self.key.namespace {
+                    internal.push(name);
+                }
+            }
+        }
+        let is_internal = external.is_empty() && !internal.is_empty();
+        Path { is_internal, ..self.proxy(if is_internal { &internal } else { &external }) }
     }
 
     /// Describes the proxy behind some Services. A Service without any EndpointSlice is no evidence.

@@ -14,7 +14,7 @@ use crate::small::{SmallSet, repack};
 pub(super) enum Reference {
     /// The key and the value of a label in the selector of a Service.
     Selects(Arc<str>, Arc<str>),
-    /// An address or a host name of the load balancer of a Service.
+    /// An address or a host name of the load balancer of a Service, or its cluster IP.
     Address(Arc<str>),
     /// The Gateway that a controller has created a Service for.
     Gateway(NamespacedName),
@@ -61,7 +61,12 @@ fn references(key: &ObjectKey, resource: &Resource) -> Vec<Reference> {
             let namespace =
                 label("gateway.envoyproxy.io/owning-gateway-namespace").map_or(&*key.namespace, String::as_str);
             let gateway = GATEWAY_LABELS.into_iter().find_map(label).map(|name| NamespacedName::new(namespace, name));
-            texts.cloned().map(Reference::Address).chain(gateway.map(Reference::Gateway)).collect()
+            texts
+                .chain(&service.details.cluster_ips)
+                .cloned()
+                .map(Reference::Address)
+                .chain(gateway.map(Reference::Gateway))
+                .collect()
         }
         Resource::Router(object) if let RouterFact::IstioService(service) = &object.fact => {
             labels(&service.selector).collect()

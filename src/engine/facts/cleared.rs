@@ -47,7 +47,7 @@ impl Facts {
                 if service.kind == ServiceType::LoadBalancer && service.load_balancer.is_empty() =>
             {
                 let (Resource::Service(before), mut merged) = (stored()?, service.clone()) else { return None };
-                Arc::make_mut(&mut merged).load_balancer.clone_from(&before.load_balancer);
+                Arc::make_mut(&mut merged).fact.load_balancer.clone_from(&before.load_balancer);
                 (merged != *service).then_some(Resource::Service(merged))
             }
             Resource::Router(object) if matches!(&object.fact, RouterFact::IstioService(one) if !one.is_internal && one.addresses.is_empty()) =>

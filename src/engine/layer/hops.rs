@@ -49,6 +49,7 @@ pub(super) fn pool_paths(export: &mut Export, behind: &[&Export], routes: &[&Exp
     if path.blocked.is_empty() {
         path.hops.retain(|hop| hop.state != HopState::Down);
     }
+    path.is_internal = forwarding.path.is_internal;
     Arc::make_mut(forwarding).path = path;
 }
 
@@ -114,7 +115,7 @@ impl Context<'_> {
         workload.clusters().into_iter().filter_map(describe).collect()
     }
 
-    /// Reports the clusters that stay in use although a hop is down, and the loops among targets.
+    /// Reports the clusters that stay in use although a hop is down, published cluster IPs, and the loops among targets.
     pub(super) fn hop_findings(&self, workload: Workload<'_>, computed: &ComputedRecord) -> Vec<Diagnostic> {
         let (contributions, mut findings) = (&computed.chosen.contributions, Vec::new());
         let kept = computed.traffic.iter().flat_map(|traffic| traffic.kept_pools());
@@ -127,6 +128,20 @@ impl Context<'_> {
                     computed.claims.first().map_or_else(|| "NAME".to_owned(), |claim| claim.name.to_string())
                 ))
             }));
+        }
+        for cluster in contributions.iter().filter(|one| !one.addresses.is_empty()).map(|one| &one.cluster) {
+            if let Lookup::Found(export) = workload.export_in(cluster)
+                && export.target_annotation.is_none()
+                && export.views.is_none()
+                && let Some(forwarding) = export.forwarding.filter(|one| one.path.is_internal)
+                && let Some(proxy) = forwarding.path.proxies.first()
+            {
+                let message = format!("the address in {cluster} is the cluster IP of the proxy Service {proxy}");
+                findings.push(Diagnostic::new(Reason::NoExternalAddress, message).help(
+                    "publish this host on the Ingress or route in front of that Service too, or annotate its load \
+                     balancer as the target",
+                ));
+            }
         }
         let targets = contributions.iter().flat_map(|one| &one.targets);
         let looping = targets.filter(|one| matches!(one, Target::HostName(host) if self.target_loops.contains(host)));

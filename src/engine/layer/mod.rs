@@ -24,6 +24,7 @@
 
 mod accept;
 mod all;
+mod chains;
 mod claims;
 mod cluster_set;
 mod compose;

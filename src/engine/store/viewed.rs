@@ -49,14 +49,21 @@ impl<'a> ViewedModel<'a> {
         Self { model, view, shared_hosts, own_targets, kept_load_balancers }
     }
 
-    /// Replaces the own targets in the load balancer of a cluster.
+    /// Replaces the own targets in the load balancer of a cluster, and leaves out an internal ALB behind an NLB. A view
+    /// that selects addresses keeps the ALB while it has none of the NLB.
     pub(crate) fn resolve<'i>(
         &self,
         cluster: &ClusterName,
         items: &'i [LoadBalancerItem],
         if_down: IfDown,
     ) -> Resolved<'i> {
-        own_targets::resolve(self.own_targets, cluster, items, if_down)
+        let mut resolved = own_targets::resolve(self.own_targets, cluster, items, if_down);
+        if let Some(nlb) = frontend_nlb(&resolved.items).map(std::slice::from_ref)
+            && (self.view.is_none_or(|view| view.addresses.is_none()) || self.has_any_of(nlb) == Some(true))
+        {
+            resolved.items = nlb.to_vec().into();
+        }
+        resolved
     }
 
     /// Reads all workloads, each with only its own exports.
@@ -91,7 +98,11 @@ impl<'a> ViewedModel<'a> {
         if resolved.is_elsewhere {
             return Some(false);
         }
-        let targets = Target::all_in(&resolved.items);
+        self.has_any_of(&resolved.items)
+    }
+
+    fn has_any_of(&self, items: &[LoadBalancerItem]) -> Option<bool> {
+        let targets = Target::all_in(items);
         let mut answers = targets.iter().map(|target| {
             target.addresses(&self.host_addresses).iter().map(|address| self.has_address(*address)).max()
         });
@@ -141,6 +152,17 @@ impl<'a> ViewedModel<'a> {
         let ipv4 = <[u8; 4]>::try_from(data).map(IpAddr::from);
         ipv4.or_else(|_| <[u8; 16]>::try_from(data).map(IpAddr::from)).is_ok_and(|address| self.has_address(address))
     }
+}
+
+/// Returns the NLB of a pair of `NAME.elb.REGION.DOMAIN` and the ALB `internal-NAME.REGION.elb.DOMAIN`. The AWS Load
+/// Balancer Controller reports both with `enable-frontend-nlb`, but a binding or a report lacks that annotation.
+fn frontend_nlb(items: &[LoadBalancerItem]) -> Option<&LoadBalancerItem> {
+    let [one, other] = items else { return None };
+    [(one, other), (other, one)].into_iter().find_map(|(nlb, alb)| {
+        let (_, alb_zone) = alb.hostname.as_ref()?.strip_prefix("internal-")?.split_once('.')?;
+        let (_, nlb_zone) = nlb.hostname.as_ref()?.split_once(".elb.")?;
+        (alb_zone.split_once(".elb.amazonaws.")? == nlb_zone.split_once(".amazonaws.")?).then_some(nlb)
+    })
 }
 
 /// The target is a reference, so that what is read from the model outlives this value.

@@ -82,6 +82,8 @@ fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
     let when_none = Some(crate::traffic::WhenNone::Deny);
     let readiness = crate::traffic::ReadinessPolicy { min_endpoints: std::num::NonZeroU32::new(3), when_none };
     let host = crate::ClusterFact { is_host: true, ..crate::ClusterFact::default() };
+    let details = crate::discovery::ServiceDetails { ports: Some([].into()), cluster_ips: ["10.96.0.1".into()].into() };
+    let service = crate::discovery::ServiceObject { details, ..Default::default() };
     for (kind, resource, ttl) in [
         (
             ResourceKind::TrafficPolicy,
@@ -89,7 +91,7 @@ fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
             None,
         ),
         (ResourceKind::Cluster, Resource::Cluster(host.into()), None),
-        (ResourceKind::DiscoveredService, Resource::Service(std::sync::Arc::default()), std::num::NonZeroU32::new(9)),
+        (ResourceKind::DiscoveredService, Resource::Service(service.into()), std::num::NonZeroU32::new(9)),
     ] {
         let views = Some(crate::view::parse_annotation("internal"));
         let object =

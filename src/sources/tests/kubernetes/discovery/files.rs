@@ -85,6 +85,17 @@ impl Files {
         self.wait(0);
     }
 
+    /// Like [`Self::restart`], as if the objects came from API servers. Only those are reported.
+    pub(super) fn restart_without_origins(&mut self) {
+        self.replace_engine(&[]);
+        let stored = serde_json::to_string(&self.directory.load().expect("readable").observations).expect("JSON");
+        let mut observations: Vec<mcdns_model::Observation> = serde_json::from_str(&stored).expect("the stored form");
+        for object in observations.iter_mut().flat_map(|one| &mut one.object) {
+            std::sync::Arc::make_mut(object).origin = None;
+        }
+        self.engine.load(&observations, Some(self.now));
+    }
+
     fn replace_engine(&mut self, views: &[View]) {
         let options = self.engine.discovery_options().clone();
         self.directory = Directory::new(self.folder.path(), directory::Options::default()).with_discovery(&options);

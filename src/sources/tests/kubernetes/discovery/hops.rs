@@ -65,7 +65,7 @@ pub(super) fn explanation(files: &Files) -> String {
     format!("{:?}", files.engine.explain(&OwnerName::parse(HOST).expect("a name")))
 }
 
-fn istio() -> String {
+pub(super) fn istio() -> String {
     ISTIO.split("\n---").take(2).collect::<Vec<_>>().join("\n---")
 }
 

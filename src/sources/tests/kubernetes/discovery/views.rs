@@ -24,7 +24,7 @@ const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 const IN_EU: &str = "web.shop.galactic.svc.eu.example.com";
 const VIEWS: [&str; 2] = ["internal", "public"];
 
-fn views() -> [View; 2] {
+pub(super) fn views() -> [View; 2] {
     [("internal", "private"), ("public", "public")].map(|(name, range)| View {
         name: name.into(),
         clients: None,
