@@ -316,7 +316,8 @@ fn of_clusters(clusters: &[ClusterSummary], drains: &[DrainSummary]) -> Vec<Atte
         let severity = if drain.is_stuck() { Severity::Warning } else { Severity::Info };
         let is_cluster = clusters.iter().any(|cluster| cluster.name == *drain.cluster);
         let link = if is_cluster { page(&drain.cluster) } else { link("/ui/names", &[("cluster", &drain.cluster)]) };
-        attention(severity, format!("{drain}: {}, {} % moved", drain.phase, drain.percent), &link)
+        let result = if drain.is_drained() { format!("; {}", drain.message) } else { String::new() };
+        attention(severity, format!("{drain}: {}, {} % moved{result}", drain.phase, drain.percent), &link)
     });
     [shortened(troubled, "clusters are not ready or cordoned", "/#traffic"), shortened(drains, "drains", "/#traffic")]
         .concat()

@@ -51,7 +51,7 @@ pub use simulation::{
 };
 pub use store::{Remote, RemoteCluster, RemoteEntry, RemoteHold, SiteServers};
 pub use traffic::{
-    AppliedDrain, DrainCheckpoint, SharedDrain, Traffic, TrafficChanges, TrafficEvent, TrafficEventKind, TrafficMemory,
-    TrafficOptions,
+    AppliedDrain, DrainCheckpoint, RemainingAddress, SharedDrain, Traffic, TrafficChanges, TrafficEvent,
+    TrafficEventKind, TrafficMemory, TrafficOptions,
 };
 pub use update::{Causes, NameChange, Update, ZoneDigests, zone_digest};

@@ -68,6 +68,24 @@ fn a_drain_at_the_admin_port_survives_a_restart() {
 }
 
 #[test]
+fn commands_and_the_console_name_a_target_that_leads_to_the_drained_cluster() {
+    const TARGET: &str = "b2e1web-2222.elb.us-east-2.amazonaws.test";
+    let scratch = Scratch::new();
+    let federation = federation(&scratch);
+    edit(&federation.join("hosts"), "192.0.2.21", "198.51.100.31");
+    let program = Program::run(&federation);
+    let warning = format!("{TARGET} (ServiceDNSRecord shop/web in ohio-2)");
+    let preview = at(&program, "drain tokyo-1 --dry-run").expect_code(0);
+    assert!(preview.stdout.contains(&format!("moves, but keeps {TARGET}")), "{}", preview.told());
+    assert_says(&preview, &warning);
+    assert_says(&at(&program, "drain tokyo-1 --over 0s --wait").expect_code(0), &warning);
+    for path in ["/", "/ui/cluster?name=tokyo-1", "/ui/what-if?action=drain&cluster=tokyo-1"] {
+        let page = program.page(path).1;
+        assert!(page.contains(&warning) && !page.contains("no more traffic"), "{path}: {page}");
+    }
+}
+
+#[test]
 fn a_dry_run_and_a_wait_name_what_keeps_the_cluster() {
     let scratch = Scratch::new();
     let program = Program::run(&federation(&scratch));

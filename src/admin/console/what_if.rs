@@ -118,6 +118,7 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
                     (pools(&name.after))
                     @if let Some(lost) = &name.lost_type { " (no healthy " (lost) " target)" }
                     @else if **tone == Tone::Bad && !name.after.is_empty() { " (down)" }
+                    @if !name.remaining_addresses.is_empty() { " (keeps " (abridged(&name.remaining_addresses, POOLS, ", ")) ")" }
                 }
                 td { @if let Some(ttl) = name.ttl { (ttl) " s" } }
                 td { (name.timing()) }
@@ -145,7 +146,7 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
                 (abridged(simulation.unknown_lists.iter().chain(&simulation.unread_workloads), POOLS, ", "))
             }
         }
-        @for warning in simulation.unchecked_warnings() {
+        @for warning in simulation.remaining_warning().into_iter().chain(simulation.unchecked_warnings()) {
             p.banner.warn { (Tone::Warn.icon()) "Warning: " (warning) "." }
         }
         @if let Some(sentences) = simulation.sites.as_ref().map(Survival::sentences) {

@@ -76,6 +76,10 @@ pub(super) fn offline(engine: &Engine, sites: &Sites, scenario: &Scenario, setti
 pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, output: Output) -> Result<()> {
     let row = |one: &SimulatedName| {
         let result = match one.outcome {
+            SimulatedOutcome::Moved if !one.remaining_addresses.is_empty() => {
+                let addresses: Vec<_> = one.remaining_addresses.iter().cloned().collect();
+                output.paint(Paint::Odd, &format!("moves, but keeps {}", OneLine(&addresses.join(","))))
+            }
             SimulatedOutcome::Moved => output.paint(Paint::Good, "moves"),
             SimulatedOutcome::Kept => {
                 output.paint(Paint::Odd, &format!("keeps {}", list(&(&one.after & &simulation.pools))))
@@ -101,6 +105,9 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
     let views = simulation.names.chunk_by(|one, other| one.view == other.view);
     for names in views.chain(rows.is_empty().then_some(&[][..])) {
         output.say(&format!("{cause} {}: {}", OneLine(&list(&simulation.pools)), summary(names)));
+    }
+    if let Some(warning) = simulation.remaining_warning() {
+        output.say(&format!("warning: {}", OneLine(&warning)));
     }
     for (text, is_warning) in simulation.sites.iter().flat_map(Survival::sentences) {
         output.say(&format!("{}{}", if is_warning { "warning: " } else { "" }, OneLine(&text)));

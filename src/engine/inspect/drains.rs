@@ -11,7 +11,7 @@ use mcdns_model::{
 use super::Inspector;
 use crate::{
     condition::{RecordCondition, condition, summarize},
-    traffic::DrainState,
+    traffic::{DrainState, RemainingAddress},
 };
 
 /// The progress of a drain.
@@ -116,7 +116,8 @@ fn drained(state: &DrainState, status: Option<&DrainStatus>) -> RecordCondition 
     let (cluster, blocked) = (&state.spec.cluster, status.blocked.join(", "));
     let awaited = state.shared.as_ref().map(|shared| shared.awaited.join(", ")).unwrap_or_default();
     let silent = state.shared.as_ref().map(|shared| shared.silent.join(", ")).unwrap_or_default();
-    let message = match status.phase {
+    let warning = RemainingAddress::warning(cluster, &state.remaining_addresses());
+    let mut message = match status.phase {
         DrainPhase::LoweringTtl => "waiting for answers with the previous TTL to expire".to_owned(),
         DrainPhase::Moving => format!("{} % of the traffic of {cluster} has moved", status.percent),
         DrainPhase::Paused => format!("no destination is healthy, so {cluster} keeps its traffic for {blocked}"),
@@ -127,7 +128,9 @@ fn drained(state: &DrainState, status: Option<&DrainStatus>) -> RecordCondition 
         DrainPhase::Drained if !silent.is_empty() => {
             format!("{cluster} is drained, but these silent sites may answer with it if they still run: {silent}")
         }
+        DrainPhase::Drained if warning.is_some() => "the drain is complete".to_owned(),
         DrainPhase::Drained => format!("{cluster} receives no more traffic from the drained records"),
     };
+    message.extend(warning.map(|warning| format!("; {warning}")));
     condition("Drained", status.phase == DrainPhase::Drained, status.phase.as_str(), message)
 }

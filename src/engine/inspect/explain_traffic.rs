@@ -322,7 +322,7 @@ impl EvaluationAtName<'_> {
     fn drains(&self, record: &RecordId) -> String {
         let drains = self.inspector.traffic.drains().applying(record, self.inspector.layer.model()).into_iter();
         let drains = drains.filter_map(|drain| {
-            let (_, effect) = self.evaluation.effects.iter().find(|(name, _)| *name == drain.name)?;
+            let (_, effect, _) = self.evaluation.effects.iter().find(|(name, ..)| *name == drain.name)?;
             let (name, cluster) = (&drain.name, &drain.spec.cluster);
             Some(match (drain.phase(), effect) {
                 (None, _) => format!("drain {name} has not started"),

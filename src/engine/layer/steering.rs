@@ -123,16 +123,11 @@ impl Context<'_> {
         let evaluation = computed.traffic.as_deref().filter(|one| is_active && one.is_steered)?;
         // Only the lead of a shared host has its policy, and so knows where the traffic can go.
         let leads = self.model.shared_host_of(key).is_none_or(|shared| shared.lead == *key);
-        let effects = evaluation.effects.iter().filter(|_| leads && served.is_some()).map(|(drain, effect)| {
+        let effects = evaluation.effects.iter().filter(|_| leads && served.is_some());
+        let effects = effects.map(|(drain, effect, remaining)| {
             let hosts = computed.claims.iter().map(|claim| &claim.name).filter(|_| !computed.has_levels);
-            (
-                drain.clone(),
-                RecordEffect::new(
-                    *effect,
-                    computed.undrained_ttl,
-                    computed.levels().map(|(global, _)| global).chain(hosts),
-                ),
-            )
+            let names = computed.levels().map(|(global, _)| global).chain(hosts);
+            (drain.clone(), RecordEffect::new(*effect, computed.undrained_ttl, names, remaining.clone()))
         });
         let steered = served.map(|snapshot| self.steered_names(evaluation, computed, snapshot).into());
         Some(self.evaluator().record_traffic(key, evaluation, steered.unwrap_or_default(), effects.collect()))

@@ -33,7 +33,7 @@ use crate::{
     inspect::Inspector,
     layer::{ComputedRecord, WantedContent},
     options::EmptyLevels,
-    traffic::{Coverage, DrainScope, Evaluation},
+    traffic::{Coverage, DrainScope, Evaluation, RemainingAddress},
 };
 
 /// A copy of an engine's inputs. It has no clock, so every grace period and delay counts as over.
@@ -69,6 +69,8 @@ struct RecordAnswers {
     checked: BTreeMap<ClusterName, Duration>,
     /// Host names of load balancers that have no address, each with its cluster.
     unresolved: Vec<(ClusterName, Arc<str>)>,
+    /// The addresses of the removed pools that others serve.
+    remaining: BTreeSet<RemainingAddress>,
 }
 
 impl Simulator {
@@ -240,10 +242,15 @@ impl Simulator {
 
     /// Returns this server's answers at every name that a record holds and has a pool for.
     fn answers(&self) -> AnswersByRecord {
-        self.0.served().flat_map(|inspector| self.answers_in(&inspector)).collect()
+        self.answers_after(&BTreeSet::new())
     }
 
-    fn answers_in(&self, inspector: &Inspector<'_>) -> AnswersByRecord {
+    /// Like [`Simulator::answers`], and finds the addresses that remain of the `removed` pools.
+    fn answers_after(&self, removed: &BTreeSet<ClusterName>) -> AnswersByRecord {
+        self.0.served().flat_map(|inspector| self.answers_in(&inspector, removed)).collect()
+    }
+
+    fn answers_in(&self, inspector: &Inspector<'_>, removed: &BTreeSet<ClusterName>) -> AnswersByRecord {
         let (layer, mut all) = (inspector.layer, BTreeMap::new());
         for (key, computed, evaluation) in evaluations(inspector) {
             let mut names = layer.context().coverage(&evaluation, &computed);
@@ -260,6 +267,9 @@ impl Simulator {
             };
             for (name, coverage) in names.iter().filter(|(name, _)| is_own(name)) {
                 record.names.insert(name.clone(), self.answers_at(&evaluation, &names, coverage));
+            }
+            if !record.names.is_empty() {
+                record.remaining = evaluation.remaining_addresses(key, evaluation.own(), |pool| removed.contains(pool));
             }
             for contribution in computed.chosen.contributions {
                 record.unresolved.extend(contribution.problems.into_iter().filter_map(|problem| match problem {
@@ -345,7 +355,7 @@ impl Simulator {
         let failed_host = pools.iter().find(is_host).filter(|_| matches!(cause, PoolEvent::Failure(_))).cloned();
         // Linked servers notice that a site is silent.
         let failed_host = failed_host.filter(|_| !self.0.traffic().drains().are_shared());
-        let (mut all, mut names) = (self.answers(), Vec::new());
+        let (mut all, mut names) = (self.answers_after(pools), Vec::new());
         let covered = || before.iter().filter(|((key, _), record)| is_covered(key, &record.members));
         let in_pools =
             covered().filter(|(_, record)| record.names.values().flat_map(pools_in).any(|pool| pools.contains(pool)));
@@ -384,6 +394,8 @@ impl Simulator {
                 PoolEvent::Action => (None, Some(seconds(record.ttl))),
             };
             let time = time.filter(|_| outcome == SimulatedOutcome::Moved);
+            let remaining = all.get(key).into_iter().flat_map(|record| &record.remaining);
+            let remaining = remaining.filter(|one| pools_in(&after).any(|pool| *pool == one.pool));
             names.push(SimulatedName {
                 name: name.clone(),
                 view: key.1.clone(),
@@ -391,6 +403,7 @@ impl Simulator {
                 before: pools_in(before).cloned().collect(),
                 after: pools_in(&after).cloned().collect(),
                 outcome,
+                remaining_addresses: remaining.map(|one| one.address.clone()).collect(),
                 lost_type: lost.filter(|_| !is_lost(&after)).map(|family| family.record_type().to_string()),
                 ttl: Some(record.ttl),
                 detection,
@@ -398,10 +411,9 @@ impl Simulator {
             });
         }
         names.sort_by_cached_key(|one| (one.view.clone(), one.record.clone(), one.name.label_count()));
-        let unresolved = all
-            .into_iter()
-            .filter(|((key, _), record)| is_covered(key, &record.members))
-            .flat_map(|(_, record)| record.unresolved);
+        all.retain(|(key, _), record| is_covered(key, &record.members));
+        let remaining_addresses = all.values().flat_map(|record| &record.remaining).cloned().collect();
+        let unresolved = all.into_values().flat_map(|record| record.unresolved);
         let unresolved = unresolved.filter(|(cluster, _)| pools.contains(cluster)).map(|(_, host)| host);
         let unread = self
             .0
@@ -411,6 +423,7 @@ impl Simulator {
         Simulation {
             pools: pools.clone(),
             names,
+            remaining_addresses,
             unresolved_hosts: unresolved.collect(),
             unread_workloads: unread.map(|workload| workload.to_string()).collect(),
             unknown_lists: self.0.facts().unknown_lists().map(ToString::to_string).collect(),

@@ -9,6 +9,7 @@ use thiserror::Error;
 use utoipa::ToSchema;
 
 use super::survival::Survival;
+use crate::traffic::RemainingAddress;
 
 /// The result of a simulation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -19,6 +20,9 @@ pub struct Simulation {
     pub pools: BTreeSet<ClusterName>,
     /// The affected names, by view and record.
     pub names: Vec<SimulatedName>,
+    /// The addresses of those pools that other pools would still serve, including at names that do not change.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub remaining_addresses: BTreeSet<RemainingAddress>,
     /// Host names of load balancers in those clusters that have no address. Their names may be missing from `names`.
     #[schema(value_type = Vec<String>)]
     pub unresolved_hosts: BTreeSet<Arc<str>>,
@@ -86,6 +90,9 @@ pub struct SimulatedName {
     pub after: BTreeSet<ClusterName>,
     /// What that means for clients.
     pub outcome: SimulatedOutcome,
+    /// The addresses of the removed pools that would stay at this name.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub remaining_addresses: BTreeSet<String>,
     /// `A` or `AAAA`, if only that type would have no healthy target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_type: Option<String>,
@@ -149,6 +156,12 @@ impl Simulation {
     /// Whether every name that discovery may give was examined.
     pub fn has_all_workloads(&self) -> bool {
         self.unread_workloads.is_empty() && self.unknown_lists.is_empty()
+    }
+
+    /// Warns of the addresses that would remain, if any.
+    pub fn remaining_warning(&self) -> Option<String> {
+        let pools: Vec<_> = self.pools.iter().cloned().collect();
+        RemainingAddress::warning(&pools.join(" or "), &self.remaining_addresses)
     }
 
     /// Warns of the names whose failure no health check would notice, in one sentence for each cause.

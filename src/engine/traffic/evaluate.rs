@@ -23,7 +23,7 @@ use mcdns_model::{
     },
 };
 
-use super::{Evaluator, Shortages, has_ready_cluster, names::Coverage, policies::GoverningPolicy};
+use super::{Evaluator, RemainingAddress, Shortages, has_ready_cluster, names::Coverage, policies::GoverningPolicy};
 use crate::{
     adapters::{NameClaim, Names, Workload},
     facts::ClusterState,
@@ -62,8 +62,8 @@ pub(crate) struct Evaluation {
     pub(crate) published_health: HealthView,
     /// The decision for the zone's content.
     pub(crate) published: Decision,
-    /// What each drain would do if it were complete.
-    pub(crate) effects: Vec<(Arc<str>, DrainEffect)>,
+    /// What each drain would do if it were complete, and which addresses of its cluster would remain.
+    pub(crate) effects: Vec<(Arc<str>, DrainEffect, BTreeSet<RemainingAddress>)>,
     /// The limit that drains put on the TTL.
     pub(crate) ttl_limit: Option<Ttl>,
     /// What the clients in some clusters get at the global name; empty with a TrafficPolicy.
@@ -170,7 +170,7 @@ impl Evaluation {
         let mut firsts = [(best(Family::V4)?, Family::V4), (best(Family::V6)?, Family::V6)];
         firsts.sort_by_key(|(pool, _)| rank(pool));
         let [(preferred, _), (standby, family)] = firsts;
-        (rank(preferred) < rank(standby)).then(|| {
+        (rank(preferred) < rank(standby) && self.own().families.iter().all(FamilyDecision::has_answer)).then(|| {
             let field = if preferred.tier < standby.tier { "spec.failover.tiers" } else { "spec.weights" };
             let (preferred, standby) = (&preferred.name, &standby.name);
             let message = format!(
@@ -261,8 +261,11 @@ impl Evaluator<'_> {
             below = limit;
         }
         if !drains.is_empty() {
-            let effects = decide(&evaluation.health, &applied(&|_, _| true)).drains;
-            evaluation.effects = drains.iter().map(|drain| drain.name.clone()).zip(effects).collect();
+            let complete = decide(&evaluation.health, &applied(&|_, _| true));
+            for (drain, effect) in drains.iter().zip(&complete.drains) {
+                let remaining = evaluation.remaining_addresses(&key, &complete, |pool| *pool == drain.spec.cluster);
+                evaluation.effects.push((drain.name.clone(), *effect, remaining));
+            }
         }
         let is_running = |phase: Option<DrainPhase>| phase.is_some_and(|phase| phase != DrainPhase::Drained);
         evaluation.ttl_limit = drains.iter().filter(|one| is_running(one.phase())).map(|one| one.spec.ttl).min();

@@ -9,6 +9,7 @@
 //! | `targets.rs` | the targets of a record in each cluster |
 //! | `evaluate.rs`, `implied.rs` | the pools of a record, and the decision among them |
 //! | `names.rs`, `shares.rs` | the answers and traffic shares that a decision gives at each name |
+//! | `remaining.rs` | the addresses of a removed pool that others still serve |
 //! | `track.rs` | what is kept from one evaluation of a record to the next |
 //! | `input.rs` | which records a changed object or the time affects |
 
@@ -19,6 +20,7 @@ mod input;
 mod names;
 mod policies;
 mod probes;
+mod remaining;
 mod shares;
 mod targets;
 mod track;
@@ -38,6 +40,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     drains::{AppliedDrain, DrainCheckpoint, SharedDrain},
+    remaining::RemainingAddress,
     track::{TrafficEvent, TrafficEventKind},
 };
 pub(crate) use self::{

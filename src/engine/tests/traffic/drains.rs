@@ -1,6 +1,7 @@
 //! Drains and their schedule.
 
 mod clock;
+mod remaining;
 mod scope;
 
 use std::{sync::Arc, time::Duration};

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use self::scope::RecordSelector;
 pub use self::sites::{AppliedDrain, SharedDrain};
 pub(crate) use self::{advance::DrainInputs, scope::DrainScope};
-use super::{LayeredRecord, Traffic};
+use super::{LayeredRecord, RemainingAddress, Traffic};
 use crate::store::ViewedModel;
 
 /// All drains, by name.
@@ -85,6 +85,7 @@ pub(crate) struct RecordEffect {
     ttl: Ttl,
     /// The global name or the hosts, if the drain cannot move them off the cluster.
     blocked: Vec<String>,
+    remaining: BTreeSet<RemainingAddress>,
 }
 
 /// A point in a drain's schedule at which it waits for the publishers.
@@ -97,10 +98,15 @@ pub struct DrainCheckpoint {
 }
 
 impl RecordEffect {
-    pub(crate) fn new<'a>(effect: DrainEffect, ttl: Ttl, names: impl Iterator<Item = &'a OwnerName>) -> Self {
+    pub(crate) fn new<'a>(
+        effect: DrainEffect,
+        ttl: Ttl,
+        names: impl Iterator<Item = &'a OwnerName>,
+        remaining: BTreeSet<RemainingAddress>,
+    ) -> Self {
         let is_blocked = matches!(effect, DrainEffect::LastPool | DrainEffect::DestinationUnhealthy);
         let blocked = names.filter(|_| is_blocked).map(OwnerName::to_string).collect();
-        Self { effect, ttl, blocked }
+        Self { effect, ttl, blocked, remaining }
     }
 }
 
@@ -128,6 +134,11 @@ impl DrainState {
             blocked: blocked.into_iter().cloned().collect(),
             confirmation: self.confirmation,
         }
+    }
+
+    /// Returns the addresses of the cluster that other pools serve in any view.
+    pub(crate) fn remaining_addresses(&self) -> BTreeSet<&RemainingAddress> {
+        self.effects.values().flat_map(|one| &one.remaining).collect()
     }
 
     /// Returns each record with its worst effect in any view.

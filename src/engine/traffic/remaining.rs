@@ -1,0 +1,66 @@
+//! Addresses that stay in the answers when their pool leaves, because another pool has them too.
+//!
+//! A copy of a workload keeps the `externalIPs` and `target` annotations of the original. Anycast looks the same, so
+//! these addresses are reported and block nothing.
+
+use std::{borrow::Borrow, collections::BTreeSet};
+
+use mcdns_model::{ClusterName, RecordId, traffic::Decision};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::Evaluation;
+
+/// Most addresses in a message.
+const MAX_LISTED: usize = 5;
+
+/// An address of a removed pool that another pool still serves.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+pub struct RemainingAddress {
+    /// An IP address, or a host name that resolves to one, as the other pool specifies it.
+    pub address: String,
+    /// `Kind namespace/name` of the record.
+    pub record: String,
+    /// The other pool.
+    #[schema(value_type = String)]
+    pub pool: ClusterName,
+}
+
+impl RemainingAddress {
+    /// Warns that the pools `removed` may still receive traffic; `None` if no address remains.
+    pub(crate) fn warning(removed: &str, all: &BTreeSet<impl Borrow<Self>>) -> Option<String> {
+        let describe = |Self { address, record, pool }: &Self| format!("{address} ({record} in {pool})");
+        let mut listed: Vec<_> = all.iter().take(MAX_LISTED).map(|one| describe(one.borrow())).collect();
+        listed.extend((all.len() > MAX_LISTED).then(|| format!("and {} more", all.len() - MAX_LISTED)));
+        (!all.is_empty()).then(|| {
+            format!(
+                "{removed} may still receive traffic at addresses that other pools also have: {}; unless they are \
+                 anycast or a shared load balancer, change externalIPs or the target there",
+                listed.join(", ")
+            )
+        })
+    }
+}
+
+impl Evaluation {
+    /// Returns the addresses that a decision still serves, although it removes the selected pools that have them.
+    pub(crate) fn remaining_addresses(
+        &self,
+        record: &RecordId,
+        decision: &Decision,
+        is_selected: impl Fn(&ClusterName) -> bool,
+    ) -> BTreeSet<RemainingAddress> {
+        let pools = || self.pools.iter().zip(&decision.pools);
+        let removed = pools().filter(|(pool, decided)| is_selected(&pool.name) && !decided.is_in_levels());
+        let removed: BTreeSet<_> = removed.flat_map(|(pool, _)| pool.addresses()).collect();
+        let mut remaining = BTreeSet::new();
+        for (index, (pool, decided)) in pools().enumerate().filter(|(_, (_, decided))| decided.is_in_levels()) {
+            remaining.extend(self.kept_targets(&(&decided.addresses & &removed), index).map(|kept| RemainingAddress {
+                address: kept.target.to_string(),
+                record: record.to_string(),
+                pool: pool.name.clone(),
+            }));
+        }
+        remaining
+    }
+}
