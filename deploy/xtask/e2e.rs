@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use clap::Args;
 use tools::{
     COLLECTOR, COREDNS, CURRENT_ETCD, EXTERNAL_DNS, HELM, HELM_4, KARMADA, KUBE_APISERVER, KUBE_CONTROLLER_MANAGER,
-    KUBECTL, LAST_RELEASE, MOTO, RNACOS, TRAEFIK, Tool,
+    KUBECTL, LAST_RELEASE, MOTO, RNACOS, TRAEFIK, Tool, VELERO,
 };
 
 use crate::{
@@ -50,6 +50,9 @@ pub(crate) struct Options {
     /// Also run the test in `karmada::`, which builds Karmada.
     #[arg(long)]
     karmada: bool,
+    /// Also run the tests in `velero::`, which build Velero.
+    #[arg(long)]
+    velero: bool,
     /// Also run the tests in `traces::`, which build the OpenTelemetry Collector.
     #[arg(long)]
     traces: bool,
@@ -66,6 +69,7 @@ impl Options {
             long_outages: true,
             nacos: true,
             karmada: true,
+            velero: true,
             traces: true,
             ..Self::default()
         })
@@ -90,6 +94,7 @@ impl Options {
         let groups = [
             (SITE_PROOFS, false),
             ("traces::", self.traces),
+            ("velero::", self.velero),
             ("karmada::", self.karmada),
             ("registries::", self.nacos),
             ("versions::", self.other_version.is_some()),
@@ -156,6 +161,7 @@ pub(crate) fn prepare(top: &Path, options: &Options) -> anyhow::Result<Vec<Comma
         let optional = [
             options.nacos.then_some(&RNACOS),
             options.karmada.then_some(&KARMADA),
+            options.velero.then_some(&VELERO),
             options.traces.then_some(&COLLECTOR),
         ];
         all.iter().chain(optional.into_iter().flatten()).map(Tool::provide).collect::<Result<Vec<_>, _>>()?;
@@ -189,6 +195,7 @@ mod tests {
         let mut command = Command::new("tests");
         Options::default().configure(&mut command).unwrap();
         let arguments: Vec<_> = command.get_args().map(|argument| argument.to_str().unwrap()).collect();
-        assert!(arguments.ends_with(&["--skip", "karmada::", "--skip", "registries::", "--skip", "versions::"]));
+        let skipped = ["velero::", "karmada::", "registries::", "versions::"].map(|group| ["--skip", group]);
+        assert!(arguments.ends_with(&skipped.concat()));
     }
 }

@@ -107,6 +107,13 @@ pub const KARMADA: Tool = Tool {
     },
     conda: None,
 };
+/// Velero. Its AWS plug-in is in the same directory.
+pub const VELERO: Tool = Tool {
+    name: "velero",
+    version: "1.18.3",
+    recipe: Recipe::GoTools { module: "velero", source: "github.com/vmware-tanzu/velero", data: &[] },
+    conda: None,
+};
 /// The TypeScript compiler, which type-checks the script of the web console.
 pub const TYPESCRIPT: Tool = Tool { name: "tsc", version: "5.9.3", recipe: Recipe::Npm("typescript"), conda: None };
 /// Biome, a linter for JavaScript and CSS.
@@ -210,7 +217,8 @@ impl Tool {
             Recipe::GoTools { module, source, data } => {
                 go::install(&here.join(module), "tool", &[go::UNOPTIMISED], &bin)?;
                 let source = go::source(&here.join(module), source)?;
-                run(command(&source, "cp", &["--recursive", "--no-preserve=mode"]).args(data).arg(prefix))
+                let copy = |path| run(command(&source, "cp", &["--recursive", "--no-preserve=mode", path]).arg(prefix));
+                data.iter().copied().try_for_each(copy)
             }
             Recipe::Moto => moto::install(here, prefix),
             Recipe::Npm(package) => npm::install(here, &format!("{package}@{}", self.version), prefix),
@@ -287,6 +295,7 @@ mod tests {
         assert!(include_str!("otelcol/go.mod").contains(&format!("otelcol v{}\n", COLLECTOR.version)));
         assert!(include_str!("etcd/go.mod").contains(&format!("etcd/server/v3 v{}", CURRENT_ETCD.version)));
         assert!(include_str!("karmada/go.mod").contains(&format!("karmada-io/karmada v{} ", KARMADA.version)));
+        assert!(include_str!("velero/go.mod").contains(&format!("vmware-tanzu/velero v{}", VELERO.version)));
         let requirements = include_str!("moto/requirements.txt");
         assert!(requirements.lines().any(|line| line == format!("moto=={}", MOTO.version)));
         for line in requirements.lines().filter(|line| !line.starts_with('#')) {

@@ -51,6 +51,7 @@ mod traffic_guides;
 mod traffic_objects;
 mod tutorials;
 mod updates;
+mod velero;
 mod versions;
 mod webhook;
 mod webhook_server;
