@@ -34,7 +34,8 @@ impl Inspector<'_> {
         let exports: Vec<_> = exports.collect();
         let may_serve = || exports.iter().filter(|one| one.endpoints.is_none_or(|count| count.ready > 0));
         let mut kept = exports.iter().filter_map(|export| {
-            let why = why_kept(workload, export).filter(|_| !self.is_checked_otherwise(key, export))?;
+            let why = why_kept(workload, export).or_else(|| self.hidden_failure(workload, export));
+            let why = why.filter(|_| !self.is_checked_otherwise(key, export))?;
             may_serve().any(|other| other.addresses != export.addresses).then_some((&*export.cluster, why))
         });
         let (first, why) = kept.next()?;
@@ -46,6 +47,18 @@ impl Inspector<'_> {
             .with_severity(Severity::Info)
             .help("if it should, give it a TrafficPolicy with a health check; behind a proxy, use HTTP or HTTPS");
         Some(finding.at_origin(workload.object()?.origin.as_ref()).with_subject(key))
+    }
+
+    /// Names an object of a shared host that is down in a cluster where another is ready. They may divide the paths, or
+    /// be in series and report the same address; nothing in them tells which.
+    fn hidden_failure(&self, workload: Workload<'_>, pooled: &BorrowedExport<'_>) -> Option<String> {
+        let members = workload.shared_host().filter(|_| pooled.has_ready_backend())?.members.keys();
+        let mut members = members.filter_map(|id| self.facts.model().discovered.get_key_value(id));
+        let (down, _) = members.find(|(_, member)| {
+            member.in_cluster(&pooled.cluster).is_some_and(|one| !one.export.has_ready_backend())
+                && member.exports().any(|one| one.export.has_ready_backend())
+        })?;
+        Some(format!("{} shares the host with an object that has a ready backend", down.workload()?))
     }
 
     /// Whether a health check, a hop or the readiness of a target can remove the cluster.

@@ -78,6 +78,9 @@ fn backends(value: &RawValue) -> Result<Option<HostBackends>, FieldError> {
             }
             ("redirect" | "fixed-response", _) => {}
             (_, Some(Forward { groups })) => {
+                if groups.iter().all(|group| group.weight == Some(0)) {
+                    return Err(FieldError::about("", "no target group has a weight"));
+                }
                 for TargetGroup { service, .. } in groups.into_iter().filter(|group| group.weight != Some(0)) {
                     backends.allows_unready |= service.is_none();
                     backends.services.extend(service);

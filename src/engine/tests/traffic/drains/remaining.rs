@@ -13,11 +13,11 @@ const COPIED: &str = "a us/us1: 10.0.0.1; b eu/eu1: 10.0.0.1";
 const COMPLETE: &str = "a receives no more traffic from the drained records";
 
 fn message(federation: &Federation) -> String {
-    federation.engine.inspect().report_drain("a", federation.now).unwrap().conditions[1].message.clone()
+    federation.engine.inspect().report_drain("a", federation.now).expect("a drain").conditions[1].message.clone()
 }
 
 fn simulate(federation: &Federation, scenario: &Scenario) -> Simulation {
-    Simulator::new(&federation.engine).simulate(scenario, Duration::ZERO).unwrap()
+    Simulator::new(&federation.engine).simulate(scenario, Duration::ZERO).expect("a simulation")
 }
 
 #[rstest]

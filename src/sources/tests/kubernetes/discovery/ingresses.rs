@@ -32,6 +32,12 @@ fn put_policy(files: &mut Files, kind: &str, fields: &str) {
 #[case::list(r#"[{"ForwardConfig": {"ServerGroups": [{"ServiceName": "canary"}]}}]"#, "use-annotation", "1", "")]
 #[case::redirect(r#"{"type": "redirect", "redirectConfig": {"host": "forward.test"}}"#, "use-annotation", "1 2", "")]
 #[case::truncated(r#"{"type": "#, "use-annotation", "1 2", "actions.web]: is not a valid action")]
+#[case::no_weight(
+    r#"{"forwardConfig": {"targetGroups": []}}"#,
+    "use-annotation",
+    "1 2",
+    "no target group has a weight"
+)]
 #[case::weight(
     r#"{"forwardConfig": {"targetGroups": [{"weight": "1"}]}}"#,
     "use-annotation",
@@ -68,8 +74,9 @@ fn all_backends_count_only_if_no_ingress_has_a_rule_for_the_name() {
     for (service, expected) in [("web", ["2", "1 2"]), ("canary", ["2", "2"])] {
         set_ready(&mut files, "ohio", service, false);
         assert_eq!([HOST, ORIGIN].map(|name| answers(&files, name, 1)), expected);
-        assert_eq!(files.findings(), "");
+        assert_eq!(files.findings().contains("cannot fail over from ohio"), service == "web");
     }
+    assert_eq!(files.findings(), "");
 }
 
 #[rstest]

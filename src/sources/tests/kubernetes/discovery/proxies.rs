@@ -110,6 +110,15 @@ fn another_namespace_cannot_put_itself_in_front(#[values(CLUSTER_IP, PROXY)] pro
 }
 
 #[test]
+fn a_chain_whose_objects_report_one_address_is_said_not_to_fail_over() {
+    let mut files = world(&[INGRESS, CLUSTER_IP, &outer(INGRESS, "alb")].concat(), &[]);
+    expect(&files, "1 2");
+    set_ready(&mut files, "ohio", "web", false);
+    let findings = files.findings();
+    assert!(findings.contains("cannot fail over from ohio") && findings.contains("shop/web shares"), "{findings}");
+}
+
+#[test]
 fn another_namespace_cannot_put_itself_behind() {
     let mut files = world(&(outer(INGRESS, "alb") + CLUSTER_IP), &[]);
     files.put("members/ohio/rival.yaml", &inner(TRAEFIK, "").replace("shop", "team"));

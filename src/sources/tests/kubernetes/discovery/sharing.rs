@@ -162,7 +162,7 @@ fn backends_are_pooled_and_each_service_counts_once(#[values("HTTPRoute", "Ingre
     world.expect("1: 10%, 2: 90%", "");
     world.pods("blog/web", [8, 0]);
     world.add(&MEMBERS, "blog/web", 4, "edge", Some("web"));
-    world.expect("1: 50%, 2: 50%", "");
+    world.expect("1: 50%, 2: 50%", "cannot fail over from paris");
 
     let drain = Drain { namespaces: vec!["blog".into()], ..Drain::new("ohio".into()) };
     assert_eq!(world.files.engine.simulator().simulate_drain(&"ohio".into(), &drain).names.len(), 1);
@@ -211,7 +211,7 @@ fn only_admitted_objects_behind_the_same_load_balancer_count() {
     world.put("ohio", "blog/web", &pretender);
     world.expect("2", "belongs to");
     world.add(&MEMBERS, "blog/web", 2, "edge", Some("web"));
-    world.expect("1 2", "");
+    world.expect("1 2", "cannot fail over from ohio");
     world.files.put(
         "host/domain.yaml",
         "{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: Domain, domain: example.com, nameServer: 192.0.2.53,
