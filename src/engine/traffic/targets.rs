@@ -124,7 +124,7 @@ impl<'a> Evaluator<'a> {
         let if_down = if export.forwarding.is_some() { IfDown::Local } else { IfDown::Global };
         let mut resolved = self.model.resolve(cluster, items, if_down);
         let counted = export.endpoints.filter(|_| !export.allows_unready);
-        let backends = counted.map_or(Backends::Enough, |count| Backends::of(count, minimum));
+        let backends = counted.map_or(Backends::Enough, |count| Backends::of(count.ready, count.total, minimum));
         if let Some(EndpointCount { ready: 0, total }) = counted {
             return if !export.is_direct() && self.keeps_idle(workload) {
                 Supply::LoadBalancer(resolved, backends, total)

@@ -4,7 +4,7 @@
 //! Even the last class is better than a denial, which resolvers cache: Route 53's for 900 seconds by default. A class
 //! depends on no history, so servers with equal inputs agree.
 
-use crate::{export::EndpointCount, health::Standing};
+use crate::health::Standing;
 
 /// The class of a pool in one address family, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -81,9 +81,9 @@ impl Class {
 
 impl Backends {
     /// Compares counted endpoints with `minEndpoints`.
-    pub fn of(count: EndpointCount, minimum: u32) -> Self {
-        match u32::try_from(count.ready) {
-            Ok(0) if count.total == 0 => Self::Empty,
+    pub fn of(ready: usize, total: usize, minimum: u32) -> Self {
+        match u32::try_from(ready) {
+            Ok(0) if total == 0 => Self::Empty,
             Ok(0) => Self::Unready,
             Ok(ready) if ready < minimum => Self::Scarce(ready),
             _ => Self::Enough,
@@ -134,8 +134,7 @@ mod tests {
 
     #[test]
     fn the_minimum_itself_is_enough() {
-        let all =
-            [(0, 0), (0, 5), (2, 5), (3, 5)].map(|(ready, total)| Backends::of(EndpointCount { ready, total }, 3));
+        let all = [(0, 0), (0, 5), (2, 5), (3, 5)].map(|(ready, total)| Backends::of(ready, total, 3));
         assert_eq!(all, [Backends::Empty, Backends::Unready, Backends::Scarce(2), Backends::Enough]);
     }
 }
