@@ -39,7 +39,7 @@ use super::{
     known_targets::KnownTargets,
     record_state::RecordState,
 };
-use crate::store::Lookup;
+use crate::{store::Lookup, traffic::has_ready_cluster};
 
 /// The minimum wait for the addresses of a host name. It is long enough for several lookups.
 const MIN_WAIT_SECONDS: i64 = 120;
@@ -184,7 +184,7 @@ impl Context<'_> {
         let is_awaited =
             |host: &str| is_unread(host) || has_nothing && !matches!(self.model.addresses_of(host), Lookup::Found(_));
         let contributions = &computed.chosen.contributions;
-        let has_ready_cluster = contributions.iter().any(|one| one.choice == Choice::Ready);
+        let has_ready_cluster = has_ready_cluster(&computed.chosen);
         let (mut hosts, mut clusters) = (BTreeSet::new(), BTreeSet::new());
         for one in contributions {
             let matters = match one.choice {
