@@ -87,6 +87,7 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
         let rule = ingress.rule_of(&host).map(|(rule, _)| rule);
         let (backends, is_idle_canary) = counted.entry(rule).or_insert_with(|| {
             let written = ingress.backends_of(&host);
+            report_kept_by_default(view, cluster, ingress, &host);
             (count(view, cluster, &written), written.is_idle_canary)
         });
         (export.endpoints, export.allows_unready) = (backends.total(), backends.has_others);
@@ -129,6 +130,25 @@ fn count(view: &mut View<'_>, cluster: &ClusterName, written: &HostBackends) -> 
         }
     }
     backends
+}
+
+/// Reports a host for which only the default backend is ready. That may be the application, or just its error page.
+fn report_kept_by_default(view: &mut View<'_>, cluster: &ClusterName, ingress: &Ingress, host: &str) {
+    let Some((default, (rule, matched))) = ingress.backends.get("").zip(ingress.rule_of(host)) else { return };
+    let rules = if rule.is_empty() { ingress.backends.values().collect() } else { vec![matched] };
+    let mut has_ready = |name: &str| {
+        let slices = view.slices(&view.key.scope, &NamespacedName::new(&view.key.namespace, name));
+        slices.iter().map(|slice| slice.ready > 0).max()
+    };
+    let others = rules.into_iter().flat_map(|one| one.services.difference(&default.services));
+    if others.filter_map(|name| has_ready(name)).max() == Some(false)
+        && matched.services.iter().any(|name| has_ready(name) == Some(true))
+    {
+        let message =
+            format!("{} cannot fail over from {cluster}, where only the default backend is ready", shorten(host));
+        let finding = Diagnostic::new(Reason::CannotFailOver, message).with_severity(Severity::Info);
+        view.report(finding.field("spec.defaultBackend").help("if it should, give the host a rule for the path /"));
+    }
 }
 
 /// Reports a Service whose type gives it no address outside its cluster. A load balancer may still get one.

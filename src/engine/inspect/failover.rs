@@ -1,11 +1,11 @@
 //! Reports the names that keep a cluster even if no Pod is ready there.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::{
-    LoadBalancerItem, RecordId, RecordKind, Requester, Resource,
+    ClusterName, LoadBalancerItem, NamespacedName, RecordId, RecordKind, Requester, Resource, ResourceKind, Scope,
     check::{Diagnostic, Reason, Severity},
-    discovery::{SourceKind, UNREADY_ANNOTATION},
+    discovery::{SourceKind, UNREADY_ANNOTATION, WEB_PORTS},
     export::Export,
     traffic::Protocol,
 };
@@ -14,7 +14,7 @@ use super::Inspector;
 use crate::{
     adapters::Workload,
     layer::RecordState,
-    store::{Lookup, host_names},
+    store::{Lookup, Model, host_names},
 };
 
 type BorrowedExport<'a> = Export<&'a [LoadBalancerItem]>;
@@ -22,10 +22,11 @@ type BorrowedExport<'a> = Export<&'a [LoadBalancerItem]>;
 impl Inspector<'_> {
     /// Returns a note for each record that keeps a cluster without a known ready endpoint, while another may serve.
     pub(super) fn failover_findings(&self) -> Vec<Diagnostic> {
-        self.layer.records().iter().filter_map(|(key, state)| self.failover_finding(key, state)).collect()
+        let inner = InnerRoutes::new(self.facts.model());
+        self.layer.records().iter().filter_map(|(key, state)| self.failover_finding(key, state, &inner)).collect()
     }
 
-    fn failover_finding(&self, key: &RecordId, state: &RecordState) -> Option<Diagnostic> {
+    fn failover_finding(&self, key: &RecordId, state: &RecordState, inner: &InnerRoutes<'_>) -> Option<Diagnostic> {
         let workload = self.layer.model().workload(key)?;
         let exports = workload.clusters().into_iter().filter_map(|cluster| match workload.export_in(cluster) {
             Lookup::Found(export) if export.is_placed && !export.addresses.is_empty() => Some(export),
@@ -34,7 +35,7 @@ impl Inspector<'_> {
         let exports: Vec<_> = exports.collect();
         let may_serve = || exports.iter().filter(|one| one.endpoints.is_none_or(|count| count.ready > 0));
         let mut kept = exports.iter().filter_map(|export| {
-            let why = why_kept(workload, export).or_else(|| self.hidden_failure(workload, export));
+            let why = why_kept(workload, export).or_else(|| inner.hidden_failure(key, export));
             let why = why.filter(|_| !self.is_checked_otherwise(key, export))?;
             may_serve().any(|other| other.addresses != export.addresses).then_some((&*export.cluster, why))
         });
@@ -47,18 +48,6 @@ impl Inspector<'_> {
             .with_severity(Severity::Info)
             .help("if it should, give it a TrafficPolicy with a health check; behind a proxy, use HTTP or HTTPS");
         Some(finding.at_origin(workload.object()?.origin.as_ref()).with_subject(key))
-    }
-
-    /// Names an object of a shared host that is down in a cluster where another is ready. They may divide the paths, or
-    /// be in series and report the same address; nothing in them tells which.
-    fn hidden_failure(&self, workload: Workload<'_>, pooled: &BorrowedExport<'_>) -> Option<String> {
-        let members = workload.shared_host().filter(|_| pooled.has_ready_backend())?.members.keys();
-        let mut members = members.filter_map(|id| self.facts.model().discovered.get_key_value(id));
-        let (down, _) = members.find(|(_, member)| {
-            member.in_cluster(&pooled.cluster).is_some_and(|one| !one.export.has_ready_backend())
-                && member.exports().any(|one| one.export.has_ready_backend())
-        })?;
-        Some(format!("{} shares the host with an object that has a ready backend", down.workload()?))
     }
 
     /// Whether a health check, a hop or the readiness of a target can remove the cluster.
@@ -76,6 +65,67 @@ impl Inspector<'_> {
             || host_names(export.addresses)
                 .any(|host| own_targets.get(&host).is_some_and(|one| !one.clusters.is_empty()))
     }
+}
+
+/// Evidence that requests may pass through a second route or Ingress, whose readiness does not count.
+struct InnerRoutes<'a> {
+    model: &'a Model,
+    /// By host and cluster, a route that is down there but ready in another cluster.
+    down: BTreeMap<(&'a str, &'a str), &'a RecordId>,
+    /// By cluster, the proxy Services of published routes, with the hosts of those routes.
+    proxies: BTreeMap<(&'a str, &'a NamespacedName), BTreeSet<&'a str>>,
+    /// By cluster, the addresses in the statuses of all Ingresses, published or not.
+    addresses: BTreeSet<(&'a str, &'a str)>,
+}
+
+impl<'a> InnerRoutes<'a> {
+    fn new(model: &'a Model) -> Self {
+        let mut all = Self { model, down: BTreeMap::new(), proxies: BTreeMap::new(), addresses: BTreeSet::new() };
+        for (id, route) in &model.discovered {
+            let Some(host) = id.shareable_host() else { continue };
+            let is_ready = route.exports().any(|one| one.export.has_ready_backend());
+            for export in route.exports().map(|one| &one.export) {
+                for proxy in export.forwarding.iter().flat_map(|one| &one.path.proxies) {
+                    all.proxies.entry((&export.cluster, proxy)).or_default().insert(host);
+                }
+                if is_ready && !export.has_ready_backend() {
+                    all.down.entry((host, &export.cluster)).or_insert(id);
+                }
+            }
+        }
+        for (_, scope, _, object) in model.generic_objects() {
+            if let (Scope::Member(cluster), Resource::Ingress(ingress)) = (scope, &object.resource) {
+                all.addresses.extend(texts(&ingress.fact.load_balancer).map(|address| (&**cluster, address)));
+            }
+        }
+        all
+    }
+
+    /// Says why the ready backends of a host may not be those of its application. Two objects may divide the paths or
+    /// be in series, and nothing in them tells which.
+    fn hidden_failure(&self, key: &RecordId, export: &BorrowedExport<'_>) -> Option<String> {
+        let host = key.shareable_host().filter(|_| export.has_ready_backend())?;
+        if let Some(down) = self.down.get(&(&**host, &*export.cluster)) {
+            return Some(format!("{} shares the host with an object that has a ready backend", down.workload()?));
+        }
+        let proxy = export.forwarding.as_ref()?.services.keys().find(|name| {
+            let hosts = self.proxies.get(&(&*export.cluster, *name));
+            hosts.map_or_else(|| self.serves_an_ingress(&export.cluster, name), |hosts| !hosts.contains(&**host))
+        })?;
+        Some(format!("its backend {proxy} is a proxy, and no published route or Ingress behind that has the host"))
+    }
+
+    fn serves_an_ingress(&self, cluster: &ClusterName, name: &NamespacedName) -> bool {
+        let found = self.model.resource(ResourceKind::DiscoveredService, &Scope::Member(cluster.clone()), name);
+        let Some((_, Resource::Service(service))) = found else { return false };
+        let mut addresses = texts(&service.load_balancer).chain(service.details.cluster_ips.iter().map(|one| &**one));
+        service.details.may_listen_on(&WEB_PORTS)
+            && addresses.any(|address| self.addresses.contains(&(&**cluster, address)))
+    }
+}
+
+fn texts(items: &[LoadBalancerItem]) -> impl Iterator<Item = &str> {
+    items.iter().flat_map(|item| item.ip.iter().chain(&item.hostname)).map(|text| &**text)
 }
 
 /// Says why an export without a known ready endpoint counts as ready. `None` for any other, and for a redirect.
@@ -107,7 +157,11 @@ fn why_kept(workload: Workload<'_>, export: &BorrowedExport<'_>) -> Option<Strin
         (_, false, Some(forwarding)) if !forwarding.path.is_unmatched => {
             let Resource::Ingress(ingress) = &workload.object()?.resource else { return None };
             let services = ingress.backends_of(workload.record_id()?.host()?).services;
-            (!services.is_empty()).then_some("no backend has an EndpointSlice")?
+            if ingress.backends.is_empty() {
+                "the Ingress names no backend"
+            } else {
+                (!services.is_empty()).then_some("no backend has an EndpointSlice")?
+            }
         }
         (SourceKind::Karmada, ..) => "mcdns finds no EndpointSlice, Deployment or StatefulSet behind a Service",
         (SourceKind::Flomesh, ..) => "only a ServiceImport is read, which has no readiness",

@@ -465,8 +465,10 @@ pub(super) struct SliceEndpoint {
     pub(super) conditions: Option<SliceConditions>,
 }
 
-/// `conditions` of an endpoint; `serving` and `terminating` are not read.
+/// `conditions` of an endpoint; `terminating` is not read.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct SliceConditions {
     pub(super) ready: Option<bool>,
+    /// The readiness of the Pod, even if `publishNotReadyAddresses` makes `ready` true.
+    pub(super) serving: Option<bool>,
 }

@@ -145,9 +145,12 @@ fn headless(view: &mut View<'_>, annotations: &Annotations, hosts: &BTreeSet<Str
             by_pod.entry(hostname).or_default().extend(addresses);
         }
     }
+    // With `publishNotReadyAddresses`, Pods use these names to find each other before they are ready.
+    let at_least = usize::from(!all.is_empty());
+    let listed = template.endpoints.map(|count| EndpointCount { ready: count.ready.max(at_least), ..count });
     let endpoints = Some(EndpointCount { ready: 1, total: 1 });
     for host in hosts {
-        view.export_host(&workload, host, Export { addresses: targets(&all), ..template.clone() });
+        view.export_host(&workload, host, Export { addresses: targets(&all), endpoints: listed, ..template.clone() });
         for (pod, addresses) in by_pod.iter().filter(|_| !host.starts_with('*')) {
             let export = Export { addresses: targets(addresses), endpoints, ..template.clone() };
             view.export_host(&workload, &format!("{pod}.{host}"), export);

@@ -301,10 +301,13 @@ fn slice(input: &mut Input<'_>, needs_details: bool) -> Parsed {
         return Ok(None);
     }
     let endpoints = endpoints.unwrap_or_default();
-    let ready = || endpoints.iter().filter(|one| one.conditions.as_ref().and_then(|all| all.ready).unwrap_or(true));
+    let having = |condition: fn(&wire::SliceConditions) -> bool| {
+        endpoints.iter().filter(move |one| one.conditions.as_ref().is_none_or(condition))
+    };
+    let ready = || having(|all| all.ready != Some(false));
     let mut fact = SliceFact {
         service: service.into(),
-        ready: ready().count(),
+        ready: having(|all| all.ready != Some(false) && all.serving != Some(false)).count(),
         total: endpoints.len(),
         is_ipv6: address_type.is_some_and(|kind| kind.as_str() == "IPv6"),
         ..SliceFact::default()

@@ -28,7 +28,7 @@ fn put_ingress(files: &mut Files, member: &str, name: &str, hosts: &[&str], addr
     let rules: Vec<String> = hosts.iter().map(|host| format!("{{host: {host}}}")).collect();
     let text = format!(
         "{{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {{name: {name}, namespace: {namespace}, {LABELS}}},
-          spec: {{rules: [{}]}}, {}}}",
+          spec: {{rules: [{}], defaultBackend: {{service: {{name: pages}}}}}}, {}}}",
         rules.join(", "),
         status(address)
     );
@@ -57,6 +57,7 @@ fn federation() -> Files {
     for (member, address) in [("ohio", OHIO), ("paris", PARIS)] {
         put_service(&mut files, member, address);
         files.put(&format!("members/{member}/slice.yaml"), &slice("web", true));
+        files.put(&format!("members/{member}/pages.yaml"), &slice("pages", true));
         put_ingress(&mut files, member, "web", &["a.example.com"], address);
     }
     files

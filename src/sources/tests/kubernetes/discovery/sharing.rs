@@ -319,7 +319,7 @@ fn the_dnsendpoint_of_a_former_lead_follows_the_host_while_a_list_is_unknown() {
 }
 
 #[rstest]
-#[case("/docs", "")]
+#[case("/docs", "only the default backend is ready")]
 #[case("/", "no-targets")]
 fn the_default_backend_counts_if_it_gets_requests(#[case] path: &str, #[case] finding: &str) {
     let mut world = World::new("Ingress");

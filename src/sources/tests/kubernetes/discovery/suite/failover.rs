@@ -23,6 +23,8 @@ struct Surroundings {
     pods: usize,
     /// Whether the proxy has a Service, unlike that of a cloud.
     has_proxy: bool,
+    /// Whether the Services have `publishNotReadyAddresses`.
+    publishes_unready: bool,
     unrelated: Vec<Unrelated>,
 }
 
@@ -38,8 +40,15 @@ fn surroundings() -> impl Strategy<Value = Surroundings> {
     let listeners = vec![("ADDRESS", "TCP", 1883), ("ADDRESS", "UDP", 53), ("198.51.100.9", "TCP", 443)];
     let unrelated = (prop::sample::select(listeners), prop::sample::select(vec!["shop", "other"]), any::<[bool; 2]>())
         .prop_map(|(listener, namespace, is_ready)| Unrelated { listener, namespace, is_ready });
-    (0..2_usize, 1..4_usize, any::<bool>(), prop::collection::vec(unrelated, 1..4))
-        .prop_map(|(failing, pods, has_proxy, unrelated)| Surroundings { failing, pods, has_proxy, unrelated })
+    (0..2_usize, 1..4_usize, any::<[bool; 2]>(), prop::collection::vec(unrelated, 1..4)).prop_map(
+        |(failing, pods, [has_proxy, publishes_unready], unrelated)| Surroundings {
+            failing,
+            pods,
+            has_proxy,
+            publishes_unready,
+            unrelated,
+        },
+    )
 }
 
 #[rstest]
@@ -79,7 +88,7 @@ fn check(sources: &[SourceKind], layout: &Layout, around: &Surroundings) {
     let states = [None, Some(around.failing), None];
     let observe = |files: &mut Files| {
         states.map(|failing| {
-            put_pods(files, sources.contains(&SourceKind::Karmada), around.pods, failing);
+            put_pods(files, sources, around, failing);
             (layout.names.iter().map(|name| files.addresses(name)).collect::<Vec<_>>(), files.findings())
         })
     };
@@ -123,9 +132,9 @@ fn put_in_members(files: &mut Files, name: &str, objects: impl Fn(usize) -> Vec<
 }
 
 /// Writes the Pods of the application, as Karmada reports them or as the members have them.
-fn put_pods(files: &mut Files, is_karmada: bool, pods: usize, failing: Option<usize>) {
-    let services = ["web", "green"];
-    if is_karmada {
+fn put_pods(files: &mut Files, sources: &[SourceKind], around: &Surroundings, failing: Option<usize>) {
+    let (services, pods) = (["web", "green"], around.pods);
+    if sources.contains(&SourceKind::Karmada) {
         let statuses =
             [0, 1].map(|index| json!({"replicas": pods, "readyReplicas": pods * usize::from(failing != Some(index))}));
         files.put(
@@ -133,8 +142,10 @@ fn put_pods(files: &mut Files, is_karmada: bool, pods: usize, failing: Option<us
             &services.map(|name| binding("apps/v1", "Deployment", name, &statuses)).join("\n---\n"),
         );
     } else {
+        // KubeFed promises to publish a record object whenever the Service publishes an address.
+        let condition = if around.publishes_unready && !sources.is_empty() { "serving" } else { "ready" };
         put_in_members(files, "pods", |index| {
-            services.map(|name| slice("shop", name, pods, failing != Some(index))).into()
+            services.map(|name| slice("shop", name, pods, failing != Some(index)).replace("ready", condition)).into()
         });
     }
 }

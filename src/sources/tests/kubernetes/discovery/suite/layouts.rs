@@ -123,7 +123,39 @@ pub(super) fn labelled_ingresses() -> Vec<Layout> {
 }
 
 pub(super) fn annotated_ingresses() -> Vec<Layout> {
-    combine(&[INGRESS], &[RULE_ASKS, TLS_ASKS, ANNOTATION_ASKS].concat(), &[INGRESS_REACHES, MEMBER_REACHES].concat())
+    let asks = [RULE_ASKS, TLS_ASKS, ANNOTATION_ASKS].concat();
+    [combine(&[INGRESS], &asks, &[INGRESS_REACHES, MEMBER_REACHES].concat()), ambiguous_ingresses()].concat()
+}
+
+/// Ingresses that do not show whether `web` gets the requests for a name. `retired` is an error page or a proxy here.
+fn ambiguous_ingresses() -> Vec<Layout> {
+    let default: &[Ask] = &[
+        ("rules: [{host: www.example.com, PATHS}], defaultBackend: {service: {name: retired}}", HOSTNAME, &[ORIGIN]),
+        (
+            "rules: [{host: www.example.com, http: {paths: [{path: /shop, backend: BACKEND}]}}],
+             defaultBackend: {service: {name: retired}}",
+            "",
+            &[WWW],
+        ),
+    ];
+    let proxy = "{apiVersion: v1, kind: Service, metadata: {name: retired, namespace: shop},
+        spec: {clusterIP: 10.96.0.1, ports: [{port: 80}]}}";
+    let chain = |host: &str, address: &str, why| {
+        let rule = json!({"host": host, "http": {"paths": [{"path": "/", "backend": {"service": {"name": "web"}}}]}});
+        let inner = json!({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
+            "metadata": {"name": "web", "namespace": "shop"}, "spec": {"rules": [rule]},
+            "status": {"loadBalancer": {"ingress": [{"ip": address}]}}});
+        let outer = INGRESS.replace("METADATA", "metadata: {name: front, namespace: shop}");
+        combine(&[&outer, proxy, &inner.to_string()], &RULE_ASKS[..1], &[("{service: {name: retired}}", "", why)])
+    };
+    [
+        combine(&[INGRESS], default, &[("{service: {name: web}}", "", "default backend")]),
+        combine(&[INGRESS], &[("rules: [{host: www.example.com}]", "", &[WWW])], &[("", "", "names no backend")]),
+        chain("", "10.96.0.1", "shop/retired is a proxy"),
+        chain(WILDCARD, "10.96.0.1", "shop/retired is a proxy"),
+        chain(WWW, "10.1.1.1", "shares the host"),
+    ]
+    .concat()
 }
 
 pub(super) fn record_objects() -> Vec<Layout> {
