@@ -2,18 +2,14 @@
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 
-use std::{collections::BTreeSet, path::PathBuf};
+use std::collections::BTreeSet;
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine, compat::Update};
 use mcdns_model::compat::Diagnostic;
-use mcdns_plan::{ManagerId, WantedName};
-use serde::Deserialize;
+use mcdns_plan::WantedName;
 
-use crate::{
-    Limitation, NamesToPublish, Publishing, RoutedName,
-    ownership::{OwnershipSettings, TxtRegistry},
-};
+use crate::{Limitation, NamesToPublish, Publishing, RoutedName};
 
 /// The names that an engine without views wants published, with empty levels treated as given.
 #[derive(Debug, Clone, Copy)]
@@ -47,42 +43,5 @@ impl Limitation {
     /// Like [`Limitation::diagnostic`].
     pub fn finding(&self) -> Diagnostic {
         (&self.diagnostic()).into()
-    }
-}
-
-/// `ownership` in the section of a provider, with at most one prefix.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
-pub struct TxtSettings {
-    /// `--txt-prefix` of external-dns: marks with this prefix are read too.
-    pub prefix: String,
-    /// `--txt-suffix`.
-    pub suffix: String,
-    /// `--txt-wildcard-replacement`.
-    pub wildcard_replacement: String,
-    /// Also write marks with `prefix`, `suffix` and `wildcard_replacement`, instead of our own form.
-    pub write: bool,
-    /// Owners whose records count as ours: those of an external-dns that this program replaces.
-    pub former_owners: Vec<String>,
-    /// File with the key of encrypted values: 32 characters, or base64 of 32 octets.
-    pub key_file: Option<PathBuf>,
-    /// Write values encrypted.
-    pub encrypt: bool,
-}
-
-impl TxtSettings {
-    /// Like [`OwnershipSettings::registry`].
-    pub fn registry(&self, manager: ManagerId) -> Result<TxtRegistry, String> {
-        let Self { prefix, suffix, wildcard_replacement, write, former_owners, key_file, encrypt } = self.clone();
-        OwnershipSettings {
-            prefix: vec![prefix],
-            suffix,
-            wildcard_replacement,
-            write,
-            former_owners,
-            key_file,
-            encrypt,
-        }
-        .registry(manager)
     }
 }

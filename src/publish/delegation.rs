@@ -15,7 +15,7 @@ use mcdns_model::view::is_private;
 use mcdns_plan::{CurrentZone, Standing};
 use tokio::sync::watch;
 
-pub(crate) use self::plan::{Planner, addresses, name_servers};
+pub(crate) use self::plan::Planner;
 use crate::{Destination, Publisher, ownership::TxtRegistry};
 
 /// What the parent of a served zone should hold.

@@ -33,43 +33,16 @@ use tokio::{
 use tracing::{Instrument, info, warn};
 
 use crate::{
-    Drift, PublishError, PublishedZone, Publisher, Reviewed, Scope, Step, WantedSource, ZoneHandle, ZoneReport,
+    Cause, Drift, PublishError, PublishedZone, Publisher, Reviewed, Scope, Step, Timing, WantedSource, ZoneHandle,
+    ZoneReport,
     inbox::{Ends, Inbox, Informed, Pending},
     lease::{Fence, Knowledge, LeaseStatus, ZoneLease},
     pause::Pause,
     review::Review,
 };
 
-/// Times between comparisons and after errors.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Timing {
-    /// Time between comparisons of a whole zone, give or take a tenth.
-    pub compare_every: Duration,
-    /// First wait after a temporary error.
-    pub first_wait: Duration,
-    /// First wait after an error that needs a person.
-    pub slow_wait: Duration,
-    /// Longest wait.
-    pub last_wait: Duration,
-}
-
-impl Default for Timing {
-    fn default() -> Self {
-        Self {
-            compare_every: Duration::from_mins(10),
-            first_wait: Duration::from_secs(1),
-            slow_wait: Duration::from_secs(30),
-            last_wait: Duration::from_mins(10),
-        }
-    }
-}
-
 /// The time between the first two comparisons of a new lease holder, and until the first after an unanswered write.
 const FIRST_RECHECK: Duration = Duration::from_secs(10);
-/// Cause of a retry.
-const RETRY: &str = "a refused change is tried again";
-/// Cause of a check that a watch has triggered.
-const DRIFT: &str = "somebody else changed it";
 
 /// Starts the task of a zone. `comparing` has one permit for each zone of the publisher that may be read concurrently.
 pub fn start(
@@ -80,11 +53,11 @@ pub fn start(
 ) -> ZoneHandle {
     let inbox = Arc::new(Inbox::default());
     let source = Arc::new(Informed { source, inbox: inbox.clone() });
-    let (told, report) = watch::channel(ZoneReport::new(&zone));
+    let (told, report) = watch::channel(ZoneReport::new(zone.config()));
     let (newest, receipts) = watch::channel(String::new());
     let follower = follow(zone.publisher().clone(), zone.apex().clone(), (newest.clone(), receipts), inbox.clone());
-    let (limitations, lease, cuts) = (zone.limitations().clone(), zone.lease().cloned(), zone.cuts.clone());
-    let (notices, is_dry_run) = (zone.notices.clone(), zone.is_dry_run);
+    let (limitations, lease, cuts) = (zone.limitations().clone(), zone.lease().cloned(), zone.config().cuts.clone());
+    let (notices, is_dry_run) = (zone.shared_notices(), zone.config().is_dry_run);
     let driver = Driver {
         zone,
         source,
@@ -200,7 +173,7 @@ impl Driver {
                 }
                 (self.failures, self.unsure, self.pause) = (0, 0, None);
                 drift = None;
-                self.told.send_modify(|report| report.begin_or_end(&self.zone, leads));
+                self.told.send_modify(|report| report.begin_or_end(self.zone.config(), leads));
             }
             self.note_lease(leads);
             if !leads {
@@ -214,7 +187,7 @@ impl Driver {
             self.answer(leads);
             if leads && self.pause_end().is_none_or(|time| time <= Instant::now()) {
                 // A watch of etcd also renews the lease of the keys, which is a write.
-                if drift.is_none() && !self.zone.is_dry_run {
+                if drift.is_none() && !self.zone.config().is_dry_run {
                     // Watch before reading, so that no change is missed in between.
                     drift = publisher.changes(&apex);
                 }
@@ -242,7 +215,7 @@ impl Driver {
             match woken {
                 Woken::Drift(Some(Ok(Drift::Name(owner)))) => {
                     self.zone.doubt(owner.clone());
-                    self.inbox.lock().again.insert(owner, DRIFT);
+                    self.inbox.lock().again.insert(owner, Cause::Drift);
                 }
                 Woken::Drift(Some(Ok(Drift::Zone))) => self.stale = true,
                 Woken::Drift(end) => {
@@ -318,7 +291,7 @@ impl Driver {
     async fn previewed(&mut self, read: Result<CurrentZone, PublishError>) {
         self.previewing = None;
         let (read, now) = (self.zone.end_preview(read), self.now());
-        self.stale |= read.as_ref().is_ok_and(|read| self.zone.differs_from(read));
+        self.stale |= read.as_ref().is_ok_and(|read| self.zone.state().cache.differs_from(read));
         if !self.askers.is_empty() {
             let plan = match &read {
                 Ok(read) => self.zone.plan_from(read, &*self.source, now).await,
@@ -371,13 +344,13 @@ impl Driver {
             (planned, Vec::new())
         };
         // A delegation proceeds in steps, each of which is planned from the result of the last.
-        for cut in self.zone.cuts.zones.iter().filter(|cut| done.contains(cut)) {
-            self.inbox.fill(|pending| _ = pending.again.insert(cut.clone(), "the delegation has changed"));
+        for cut in self.zone.config().cuts.zones.iter().filter(|cut| done.contains(cut)) {
+            self.inbox.fill(|pending| _ = pending.again.insert(cut.clone(), Cause::Delegation));
         }
         // So does a takeover, whose second step may be held.
         let skipped = &self.zone.last_plan().skipped;
         for name in done.iter().filter(|name| skipped.binary_search_by(|one| one.owner.cmp(name)).is_ok()) {
-            self.inbox.fill(|pending| _ = pending.again.insert(name.clone(), RETRY));
+            self.inbox.fill(|pending| _ = pending.again.insert(name.clone(), Cause::Retry));
         }
         self.advance_reviews(&step, &done);
         step
@@ -434,7 +407,7 @@ impl Driver {
         let unread = self.zone.needs_reading();
         if !unread {
             let due = self.zone.due(now);
-            self.zone.fill_causes(due.iter().map(|owner| (owner.clone(), RETRY.into())));
+            self.zone.note_rechecked(due.iter().map(|owner| (owner.clone(), Cause::Retry)));
             looked_at.extend(due);
         }
         self.stale |= self.next_comparison.is_some_and(|time| time <= Instant::now());
@@ -463,8 +436,8 @@ impl Driver {
         };
         self.has_unplanned |= !names.is_empty();
         let looked_at = names.keys().chain(again.keys()).cloned().collect();
-        self.zone.note_causes(names);
-        self.zone.fill_causes(again.into_iter().map(|(owner, why)| (owner, why.into())));
+        self.zone.note_changed(names.into_iter().collect());
+        self.zone.note_rechecked(again);
         looked_at
     }
 
@@ -559,7 +532,7 @@ impl Driver {
             }
         }
         // Names that could not be published are checked again.
-        self.inbox.lock().again.extend(step.again.into_iter().map(|owner| (owner, RETRY)));
+        self.inbox.lock().again.extend(step.again.into_iter().map(|owner| (owner, Cause::Retry)));
         let (publisher, zone) = (self.zone.publisher().name(), self.zone.apex());
         if done > 0 {
             info!(publisher, %zone, changes = done, calls, "published");
@@ -576,12 +549,12 @@ impl Driver {
     /// Updates the report and the backlog.
     fn refresh_with(&self, update: impl FnOnce(&mut ZoneReport)) {
         *self.inbox.unsent.lock().unwrap_or_else(PoisonError::into_inner) = self.zone.unsent();
-        let backlog = self.zone.backlog();
+        let backlog = self.zone.scheduler().backlog(self.zone.config());
         self.inbox.backlog.store(backlog.as_secs() + u64::from(backlog.subsec_nanos() > 0), Ordering::Relaxed);
         let pending = self.inbox.lock().waiting() + usize::from(self.is_comparing());
         self.told.send_modify(|report| {
             update(report);
-            report.refresh(&self.zone, pending, self.now());
+            report.refresh(self.zone.state(), self.zone.scheduler(), pending, self.now());
         });
     }
 
@@ -605,11 +578,11 @@ impl Driver {
     /// The end of the pause, which is earlier while a failover may be waiting.
     fn pause_end(&self) -> Option<Instant> {
         let (pause, pending, has_failed) = (self.pause?, self.inbox.lock(), self.failures > 0);
+        let queue = self.zone.scheduler().queue();
         let is_urgent = pending.zone
             || !pending.names.is_empty()
-            || self.has_unplanned && has_failed
-            || self.zone.has_urgent(has_failed);
-        Some(if is_urgent && !self.zone.is_dry_run { pause.urgent_until } else { pause.until })
+            || if has_failed { self.has_unplanned || queue.has_urgent() } else { queue.has_ready_urgent() };
+        Some(if is_urgent && !self.zone.config().is_dry_run { pause.urgent_until } else { pause.until })
     }
 
     /// When something is due; none if only an event can trigger the next step.

@@ -16,7 +16,7 @@ use tokio::{
 };
 
 use crate::{
-    Limitations, PublishError, PublishedCondition, RoutedName, Step, WantedSource, ZoneReport,
+    Cause, Limitations, PublishError, PublishedCondition, RoutedName, Step, WantedSource, ZoneReport,
     delegation::{Cuts, Delegation},
     lease::{LeaseStatus, ZoneLease},
     notices::Notices,
@@ -71,9 +71,9 @@ pub(crate) struct Pending {
     /// The whole zone.
     pub(crate) zone: bool,
     /// Names whose wanted records may have changed, with the cause.
-    pub(crate) names: BTreeMap<OwnerName, Arc<str>>,
+    pub(crate) names: BTreeMap<OwnerName, Cause>,
     /// Names to check for another reason.
-    pub(crate) again: BTreeMap<OwnerName, &'static str>,
+    pub(crate) again: BTreeMap<OwnerName, Cause>,
     /// Checksums of held changes to release, once.
     pub(crate) releases: Vec<String>,
     /// The checksum in the release annotation; it stays here.
@@ -89,9 +89,14 @@ pub(crate) struct Pending {
 impl ZoneHandle {
     /// Reports names whose wanted records may have changed.
     pub fn changed(&self, changed: &ChangedNames) {
+        self.note_changes(changed, Cause::from_released);
+    }
+
+    /// Like [`ZoneHandle::changed`]. `cause` gives the cause for the label of each name.
+    pub(crate) fn note_changes(&self, changed: &ChangedNames, cause: impl Fn(Arc<str>) -> Cause) {
         self.inbox.fill(|pending| {
             pending.zone |= changed.whole_zone;
-            pending.names.extend(changed.names.iter().map(|(name, cause)| (name.clone(), cause.clone())));
+            pending.names.extend(changed.names.iter().map(|(name, label)| (name.clone(), cause(label.clone()))));
         });
     }
 
@@ -234,6 +239,10 @@ impl WantedSource for Informed {
     }
 
     fn untold_causes(&self) -> BTreeMap<OwnerName, Arc<str>> {
+        self.source.untold_causes()
+    }
+
+    fn pending_causes(&self) -> BTreeMap<OwnerName, Cause> {
         self.inbox.lock().names.clone()
     }
 }

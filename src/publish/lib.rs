@@ -14,12 +14,22 @@
 mod apply;
 pub mod battery;
 mod budget;
+mod cache;
+mod capabilities;
+mod cause;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
+mod config;
+mod conflicts;
 #[doc(hidden)]
 pub mod delegation;
+mod desired;
+mod destination;
 mod driver;
 mod error;
+#[cfg(test)]
+mod fixtures;
+mod guard;
 mod inbox;
 #[doc(hidden)]
 pub mod lease;
@@ -30,10 +40,15 @@ mod notices;
 pub mod ownership;
 mod pause;
 mod publisher;
+mod quarantine;
+mod records;
 mod report;
 mod review;
 mod routed;
+mod scheduler;
 mod section;
+mod source;
+mod step;
 mod together;
 mod views;
 mod zone;
@@ -41,21 +56,31 @@ mod zone;
 pub use apply::{Applied, apply_changes};
 #[doc(hidden)]
 pub use budget::Budget;
+pub use capabilities::{Capabilities, Unpublishable};
+#[doc(hidden)]
+pub use cause::Cause;
 #[allow(deprecated, reason = "the released path")]
 pub use compat::EngineView;
-pub use driver::{Timing, start};
+#[doc(hidden)]
+pub use conflicts::conflicts;
+pub use destination::{Destination, Neighbour};
+pub use driver::start;
 pub use error::{PublishError, Retry};
 pub use inbox::{Reviewed, ZoneHandle};
+#[doc(inline)]
+pub use lease::Leadership;
 pub use limitations::{Limitation, Limitations};
-pub use publisher::{
-    ApplyReport, Batch, Capabilities, Drift, Leadership, Outcome, Publisher, ReadName, Unpublishable, ZoneStore,
-};
+pub use pause::Timing;
+pub use publisher::{ApplyReport, Batch, Drift, Outcome, Publisher, ReadName, ZoneStore};
+pub use quarantine::Quarantined;
 pub use report::{PublishedCondition, QuarantineReport, ZoneReport};
 pub use routed::{RoutedName, Translation};
 pub use section::{Overlap, read_section};
+pub use source::WantedSource;
+pub use step::{Scope, Step};
 #[doc(hidden)]
 pub use together::NamesToPublish;
-pub use together::{Destination, EngineSource, Publishing, ReportChanges, WithEngine};
+pub use together::{EngineSource, Publishing, ReportChanges, WithEngine};
 #[doc(hidden)]
 pub use views::PublisherViews;
-pub use zone::{Neighbour, PublishedZone, Quarantined, Scope, Step, WantedSource};
+pub use zone::PublishedZone;

@@ -3,17 +3,12 @@
 use std::net::IpAddr;
 
 use mcdns_dns::{OwnerName, Rrset, Ttl, rdata_address};
-use mcdns_engine::ServedView;
 use mcdns_model::{
     check::{Diagnostic, FindingCode},
     view::is_private,
 };
 
-use crate::{
-    Destination, NamesToPublish, RoutedName,
-    delegation::{Cuts, written_zones},
-    notices::{self, Notice, NoticesByName},
-};
+use crate::{RoutedName, notices::Notice};
 
 /// The rules of one zone, in addition to the publisher's [`Capabilities`](crate::Capabilities).
 #[derive(Debug, Clone, Copy, Default)]
@@ -37,27 +32,6 @@ impl ZoneLimits {
         let private = private.filter(|_| self.is_private == Some(false)).map(Notice::PrivateAddress);
         is_raised.then_some(Notice::TtlRaised(self.min_ttl)).into_iter().chain(private).collect()
     }
-}
-
-/// Finds the conflicts between a view and the limits of a destination, without contacting the provider.
-pub fn conflicts(destination: &Destination, view: &ServedView<'_>) -> Vec<Diagnostic> {
-    let (publisher, mut findings) = (&destination.publisher, Vec::new());
-    for apex in &written_zones(destination) {
-        let (limits, cuts, mut found) = (publisher.limits(apex), Cuts::of(destination, apex), NoticesByName::new());
-        let names = NamesToPublish(view, destination.empty_levels).routed(apex, None).filter(|_| !cuts.is_exclusive);
-        for name in names.into_iter().flatten() {
-            let notices = match name.fit(publisher.capabilities()) {
-                Ok(mut fitted) => limits.apply(&mut fitted),
-                Err(why) => vec![Notice::Unsupported(why.0)],
-            };
-            found.insert(name.wanted.owner, notices);
-        }
-        if limits.is_private == Some(true) {
-            found.extend(cuts.zones.into_iter().map(|cut| (cut, vec![Notice::PrivateDelegation])));
-        }
-        findings.extend(notices::findings(&found, publisher.name(), apex));
-    }
-    findings
 }
 
 /// The finding for an entry in a publisher's `zones` that mcdns has no zone for.

@@ -5,13 +5,37 @@ use std::time::Duration;
 use mcdns_backoff::Backoff;
 use tokio::time::Instant;
 
-use crate::{PublishError, Retry, Timing};
+use crate::{PublishError, Retry};
 
 /// Conflicts in a row that are retried at once.
 const IMMEDIATE_RETRIES: u32 = 3;
 
 /// The longest pause after a temporary error while a failover may be waiting.
 const MAX_URGENT_PAUSE: Duration = Duration::from_secs(3);
+
+/// Times between comparisons and after errors.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Timing {
+    /// Time between comparisons of a whole zone, give or take a tenth.
+    pub compare_every: Duration,
+    /// First wait after a temporary error.
+    pub first_wait: Duration,
+    /// First wait after an error that needs a person.
+    pub slow_wait: Duration,
+    /// Longest wait.
+    pub last_wait: Duration,
+}
+
+impl Default for Timing {
+    fn default() -> Self {
+        Self {
+            compare_every: Duration::from_mins(10),
+            first_wait: Duration::from_secs(1),
+            slow_wait: Duration::from_secs(30),
+            last_wait: Duration::from_mins(10),
+        }
+    }
+}
 
 /// When the task may call the provider again.
 #[derive(Debug, Clone, Copy)]

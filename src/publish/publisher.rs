@@ -1,21 +1,14 @@
 //! The interface of a system that records can be published to.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use futures::{future::BoxFuture, stream::BoxStream};
-use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, CurrentZone, Group, Infrastructure, ManagerId, RecordSet, Standing, WantedName};
-use thiserror::Error;
-use tokio::sync::watch;
+use mcdns_dns::OwnerName;
+use mcdns_plan::{Change, CurrentZone, Group, ManagerId, RecordSet, Standing, WantedName};
 
 use crate::{
-    Budget, PublishError, RoutedName, Translation,
-    lease::{Fence, LeaseStore},
+    Budget, Capabilities, Leadership, PublishError, RoutedName, Translation, Unpublishable,
+    lease::{LeaseProvider, LeaseStore, ZoneLease},
     limits::ZoneLimits,
     ownership::TxtRegistry,
 };
@@ -212,31 +205,6 @@ pub trait Publisher: Send + Sync + 'static {
     }
 }
 
-/// What a system can hold.
-#[expect(clippy::struct_excessive_bools, reason = "each is a property of its own, and none follows from another")]
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Capabilities {
-    /// Types of RRsets.
-    pub types: BTreeSet<RecordType>,
-    /// Aliases to the addresses of another name, at any name (Route 53 ALIAS); only for reports.
-    pub alias: bool,
-    /// Several sets of one name and type, distinguished by an identifier; only for reports.
-    pub identifiers: bool,
-    /// Names whose first label is `*`.
-    pub wildcard: bool,
-    /// NS records at the apex. If false, they belong to the system and are never planned, nor is the address of a name
-    /// server that only they need.
-    pub apex_ns: bool,
-    /// The SOA record at the apex, likewise. A publisher without it needs no write when only the serial changes.
-    pub soa: bool,
-    /// Other types at the apex.
-    pub apex: bool,
-    /// Largest number of groups in one call of [`Publisher::apply`].
-    pub max_groups: usize,
-    /// Largest number of records in one group; none if there is no limit.
-    pub max_records: Option<usize>,
-}
-
 /// Changes for one zone, in the order of their plan.
 #[derive(Clone)]
 pub struct Batch {
@@ -248,29 +216,6 @@ pub struct Batch {
     pub changes: Vec<Change>,
     /// Whether this program may still write.
     pub leadership: Arc<dyn Leadership>,
-}
-
-/// Whether this program is the one that writes.
-pub trait Leadership: Send + Sync {
-    /// True if this program may write now. A lock with a time limit must check it with a monotonic clock, so that a
-    /// program that was frozen gets false when it wakes up.
-    fn holds(&self) -> bool;
-
-    /// Waits until [`Leadership::holds`] returns `holds`.
-    fn until(&self, holds: bool) -> BoxFuture<'_, ()>;
-
-    /// Whether a call may repair a change that was made in part. Unlike [`Leadership::holds`], this stays true when the
-    /// batch is only interrupted for a failover.
-    #[doc(hidden)]
-    fn may_repair(&self) -> bool {
-        self.holds()
-    }
-
-    /// The condition under which the destination itself accepts a write, if other sites may publish there.
-    #[doc(hidden)]
-    fn fence(&self) -> Option<&Fence> {
-        None
-    }
 }
 
 /// The result of a batch.
@@ -322,81 +267,9 @@ pub struct ZoneStore {
     pub private: bool,
 }
 
-/// Why a system cannot hold a name, as a sentence without a full stop.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("{0}")]
-pub struct Unpublishable(pub String);
-
-impl Capabilities {
-    /// A system for plain RRsets of these types, wildcards and the apex included, without SOA and NS of the apex.
-    pub fn plain(types: impl IntoIterator<Item = RecordType>) -> Self {
-        Self {
-            types: types.into_iter().collect(),
-            alias: false,
-            identifiers: false,
-            wildcard: true,
-            apex_ns: false,
-            soa: false,
-            apex: true,
-            max_groups: 1000,
-            max_records: None,
-        }
-    }
-
-    /// The part of a name that can be published there; none if nothing is left for the publisher.
-    ///
-    /// # Errors
-    ///
-    /// The name has records that the system cannot hold.
-    pub fn fit(&self, mut wanted: WantedName) -> Result<Option<WantedName>, Unpublishable> {
-        if wanted.is_apex() {
-            wanted.rrsets.retain(|rrset| match rrset.record_type {
-                RecordType::SOA => self.soa,
-                RecordType::NS => self.apex_ns,
-                _ => true,
-            });
-            let other = |record_type| !matches!(record_type, RecordType::SOA | RecordType::NS);
-            if !self.apex && wanted.rrsets.iter().any(|rrset| other(rrset.record_type)) {
-                return Err(Unpublishable("records at the apex of a zone are not supported there".to_owned()));
-            }
-        }
-        let needless = wanted.infrastructure == Some(Infrastructure::Server) && !self.apex_ns;
-        if wanted.rrsets.is_empty() || needless {
-            return Ok(None);
-        }
-        if wanted.owner.is_wildcard() && !self.wildcard {
-            return Err(Unpublishable("wildcards are not supported there".to_owned()));
-        }
-        if let Some(rrset) = wanted.rrsets.iter().find(|rrset| !self.types.contains(&rrset.record_type)) {
-            return Err(Unpublishable(format!("type {} is not supported there", rrset.record_type)));
-        }
-        let records: usize = wanted.rrsets.iter().map(|rrset| rrset.data().len()).sum();
-        if let Some(most) = self.max_records.filter(|&most| records > most) {
-            return Err(Unpublishable(format!("it has {records} records, but at most {most} are supported")));
-        }
-        Ok(Some(wanted))
-    }
-}
-
 impl fmt::Debug for Batch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Batch").field("apex", &self.apex).field("changes", &self.changes).finish_non_exhaustive()
-    }
-}
-
-impl Leadership for watch::Receiver<bool> {
-    fn holds(&self) -> bool {
-        *self.borrow()
-    }
-
-    fn until(&self, holds: bool) -> BoxFuture<'_, ()> {
-        let mut receiver = self.clone();
-        Box::pin(async move {
-            if receiver.wait_for(|now| *now == holds).await.is_err() {
-                // Without a sender, this will never change.
-                std::future::pending::<()>().await;
-            }
-        })
     }
 }
 
@@ -405,5 +278,22 @@ impl ApplyReport {
     pub fn all_done(batch: &Batch, standing: impl Fn(&Change) -> Option<Standing>) -> Self {
         let done = |change: &Change| (change.owner().clone(), Outcome::Done(standing(change).map(Box::new)));
         Self { outcomes: batch.changes.iter().map(done).collect(), receipt: None }
+    }
+}
+
+impl ZoneLease {
+    /// A lease that allows no write before [`ZoneLease::set_view`]. `local` is the leadership within the site.
+    pub fn new(publisher: Arc<dyn Publisher>, apex: OwnerName, local: Arc<dyn Leadership>) -> Self {
+        Self::at(Box::new(publisher), apex, local)
+    }
+}
+
+impl LeaseProvider for Arc<dyn Publisher> {
+    fn name(&self) -> &str {
+        (**self).name()
+    }
+
+    fn lease_store(&self) -> Option<&dyn LeaseStore> {
+        (**self).lease_store()
     }
 }

@@ -7,7 +7,10 @@ use mcdns_model::Timestamp;
 use mcdns_plan::{Change, HeldChanges, SkipReason, Skipped};
 use serde::Serialize;
 
-use crate::PublishedZone;
+use crate::{
+    config::ZoneConfig,
+    scheduler::{Scheduler, ZoneState},
+};
 
 /// The state of a zone at a publisher.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -87,12 +90,30 @@ pub(crate) struct Unsent {
     pub(crate) held: usize,
 }
 
+impl Unsent {
+    /// Counts the changes of a dry run.
+    pub(crate) fn of(state: ZoneState<'_>, scheduler: &Scheduler) -> Self {
+        let mut unsent = Self::default();
+        if state.zone.is_dry_run {
+            unsent.held = state.last_plan.held_names().count();
+            for change in scheduler.queue().changes() {
+                match (change.before(), change.after()) {
+                    (None, _) => unsent.create += 1,
+                    (_, None) => unsent.delete += 1,
+                    _ => unsent.replace += 1,
+                }
+            }
+        }
+        unsent
+    }
+}
+
 impl ZoneReport {
     /// The report of a zone that has not been read yet.
-    pub(crate) fn new(zone: &PublishedZone) -> Self {
+    pub(crate) fn new(zone: &ZoneConfig) -> Self {
         Self {
-            publisher: zone.publisher().name().to_owned(),
-            zone: zone.apex().clone(),
+            publisher: zone.publisher.name().to_owned(),
+            zone: zone.apex.clone(),
             leading: false,
             in_sync: false,
             pending: 0,
@@ -109,32 +130,32 @@ impl ZoneReport {
     }
 
     /// A term begins or ends. What was held or failed is the next holder's to tell; the counts go on.
-    pub(crate) fn begin_or_end(&mut self, zone: &PublishedZone, leading: bool) {
+    pub(crate) fn begin_or_end(&mut self, zone: &ZoneConfig, leading: bool) {
         let Self { changes, calls, comparisons, .. } = *self;
         *self = Self { leading, changes, calls, comparisons, ..Self::new(zone) };
     }
 
     /// Updates the report with the current state of the zone.
-    pub(crate) fn refresh(&mut self, zone: &PublishedZone, pending: usize, now: Timestamp) {
-        let plan = zone.last_plan();
-        self.pending = pending + zone.queued();
-        self.published = zone.current().map_or(0, |_| zone.published);
+    pub(crate) fn refresh(&mut self, state: ZoneState<'_>, scheduler: &Scheduler, pending: usize, now: Timestamp) {
+        let ZoneState { zone, cache, quarantine, last_plan: plan } = state;
+        self.pending = pending + scheduler.queued(state);
+        self.published = cache.published();
         // A dry run has nothing to release.
         self.held = if zone.is_dry_run { Vec::new() } else { plan.held.clone() };
         self.skipped.clone_from(&plan.skipped);
-        self.skipped.extend(zone.blocked_changes());
-        let quarantine = zone.quarantine().iter().map(|(owner, one)| QuarantineReport {
+        self.skipped.extend(blocked_changes(state, scheduler));
+        let quarantine = quarantine.refused().iter().map(|(owner, one)| QuarantineReport {
             owner: owner.clone(),
             words: one.words.clone(),
             attempts: one.attempts,
             retry_in: (one.until.0 - now.0).max(0),
         });
         self.quarantined = quarantine.collect();
-        let nothing_left = zone.unsent() == Unsent::default()
+        let nothing_left = Unsent::of(state, scheduler) == Unsent::default()
             && self.held.is_empty()
             && self.skipped.is_empty()
             && self.quarantined.is_empty();
-        self.in_sync = zone.current().is_some() && self.pending == 0 && nothing_left && self.last_error.is_none();
+        self.in_sync = cache.current().is_some() && self.pending == 0 && nothing_left && self.last_error.is_none();
     }
 
     /// The condition of a record with these names in the zone: `True` unless one of them is known to be left out.
@@ -201,5 +222,36 @@ impl ZoneReport {
         let skipped = self.skipped.iter().filter(|one| !matches!(one.why, SkipReason::Policy(_)));
         let quarantined = self.quarantined.iter().map(|one| &one.owner);
         held.chain(skipped.map(|one| &one.owner)).chain(quarantined).collect()
+    }
+}
+
+/// Reports the changes that wait for a name whose own change is not about to be sent.
+fn blocked_changes(state: ZoneState<'_>, scheduler: &Scheduler) -> impl Iterator<Item = Skipped> {
+    let (is_idle, queue) = (scheduler.queued(state) == 0, scheduler.queue());
+    queue.blocked().filter(move |(_, blocker)| is_idle || !queue.is_queued(blocker)).map(|(owner, blocker)| Skipped {
+        owner: owner.clone(),
+        why: SkipReason::Unsettled(format!(
+            "{blocker} has to change first, or {} would lead nowhere",
+            if state.zone.cuts.above(owner).is_some() { "the delegation" } else { "a CNAME or alias" }
+        )),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::{Parts, create};
+
+    #[test]
+    fn unsent_changes_put_a_zone_out_of_sync_but_are_not_pending_in_a_dry_run() {
+        for (changes, is_dry_run, expected) in
+            [(None, false, (true, 0)), (Some(create("a")), false, (false, 1)), (Some(create("a")), true, (false, 0))]
+        {
+            let (mut parts, scheduler) = Parts::with_queue(changes);
+            parts.zone.is_dry_run = is_dry_run;
+            let mut report = ZoneReport::new(&parts.zone);
+            report.refresh(parts.state(), &scheduler, 0, Timestamp(0));
+            assert_eq!((report.in_sync, report.pending), expected);
+        }
     }
 }

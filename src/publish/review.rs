@@ -23,10 +23,10 @@ impl Review {
         let done = done.iter().filter(|owner| self.step.again.remove(*owner)).count();
         self.step.add(Step { done, again: BTreeSet::new(), ..step.clone() });
         if step.error.is_none() {
-            if zone.queued() > 0 && self.step.again.iter().any(|owner| zone.is_queued(owner)) {
+            if zone.queued() > 0 && self.step.again.iter().any(|owner| zone.scheduler().queue().is_queued(owner)) {
                 return Some(self);
             }
-            self.step.again.retain(|owner| zone.is_queued(owner));
+            self.step.again.retain(|owner| zone.scheduler().queue().is_queued(owner));
         }
         // The client may have gone.
         let _ = self.asker.send(Reviewed::Applied(self.step));

@@ -12,12 +12,12 @@ use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::{DrainedNames, EmptyLevels, Engine, ServedView, Update};
 use mcdns_model::{RecordId, check::Diagnostic, site::SiteName, steering::Target};
-use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, PlanOptions, WantedName};
+use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, WantedName};
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
-    Leadership, Limitation, Neighbour, PublishError, PublishedCondition, PublishedZone, Publisher, PublisherViews,
-    Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
+    Cause, Destination, Leadership, Limitation, PublishError, PublishedCondition, PublishedZone, Publisher,
+    PublisherViews, Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
     delegation::{Delegation, written_zones},
     lease::{LeaseStatus, SiteView},
     start,
@@ -25,36 +25,6 @@ use crate::{
 
 /// The TTL of an alias to a load balancer, which a publisher cannot lower (Route 53 API reference, `ResourceRecordSet`).
 const ALIAS_TTL: Ttl = 60;
-
-/// One entry of `publish.to`, with its publisher.
-#[derive(Clone)]
-pub struct Destination {
-    /// The publisher, under its name.
-    pub publisher: Arc<dyn Publisher>,
-    /// Apexes of the zones to publish.
-    pub zones: Vec<OwnerName>,
-    /// Zones that other destinations publish to the same system. Those below one of `zones` are left to them if the system
-    /// stores both together.
-    pub beside: Vec<Neighbour>,
-    /// Policy and adoption.
-    pub options: PlanOptions,
-    /// How empty levels are published there.
-    pub empty_levels: EmptyLevels,
-}
-
-impl std::fmt::Debug for Destination {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Destination").field("publisher", &self.publisher.name()).finish_non_exhaustive()
-    }
-}
-
-impl Destination {
-    /// Every zone that is published to this system, for [`PublishedZone::beside`].
-    pub fn neighbours(&self) -> impl Iterator<Item = Neighbour> {
-        let own = self.zones.iter().map(|apex| Neighbour { apex: apex.clone(), publisher: self.publisher.clone() });
-        own.chain(self.beside.iter().cloned())
-    }
-}
 
 /// Access to a shared engine: calls the function with it.
 pub type WithEngine = Arc<dyn Fn(&mut dyn FnMut(&Engine)) + Send + Sync>;
@@ -271,12 +241,13 @@ impl Publishing {
         if self.zones.is_empty() {
             return;
         }
+        let cause = |label| update.causes.updated_zone().cloned().map_or(Cause::Event(label), Cause::DynamicUpdate);
         for view in engine.served() {
             let changed = view.names_changed_by(update);
             for (_, apex, handle) in self.zones.iter().filter(|(publisher, ..)| self.views.reads(&view, publisher)) {
                 let zones =
                     (!handle.cuts.is_exclusive).then_some(apex).into_iter().chain(handle.cuts.maybe_published());
-                zones.filter_map(|zone| changed.get(zone)).for_each(|changed| handle.changed(changed));
+                zones.filter_map(|zone| changed.get(zone)).for_each(|changed| handle.note_changes(changed, cause));
             }
         }
     }

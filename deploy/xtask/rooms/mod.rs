@@ -46,7 +46,8 @@ pub(crate) fn run(top: &Path) -> anyhow::Result<()> {
         }
     }
     let mut breaches = check(&workspace);
-    for package in workspace.packages.iter().filter(|package| PURE.contains(&package.folder.as_str())) {
+    let is_layered = |folder: &str| PURE.contains(&folder) || folder == "src/publish";
+    for package in workspace.packages.iter().filter(|package| is_layered(&package.folder)) {
         if let Some(cycle) = modules::cycle(&top.join(&package.folder))? {
             let fact = format!("its modules import each other: {}", cycle.join(" -> "));
             breaches.push(breach(package, fact, "move what both need into a module below them"));

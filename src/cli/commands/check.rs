@@ -132,7 +132,7 @@ fn check_directory(
     }
     for destination in destinations(settings).0 {
         let view = loaded.engine.in_view(settings.publisher_view(destination.publisher.name()));
-        findings.extend(view.iter().flat_map(|view| mcdns_publish::limits::conflicts(&destination, view)));
+        findings.extend(view.iter().flat_map(|view| mcdns_publish::conflicts(&destination, view)));
         let is_missing =
             |apex: &&OwnerName| !has_host && view.as_ref().is_some_and(|view| view.snapshot().zone(apex).is_none());
         let missing = destination.zones.iter().filter(is_missing);

@@ -36,11 +36,10 @@ impl Engine {
         // These names may be the targets of records.
         let users = self.recompute(&BTreeSet::new(), &[]);
         names.extend(users.names);
-        let cause = Causes::dynamic_update(apex);
         Update {
             records: users.records,
-            causes: Causes::all(&cause),
-            asked: Some(cause),
+            causes: Causes::of_dynamic_update(apex),
+            asked: Some(Causes::dynamic_update(apex)),
             ..self.patch(AffectedNames::Names(names))
         }
     }

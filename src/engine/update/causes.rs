@@ -13,6 +13,7 @@ pub struct Causes {
     pub(crate) names: BTreeMap<OwnerName, Arc<Event>>,
     /// The cause of all other changes; empty if there is none.
     others: Arc<str>,
+    updated_zone: Option<OwnerName>,
 }
 
 /// What happened to an object; as text, `Service shop/web in us-east-1 changed`.
@@ -36,6 +37,17 @@ impl Causes {
     #[doc(hidden)]
     pub fn dynamic_update(apex: &OwnerName) -> String {
         format!("a dynamic update of {apex}")
+    }
+
+    /// Attributes all changes to a dynamic update of this zone.
+    pub(crate) fn of_dynamic_update(apex: &OwnerName) -> Self {
+        Self { updated_zone: Some(apex.clone()), ..Self::all(&Self::dynamic_update(apex)) }
+    }
+
+    /// The zone whose dynamic update caused the changes, if any.
+    #[doc(hidden)]
+    pub fn updated_zone(&self) -> Option<&OwnerName> {
+        self.updated_zone.as_ref()
     }
 
     /// Attributes all changes to one cause.

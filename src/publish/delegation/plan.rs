@@ -12,7 +12,11 @@ use mcdns_plan::{
 };
 
 use super::{Cuts, Delegation, is_cut};
-use crate::{Publisher, lease::is_lease_label};
+use crate::{
+    Publisher,
+    lease::is_lease_label,
+    records::{addresses, name_servers},
+};
 
 /// The changes, and why others are left out.
 type Planned = (Vec<Change>, Vec<SkipReason>);
@@ -192,20 +196,4 @@ impl Planner<'_> {
         };
         self.publisher.translate(&wanted).map_err(|why| SkipReason::Unpublishable(why.0))
     }
-}
-
-/// The targets of the NS records among these sets.
-pub(crate) fn name_servers<'a>(sets: impl IntoIterator<Item = &'a RecordSet>) -> BTreeSet<OwnerName> {
-    data(sets, &[RecordType::NS]).into_iter().filter_map(|data| OwnerName::from_wire(data).ok()).collect()
-}
-
-/// The data of the A and AAAA records among these sets.
-pub(crate) fn addresses<'a>(sets: impl IntoIterator<Item = &'a RecordSet>) -> BTreeSet<&'a [u8]> {
-    data(sets, &[RecordType::A, RecordType::AAAA])
-}
-
-fn data<'a>(sets: impl IntoIterator<Item = &'a RecordSet>, types: &[RecordType]) -> BTreeSet<&'a [u8]> {
-    let sets = sets.into_iter().filter(|set| types.contains(&set.record_type));
-    let data = sets.filter_map(|set| if let Content::Data(data) = &set.content { Some(data) } else { None });
-    data.flatten().map(|one| &**one).collect()
 }

@@ -13,6 +13,7 @@
 
 mod election;
 mod fence;
+mod leadership;
 mod record;
 
 use std::{
@@ -29,14 +30,16 @@ use tokio::{sync::watch, time::Instant};
 use tracing::{info, warn};
 
 use self::election::{Election, Term};
+pub(crate) use self::leadership::Revocable;
 pub use self::{
     fence::{Fence, Write},
+    leadership::Leadership,
     record::{
         ConfigDigest, LeaseRecord, OtherAgents, ReportVersion, from_txt, from_txt_parts, is_lease_label, record_name,
         to_txt, to_txt_parts,
     },
 };
-use crate::{Leadership, PublishError, Publisher};
+use crate::PublishError;
 
 const TICK: Duration = Duration::from_secs(1);
 
@@ -51,7 +54,7 @@ pub enum Arbiter {
     Coordinator,
 }
 
-/// A provider that stores the lease. It makes each request of [`Publisher::apply`] within a [`Write`].
+/// A provider that stores the lease. It makes each request of `Publisher::apply` within a [`Write`].
 pub trait LeaseStore: Send + Sync {
     /// Whether the provider has conditional writes.
     fn arbiter(&self) -> Arbiter {
@@ -61,12 +64,19 @@ pub trait LeaseStore: Send + Sync {
     /// Reads the current value of a zone's lease; `None` if there is no lease.
     fn read_lease<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<Option<Vec<u8>>, PublishError>>;
 
-    /// Replaces only the lease, or fails. Returns a receipt for [`Publisher::verify`], if the provider has those.
+    /// Replaces only the lease, or fails. Returns a receipt for `Publisher::verify`, if the provider has those.
     fn replace_lease<'a>(
         &'a self,
         apex: &'a OwnerName,
         swap: &'a Swap,
     ) -> BoxFuture<'a, Result<Option<String>, PublishError>>;
+}
+
+/// The part of a publisher that a lease needs.
+pub(crate) trait LeaseProvider: Send + Sync {
+    fn name(&self) -> &str;
+
+    fn lease_store(&self) -> Option<&dyn LeaseStore>;
 }
 
 /// A conditional replacement of the lease.
@@ -173,7 +183,7 @@ pub(crate) enum Knowledge {
 pub struct ZoneLease(Arc<Shared>);
 
 struct Shared {
-    publisher: Arc<dyn Publisher>,
+    publisher: Box<dyn LeaseProvider>,
     apex: OwnerName,
     /// The leadership within the site.
     local: Arc<dyn Leadership>,
@@ -218,8 +228,7 @@ impl LinkedSite {
 }
 
 impl ZoneLease {
-    /// A lease that allows no write before [`ZoneLease::set_view`]. `local` is the leadership within the site.
-    pub fn new(publisher: Arc<dyn Publisher>, apex: OwnerName, local: Arc<dyn Leadership>) -> Self {
+    pub(crate) fn at(publisher: Box<dyn LeaseProvider>, apex: OwnerName, local: Arc<dyn Leadership>) -> Self {
         let writer = u32::try_from(RandomState::new().hash_one(&apex) >> 32).unwrap_or_default();
         let election = Mutex::new(Election::new(publisher.lease_store().map(LeaseStore::arbiter), writer));
         let (turn, state) = Default::default();

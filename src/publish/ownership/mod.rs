@@ -18,6 +18,8 @@
 //! A mark is never deleted by the value it would have now, since an encrypted value is different each time: a
 //! [`Mark`](mcdns_plan::Mark) contains what is stored.
 
+#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
+mod compat;
 mod naming;
 mod registry;
 mod seal;
@@ -31,4 +33,4 @@ pub use settings::OwnershipSettings;
 pub use text::{labels_text, parse_labels};
 
 #[allow(deprecated, reason = "the released path")]
-pub use crate::compat::TxtSettings;
+pub use compat::TxtSettings;

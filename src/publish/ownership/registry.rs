@@ -15,7 +15,7 @@ use super::{
     seal::{Seal, looks_sealed},
     text::{labels_text, parse_labels},
 };
-use crate::{Unpublishable, delegation::name_servers};
+use crate::{Unpublishable, records::name_servers};
 
 /// TTL of ownership records in seconds: they are rarely queried.
 const MARK_TTL: Ttl = 300;

@@ -24,13 +24,12 @@ use mcdns_model::{
 };
 use mcdns_plan::{Change, Content, CurrentZone, Desired, Group, Ownership, RecordSet, type_family};
 
-use super::{
-    PublishedZone, WantedSource,
-    partial::{healthy_targets, merge_addresses, plain_addresses, target_rdata},
-};
+use super::partial::{healthy_targets, merge_addresses, plain_addresses};
 use crate::{
-    RoutedName,
+    RoutedName, WantedSource,
+    config::ZoneConfig,
     lease::{Gap, Knowledge, LeaseStatus, ZoneLease},
+    records::target_rdata,
 };
 
 /// The restrictions on a lease holder whose data may be older than the published records.
@@ -77,7 +76,7 @@ impl<'a> Restrictions<'a> {
     /// names that keep their published sets and only lose targets.
     pub(super) fn restrict_names(
         &mut self,
-        zone: &PublishedZone,
+        zone: &ZoneConfig,
         source: &dyn WantedSource,
         scope: Option<&BTreeSet<OwnerName>>,
         names: &mut [RoutedName],
@@ -164,7 +163,7 @@ impl<'a> Restrictions<'a> {
     /// clusters. Returns `None` if no failover is needed or possible.
     fn failover(
         &self,
-        zone: &PublishedZone,
+        zone: &ZoneConfig,
         source: &dyn WantedSource,
         name: &RoutedName,
         published: &Group,
@@ -198,7 +197,7 @@ impl<'a> Restrictions<'a> {
     /// The published sets without the targets that this site would not publish.
     fn without_unwanted(
         &self,
-        zone: &PublishedZone,
+        zone: &ZoneConfig,
         name: &RoutedName,
         known: Option<&BTreeSet<Target>>,
         published: &Group,
@@ -210,7 +209,7 @@ impl<'a> Restrictions<'a> {
         zone.filter_targets(published, |target| {
             healthy.contains(target)
                 || !self.knows_all_targets(name) && !known.contains(target)
-                || OwnerName::from_wire(target).is_ok_and(|host| host.is_at_or_below(zone.apex()))
+                || OwnerName::from_wire(target).is_ok_and(|host| host.is_at_or_below(&zone.apex))
         })
     }
 
@@ -250,7 +249,7 @@ impl<'a> Restrictions<'a> {
 
 /// The published sets without the targets that are down. A passing health check outweighs the status of a cluster.
 fn without_failed(
-    zone: &PublishedZone,
+    zone: &ZoneConfig,
     source: &dyn WantedSource,
     published: &Group,
     healthy: &BTreeSet<Target>,
@@ -260,12 +259,7 @@ fn without_failed(
 
 /// Returns the sets to write so that only the targets in `remaining` stay; `None` if nothing would change, or if no
 /// target would be left.
-fn sets_after_withdrawal(
-    zone: &PublishedZone,
-    name: &RoutedName,
-    published: &Group,
-    remaining: &Group,
-) -> Option<Group> {
+fn sets_after_withdrawal(zone: &ZoneConfig, name: &RoutedName, published: &Group, remaining: &Group) -> Option<Group> {
     // An address family that is still desired keeps its last addresses.
     let emptied = published.sets().iter().filter(|set| {
         name.wanted.rrsets.iter().any(|wanted| wanted.record_type == set.record_type)
@@ -275,7 +269,7 @@ fn sets_after_withdrawal(
     (group != *published && has_target(zone, remaining)).then_some(group)
 }
 
-fn has_target(zone: &PublishedZone, group: &Group) -> bool {
+fn has_target(zone: &ZoneConfig, group: &Group) -> bool {
     group.sets().iter().any(|set| zone.leads_to_target(set))
 }
 

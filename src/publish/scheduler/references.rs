@@ -5,51 +5,29 @@
 //! name that is *unfinished*: queued, quarantined, held or skipped. Waiting for any other name would not help, because
 //! the reference dangles in the desired records too.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::HashSet;
 
-use mcdns_dns::{OwnerName, RecordType, rdata_target};
+use mcdns_dns::{OwnerName, RecordType};
 use mcdns_plan::{
-    Change, Content, CurrentZone, Group, Ownership, RecordSet, SkipReason, Standing, active_targets, level, type_family,
+    Change, Content, CurrentZone, Group, Ownership, RecordSet, SkipReason, Standing, active_targets, level,
 };
 
-use super::{PublishedZone, queue::ChangeState};
+use super::{
+    ZoneState,
+    queue::{ChangeState, Queue},
+};
+use crate::{
+    delegation::is_cut,
+    records::{addresses, answers_address_queries, is_removal, name_servers, new_references, reference_target},
+};
 
 /// The longest chain that is followed. Resolvers give up on longer ones.
 const MAX_CHAIN: usize = 16;
 
-/// For each target, the names that may have a CNAME or alias to it.
-#[derive(Default)]
-pub(super) struct Referrers {
-    by_target: HashMap<OwnerName, BTreeSet<OwnerName>>,
-    /// Whether all cached names are indexed: from the first removal until the zone is listed again.
-    pub(super) is_complete: bool,
-}
-
-impl Referrers {
-    pub(super) fn add(&mut self, group: &Group) {
-        for target in group.sets().iter().filter_map(target) {
-            self.by_target.entry(target).or_default().insert(group.owner().clone());
-        }
-    }
-
-    /// Indexes the published references if any of these changes is a removal, which must wait for its referrers.
-    pub(super) fn index(&mut self, changes: &[Change], current: &CurrentZone) {
-        if !self.is_complete && changes.iter().any(is_removal) {
-            self.is_complete = true;
-            for existing in current.names.values().filter(|one| one.ownership == Ownership::Ours) {
-                self.add(&existing.group);
-            }
-        }
-    }
-
-    fn of<'a>(&'a self, target: &OwnerName) -> impl Iterator<Item = &'a OwnerName> + use<'a> {
-        self.by_target.get(target).into_iter().flatten()
-    }
-}
-
 /// Finds the dependencies between changes while a batch is picked.
 pub(super) struct References<'a> {
-    pub(super) zone: &'a PublishedZone,
+    pub(super) state: ZoneState<'a>,
+    pub(super) queue: &'a Queue,
     pub(super) current: &'a CurrentZone,
     pub(super) held: &'a HashSet<OwnerName>,
 }
@@ -69,19 +47,45 @@ impl<'a> References<'a> {
         })
     }
 
+    /// The managed zone cut at or above `name`, if the cut may have NS records now or after the queued change of
+    /// `name`.
+    fn cut_above(&self, name: &OwnerName) -> Option<&OwnerName> {
+        let cut = self.state.zone.cuts.above(name)?;
+        let queued = self.queue.get(cut).and_then(|entry| entry.change.after());
+        let is_written = queued.is_some_and(|after| after.set(RecordType::NS, None).is_some());
+        (is_cut(self.current, cut) || is_written && (name == cut || self.state.cache.invalidated().contains(cut)))
+            .then_some(cut)
+    }
+
+    /// Returns the name that a change at or below a zone cut must wait for. NS records wait for their glue, and the
+    /// removal of records that are still needed waits for the NS records.
+    fn delegation_blocker(&self, cut: &OwnerName, change: &Change) -> Option<OwnerName> {
+        let after = change.after().map(Group::sets).unwrap_or_default();
+        if change.owner() == cut {
+            let mut in_domain = name_servers(after).into_iter().filter(|server| server.is_below(cut));
+            return in_domain.find(|server| self.is_changing(server));
+        }
+        let listed = name_servers(self.sets(cut));
+        let is_needed = listed.is_empty() || listed.contains(change.owner()) || self.is_changing(cut);
+        let is_glue = !addresses(after).is_empty() || change.before().is_none_or(|one| one.group.is_empty());
+        let keeps_glue =
+            change.before().is_some_and(|one| !addresses(one.beside.iter().map(|one| &one.set)).is_empty());
+        (is_needed && !is_glue && !keeps_glue).then(|| cut.clone())
+    }
+
     /// Checks that a reference resolves, either now or, if `with_batch`, after the current batch. If it dangles, the
     /// error has the first unfinished name in the chain, if any.
     fn check_chain(&self, change: &Change, from: &RecordSet, with_batch: bool) -> Result<(), Option<OwnerName>> {
-        let (mut next, mut unfinished) = (target(from), None);
+        let (mut next, mut unfinished) = (reference_target(from), None);
         for _ in 0..MAX_CHAIN {
-            let Some(name) = next.filter(|name| name.is_at_or_below(&self.zone.apex)) else { return Ok(()) };
+            let Some(name) = next.filter(|name| name.is_at_or_below(&self.state.zone.apex)) else { return Ok(()) };
             if self.cut_above(&name).is_some() {
                 return Ok(());
             }
             if name == *change.owner() {
                 break;
             }
-            let entry = self.zone.queue.get(&name);
+            let entry = self.queue.get(&name);
             let sets: Vec<_> = match entry.filter(|entry| with_batch && entry.state == ChangeState::Picked) {
                 Some(entry) => entry.change.after().into_iter().flat_map(Group::sets).collect(),
                 None => self.sets(&name).collect(),
@@ -97,7 +101,7 @@ impl<'a> References<'a> {
                     || from.record_type == RecordType::CNAME && answers_address_queries(set)
             };
             let Some(set) = sets.into_iter().find(answers).filter(|_| !self.may_be_applied(&name)) else { break };
-            next = target(set);
+            next = reference_target(set);
         }
         Err(unfinished)
     }
@@ -106,8 +110,8 @@ impl<'a> References<'a> {
     fn unfinished_referrer(&self, owner: &OwnerName) -> Option<OwnerName> {
         let (mut to_visit, mut seen, mut found) = (vec![owner], HashSet::new(), None);
         while let Some(name) = to_visit.pop() {
-            for referrer in self.zone.referrers.of(name) {
-                let refers = self.sets(referrer).filter_map(target).any(|one| one == *name);
+            for referrer in self.state.cache.referrers(name) {
+                let refers = self.sets(referrer).filter_map(reference_target).any(|one| one == *name);
                 if referrer == owner {
                     // Names in a loop do not resolve anyway, and would wait for each other forever.
                     if refers && name != owner && !self.may_be_applied(name) {
@@ -127,7 +131,7 @@ impl<'a> References<'a> {
 
     /// Returns an interim change that removes unwanted targets from a name while its full change has to wait.
     pub(super) fn interim_change(&self, change: &Change) -> Option<Change> {
-        if self.zone.cuts.above(change.owner()).is_some() {
+        if self.state.zone.cuts.above(change.owner()).is_some() {
             return None;
         }
         let before = change.before().filter(|one| one.ownership == Ownership::Ours && one.former.is_none())?;
@@ -141,11 +145,11 @@ impl<'a> References<'a> {
     /// Points an empty level directly at the global name instead of the next wider level, if that resolves.
     fn fallback_to_global(&self, change: &Change) -> Option<Group> {
         let [set] = change.after()?.sets() else { return None };
-        let (_, global) = level(&self.zone.apex, change.owner())?;
-        let (_, target_global) = level(&self.zone.apex, &target(set)?)?;
+        let (_, global) = level(&self.state.zone.apex, change.owner())?;
+        let (_, target_global) = level(&self.state.zone.apex, &reference_target(set)?)?;
         let set = RecordSet { content: Content::Data([global.as_wire().into()].into()), ..set.clone() };
         let is_usable = target_global == global
-            && self.zone.queue.get(&global).is_none_or(|entry| !is_removal(&entry.change))
+            && self.queue.get(&global).is_none_or(|entry| !is_removal(&entry.change))
             && set.record_type == RecordType::CNAME
             && [false, true].into_iter().all(|with_batch| self.check_chain(change, &set, with_batch).is_ok());
         is_usable.then(|| Group::new(change.owner().clone(), [set]))
@@ -154,7 +158,8 @@ impl<'a> References<'a> {
     /// The published sets without unwanted targets, if every client still gets an answer.
     fn without_unwanted_targets(&self, before: &Group, after: &Group) -> Option<Group> {
         let (active, wanted) = (active_targets(before), active_targets(after));
-        let remaining = self.zone.filter_targets(before, |target| wanted.contains(target) || !active.contains(target));
+        let remaining =
+            self.state.zone.filter_targets(before, |target| wanted.contains(target) || !active.contains(target));
         let has = |group: &Group, set: &RecordSet| group.set(set.record_type, set.identifier.as_deref()).is_some();
         // Only a weighted set can be removed, because the other sets of its type take over its clients.
         let is_covered = |set: &RecordSet| {
@@ -167,17 +172,17 @@ impl<'a> References<'a> {
         before.sets().iter().all(is_covered).then_some(remaining)
     }
 
-    pub(super) fn sets(&self, name: &OwnerName) -> impl Iterator<Item = &'a RecordSet> + use<'a> {
+    fn sets(&self, name: &OwnerName) -> impl Iterator<Item = &'a RecordSet> + use<'a> {
         self.current.names.get(name).into_iter().flat_map(Standing::all_sets).map(|(set, _)| set)
     }
 
-    pub(super) fn is_changing(&self, name: &OwnerName) -> bool {
-        self.zone.queue.get(name).is_some() || self.zone.quarantine.contains_key(name) || self.held.contains(name)
+    fn is_changing(&self, name: &OwnerName) -> bool {
+        self.queue.get(name).is_some() || self.state.quarantine.refused().contains_key(name) || self.held.contains(name)
     }
 
     /// Whether the queued change of a name may already have been applied.
     fn may_be_applied(&self, name: &OwnerName) -> bool {
-        self.zone.invalidated.contains(name) && self.zone.queue.get(name).is_some()
+        self.state.cache.invalidated().contains(name) && self.queue.get(name).is_some()
     }
 
     /// Whether the last plan skipped a name. Delegated and unreadable names do not count, because they have records
@@ -187,49 +192,8 @@ impl<'a> References<'a> {
     }
 
     fn skip_reasons(&self, name: &OwnerName) -> impl Iterator<Item = &SkipReason> {
-        let skipped = &self.zone.last_plan.skipped;
+        let skipped = &self.state.last_plan.skipped;
         let reasons = skipped[skipped.partition_point(|one| one.owner < *name)..].iter();
         reasons.take_while(move |one| one.owner == *name).map(|one| &one.why)
     }
-}
-
-impl PublishedZone {
-    /// The names that these changes may have to wait for. They must be planned too, to find out whether they are
-    /// unfinished.
-    pub(super) fn dependencies(&self, changes: &[Change], current: &CurrentZone) -> BTreeSet<OwnerName> {
-        let is_missing = |name: &OwnerName| {
-            let is_helper = name.labels().next().is_some_and(|label| label.starts_with(b"_mcdns-"));
-            name.is_at_or_below(&self.apex)
-                && !is_helper
-                && current.names.get(name).is_none_or(|one| !one.group.has_address())
-        };
-        let targets = changes.iter().flat_map(new_references).filter_map(target).filter(is_missing);
-        let removed = changes.iter().filter(|change| is_removal(change));
-        targets.chain(removed.flat_map(|change| self.referrers.of(change.owner())).cloned()).collect()
-    }
-}
-
-fn target(set: &RecordSet) -> Option<OwnerName> {
-    match &set.content {
-        Content::Alias(target) => Some(target.clone()),
-        Content::Data(data) if set.record_type == RecordType::CNAME => rdata_target(RecordType::CNAME, data.first()?),
-        Content::Data(_) => None,
-    }
-}
-
-fn answers_address_queries(set: &RecordSet) -> bool {
-    type_family(set.record_type) == RecordType::A
-}
-
-fn new_references(change: &Change) -> impl Iterator<Item = &RecordSet> {
-    change.after().into_iter().flat_map(Group::sets).filter(move |set| {
-        let mut before = change.before().into_iter().flat_map(|one| one.group.sets_of(set.record_type));
-        target(set).is_some() && before.all(|old| old.content != set.content)
-    })
-}
-
-/// Whether a change deletes the name, or leaves it without an answer to address queries.
-fn is_removal(change: &Change) -> bool {
-    let has_target = |group: &Group| group.sets().iter().any(answers_address_queries);
-    change.after().is_none_or(|after| !has_target(after) && change.before().is_some_and(|one| has_target(&one.group)))
 }

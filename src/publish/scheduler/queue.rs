@@ -13,7 +13,7 @@ use crate::budget::Demand;
 
 /// Holds at most one change per name. Changes of the same urgency are sent first in, first out.
 #[derive(Default)]
-pub(super) struct Queue {
+pub(crate) struct Queue {
     entries: HashMap<OwnerName, QueuedChange>,
     /// The names that can be sent, indexed by urgency and ordered by position.
     ready: [BTreeMap<u64, OwnerName>; 4],
@@ -61,12 +61,12 @@ impl Queue {
     }
 
     /// The queued names, in no particular order.
-    pub(super) fn names(&self) -> impl ExactSizeIterator<Item = &OwnerName> {
+    pub(crate) fn names(&self) -> impl ExactSizeIterator<Item = &OwnerName> {
         self.entries.keys()
     }
 
     /// Whether a change with the same old and new records is queued.
-    pub(super) fn contains(&self, change: &Change) -> bool {
+    pub(crate) fn contains(&self, change: &Change) -> bool {
         self.get(change.owner()).is_some_and(|QueuedChange { change: queued, .. }| {
             queued.after() == change.after()
                 && queued.before().map(|one| &one.group) == change.before().map(|one| &one.group)
@@ -154,12 +154,12 @@ impl Queue {
         self.get(self.ready[urgency as usize].values().next()?)
     }
 
-    pub(super) fn demands(&self) -> [Option<Demand>; 4] {
+    pub(crate) fn demands(&self) -> [Option<Demand>; 4] {
         Urgency::ALL
             .map(|urgency| Some(Demand { first: self.first(urgency)?.cost, total: self.ready_cost[urgency as usize] }))
     }
 
-    pub(super) fn has_ready(&self) -> bool {
+    pub(crate) fn has_ready(&self) -> bool {
         self.ready.iter().any(|names| !names.is_empty())
     }
 
@@ -168,23 +168,32 @@ impl Queue {
     }
 
     /// Each blocked name, and the name that it waits for.
-    pub(super) fn blocked(&self) -> impl Iterator<Item = (&OwnerName, &OwnerName)> {
+    pub(crate) fn blocked(&self) -> impl Iterator<Item = (&OwnerName, &OwnerName)> {
         self.blocked.iter().flat_map(|(blocker, waiting)| waiting.iter().map(move |owner| (owner, blocker)))
     }
 
-    pub(super) fn cost(&self) -> u64 {
+    pub(crate) fn cost(&self) -> u64 {
         self.total_cost
     }
 
-    pub(super) fn has_urgent(&self) -> bool {
+    pub(crate) fn has_urgent(&self) -> bool {
         self.urgent > 0
     }
 
-    pub(super) fn has_ready_urgent(&self) -> bool {
+    pub(crate) fn has_ready_urgent(&self) -> bool {
         self.ready[..Urgency::Routine as usize].iter().any(|names| !names.is_empty())
     }
 
-    pub(super) fn changes(&self) -> impl Iterator<Item = &Change> {
+    pub(crate) fn changes(&self) -> impl Iterator<Item = &Change> {
         self.entries.values().map(|entry| &*entry.change)
+    }
+
+    /// Whether the name has a queued change that does not need a new plan.
+    pub(crate) fn is_pending(&self, owner: &OwnerName) -> bool {
+        self.get(owner).is_some_and(|entry| entry.state != ChangeState::Stale)
+    }
+
+    pub(crate) fn is_queued(&self, owner: &OwnerName) -> bool {
+        self.get(owner).is_some()
     }
 }

@@ -1,0 +1,88 @@
+//! The records that a provider supports.
+
+use std::collections::BTreeSet;
+
+use mcdns_dns::RecordType;
+use mcdns_plan::{Infrastructure, WantedName};
+use thiserror::Error;
+
+/// What a system can hold.
+#[expect(clippy::struct_excessive_bools, reason = "each is a property of its own, and none follows from another")]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Capabilities {
+    /// Types of RRsets.
+    pub types: BTreeSet<RecordType>,
+    /// Aliases to the addresses of another name, at any name (Route 53 ALIAS); only for reports.
+    pub alias: bool,
+    /// Several sets of one name and type, distinguished by an identifier; only for reports.
+    pub identifiers: bool,
+    /// Names whose first label is `*`.
+    pub wildcard: bool,
+    /// NS records at the apex. If false, they belong to the system and are never planned, nor is the address of a name
+    /// server that only they need.
+    pub apex_ns: bool,
+    /// The SOA record at the apex, likewise. A publisher without it needs no write when only the serial changes.
+    pub soa: bool,
+    /// Other types at the apex.
+    pub apex: bool,
+    /// Largest number of groups in one call of [`Publisher::apply`](crate::Publisher::apply).
+    pub max_groups: usize,
+    /// Largest number of records in one group; none if there is no limit.
+    pub max_records: Option<usize>,
+}
+
+/// Why a system cannot hold a name, as a sentence without a full stop.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("{0}")]
+pub struct Unpublishable(pub String);
+
+impl Capabilities {
+    /// A system for plain RRsets of these types, wildcards and the apex included, without SOA and NS of the apex.
+    pub fn plain(types: impl IntoIterator<Item = RecordType>) -> Self {
+        Self {
+            types: types.into_iter().collect(),
+            alias: false,
+            identifiers: false,
+            wildcard: true,
+            apex_ns: false,
+            soa: false,
+            apex: true,
+            max_groups: 1000,
+            max_records: None,
+        }
+    }
+
+    /// The part of a name that can be published there; none if nothing is left for the publisher.
+    ///
+    /// # Errors
+    ///
+    /// The name has records that the system cannot hold.
+    pub fn fit(&self, mut wanted: WantedName) -> Result<Option<WantedName>, Unpublishable> {
+        if wanted.is_apex() {
+            wanted.rrsets.retain(|rrset| match rrset.record_type {
+                RecordType::SOA => self.soa,
+                RecordType::NS => self.apex_ns,
+                _ => true,
+            });
+            let other = |record_type| !matches!(record_type, RecordType::SOA | RecordType::NS);
+            if !self.apex && wanted.rrsets.iter().any(|rrset| other(rrset.record_type)) {
+                return Err(Unpublishable("records at the apex of a zone are not supported there".to_owned()));
+            }
+        }
+        let needless = wanted.infrastructure == Some(Infrastructure::Server) && !self.apex_ns;
+        if wanted.rrsets.is_empty() || needless {
+            return Ok(None);
+        }
+        if wanted.owner.is_wildcard() && !self.wildcard {
+            return Err(Unpublishable("wildcards are not supported there".to_owned()));
+        }
+        if let Some(rrset) = wanted.rrsets.iter().find(|rrset| !self.types.contains(&rrset.record_type)) {
+            return Err(Unpublishable(format!("type {} is not supported there", rrset.record_type)));
+        }
+        let records: usize = wanted.rrsets.iter().map(|rrset| rrset.data().len()).sum();
+        if let Some(most) = self.max_records.filter(|&most| records > most) {
+            return Err(Unpublishable(format!("it has {records} records, but at most {most} are supported")));
+        }
+        Ok(Some(wanted))
+    }
+}

@@ -1,0 +1,86 @@
+//! The settings of one zone at one publisher.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::steering::Target;
+use mcdns_plan::{Change, Content, CurrentZone, Group, ManagerId, PlanOptions, RecordSet, Standing, type_family};
+
+use crate::{Neighbour, Publisher, delegation::Cuts, records::target_rdata};
+
+/// What all parts know about their zone. They call only the synchronous methods of the publisher.
+#[derive(Clone)]
+pub(crate) struct ZoneConfig {
+    pub(crate) publisher: Arc<dyn Publisher>,
+    pub(crate) manager: ManagerId,
+    pub(crate) apex: OwnerName,
+    /// The neighbours whose apex is below this zone's.
+    pub(crate) child_zones: Vec<Neighbour>,
+    pub(crate) cuts: Cuts,
+    pub(crate) options: PlanOptions,
+    /// Changes are queued, but never sent.
+    pub(crate) is_dry_run: bool,
+}
+
+impl ZoneConfig {
+    pub(crate) fn new(
+        publisher: Arc<dyn Publisher>,
+        manager: ManagerId,
+        apex: OwnerName,
+        options: PlanOptions,
+    ) -> Self {
+        Self { publisher, manager, apex, child_zones: Vec::new(), cuts: Cuts::default(), options, is_dry_run: false }
+    }
+
+    /// The apex of the delegated zone that a name belongs to, or else this zone's.
+    pub(crate) fn zone_of(&self, name: &OwnerName) -> &OwnerName {
+        self.cuts.above(name).unwrap_or(&self.apex)
+    }
+
+    /// The type of the group's NS or DNAME records, if the provider's zone does not have them yet.
+    pub(crate) fn new_cut(&self, group: &Group, current: &CurrentZone) -> Option<RecordType> {
+        let mut types = group.sets().iter().map(|set| set.record_type);
+        let kind =
+            types.find(|kind| *kind == RecordType::DNAME || *kind == RecordType::NS && *group.owner() != self.apex)?;
+        let mut existing = current.names.get(group.owner()).into_iter().flat_map(Standing::all_sets);
+        existing.all(|(set, _)| set.record_type != kind).then_some(kind)
+    }
+
+    /// Whether a set sends clients to a load balancer. False for other record types, and for a CNAME within the zone,
+    /// such as the fallback of an empty level.
+    pub(crate) fn leads_to_target(&self, set: &RecordSet) -> bool {
+        let is_in_zone = |data: &[u8]| OwnerName::from_wire(data).is_ok_and(|name| name.is_at_or_below(&self.apex));
+        match (set.record_type, &set.content) {
+            (RecordType::CNAME, Content::Data(data)) => !data.iter().all(|data| is_in_zone(data)),
+            (record_type, _) => type_family(record_type) == RecordType::A,
+        }
+    }
+
+    pub(crate) fn without_targets(&self, group: &Group, targets: &BTreeSet<Target>) -> Group {
+        let targets: BTreeSet<Vec<u8>> = targets.iter().filter_map(target_rdata).collect();
+        self.filter_targets(group, |target| !targets.contains(target))
+    }
+
+    /// The group with only those addresses and host names, in wire format, for which `keep` is true.
+    pub(crate) fn filter_targets(&self, group: &Group, keep: impl Fn(&[u8]) -> bool) -> Group {
+        let mut sets = group.sets().to_vec();
+        sets.retain_mut(|set| match &mut set.content {
+            _ if type_family(set.record_type) != RecordType::A => true,
+            Content::Alias(host) => keep(host.as_wire()),
+            Content::Data(data) => {
+                data.retain(|one| keep(one));
+                !data.is_empty()
+            }
+        });
+        self.publisher.without_dangling_sets(Group::new(group.owner().clone(), sets))
+    }
+
+    /// The names whose changes need health checks that do not exist yet.
+    pub(crate) fn names_missing_checks<'a>(
+        &self,
+        changes: impl IntoIterator<Item = &'a Change>,
+    ) -> BTreeSet<OwnerName> {
+        let lacks = |change: &&Change| self.publisher.missing_checks(&self.apex, std::slice::from_ref(*change)) > 0;
+        changes.into_iter().filter(lacks).map(|change| change.owner().clone()).collect()
+    }
+}

@@ -1,0 +1,31 @@
+//! Checks desired records against a provider's limits.
+
+use mcdns_engine::ServedView;
+use mcdns_model::check::Diagnostic;
+
+use crate::{
+    Destination, NamesToPublish,
+    delegation::{Cuts, written_zones},
+    notices::{self, Notice, NoticesByName},
+};
+
+/// Finds the conflicts between a view and the limits of a destination, without contacting the provider.
+pub fn conflicts(destination: &Destination, view: &ServedView<'_>) -> Vec<Diagnostic> {
+    let (publisher, mut findings) = (&destination.publisher, Vec::new());
+    for apex in &written_zones(destination) {
+        let (limits, cuts, mut found) = (publisher.limits(apex), Cuts::of(destination, apex), NoticesByName::new());
+        let names = NamesToPublish(view, destination.empty_levels).routed(apex, None).filter(|_| !cuts.is_exclusive);
+        for name in names.into_iter().flatten() {
+            let notices = match name.fit(publisher.capabilities()) {
+                Ok(mut fitted) => limits.apply(&mut fitted),
+                Err(why) => vec![Notice::Unsupported(why.0)],
+            };
+            found.insert(name.wanted.owner, notices);
+        }
+        if limits.is_private == Some(true) {
+            found.extend(cuts.zones.into_iter().map(|cut| (cut, vec![Notice::PrivateDelegation])));
+        }
+        findings.extend(notices::findings(&found, publisher.name(), apex));
+    }
+    findings
+}

@@ -1,0 +1,331 @@
+//! Translates the desired records of a zone for a publisher, and drafts a plan. It keeps no state between plans.
+//!
+//! A *level* is the global, regional or availability zone name of a service. A level without addresses normally falls
+//! back to the next wider one with a CNAME.
+
+mod delegations;
+mod fallbacks;
+mod handover;
+mod name_servers;
+mod other_writers;
+mod outdated;
+mod partial;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::{OwnerName, RecordType, Rrset, display_rdata};
+use mcdns_model::steering::Target;
+use mcdns_plan::{
+    CurrentZone, Desired, Group, HeldWhy, Infrastructure, Omission, Plan, SkipReason, Skipped, WantedName,
+    plan_with_omissions, type_family,
+};
+
+use self::{
+    fallbacks::{flatten_blocked_fallbacks, skipped_levels},
+    name_servers::spare_name_servers,
+    other_writers::{check_other_writers, hold_last_addresses},
+    outdated::Restrictions,
+    partial::keep_unread_addresses,
+};
+use crate::{
+    Cause, Limitation, RoutedName, Translation, Unpublishable, WantedSource,
+    config::ZoneConfig,
+    lease::{ZoneLease, record_name},
+    notices::NoticesByName,
+    ownership::parse_labels,
+    records::is_in_any_zone,
+};
+
+pub(crate) use self::{
+    delegations::Delegations,
+    handover::{handover_names, is_in_handover, subscribe_to_handovers},
+};
+
+/// What a plan is drafted from.
+#[derive(Clone, Copy)]
+pub(crate) struct Inputs<'a> {
+    pub(crate) zone: &'a ZoneConfig,
+    pub(crate) source: &'a dyn WantedSource,
+    /// The names to plan; `None` for the whole zone.
+    pub(crate) names: Option<&'a BTreeSet<OwnerName>>,
+    pub(crate) current: &'a CurrentZone,
+    pub(crate) lease: Option<&'a ZoneLease>,
+    /// The skipped names of the last plan.
+    pub(crate) last_skipped: &'a [Skipped],
+    /// Whether the provider is asked to run health checks.
+    pub(crate) with_health_checks: bool,
+}
+
+/// The desired records of a zone as translated for a publisher, with the context that the deletion guard needs.
+#[derive(Default)]
+pub(crate) struct DesiredRecords {
+    records: BTreeMap<OwnerName, Desired>,
+    pub(crate) notices: NoticesByName,
+    /// Changes that need a release, in addition to those that the guard finds.
+    pub(crate) held: BTreeMap<OwnerName, HeldWhy>,
+    omissions: BTreeMap<OwnerName, Vec<Omission>>,
+    /// False if the source does not have the zone.
+    pub(crate) zone_known: bool,
+    /// The result of [`WantedSource::pending_causes`].
+    pub(crate) causes: BTreeMap<OwnerName, Cause>,
+    /// Names that are deleted because of a health check, a drain or a delegation.
+    pub(crate) withdrawn: BTreeSet<OwnerName>,
+    /// Further names that must be part of the same plan.
+    pub(crate) related: BTreeSet<OwnerName>,
+    pub(crate) limitations: BTreeMap<OwnerName, Vec<Limitation>>,
+}
+
+/// The provider's own name servers for a delegation; empty for its glue, which is then not published.
+pub(crate) type ProviderServers = Result<Vec<OwnerName>, Unpublishable>;
+
+/// A plan in preparation. The caller queries the provider between the steps, which are listed in order.
+pub(crate) struct Draft<'a> {
+    inputs: Inputs<'a>,
+    wanted: Vec<RoutedName>,
+    desired: DesiredRecords,
+    /// Published records that only lose targets. They replace the translated ones.
+    reduced: BTreeMap<OwnerName, Desired>,
+    incomplete: Option<String>,
+    restrictions: Option<Restrictions<'a>>,
+}
+
+impl<'a> Draft<'a> {
+    /// Fetches the desired names with `wanted`.
+    pub(crate) fn new(inputs: Inputs<'a>, wanted: impl FnOnce() -> Option<Vec<RoutedName>>) -> Self {
+        let Inputs { zone, source, names, current, lease, last_skipped, with_health_checks } = inputs;
+        // Checked first, because the source may become complete just after it has returned incomplete names.
+        let (incomplete, mut restrictions) = (source.incomplete(), lease.and_then(Restrictions::of));
+        let wanted = wanted();
+        let mut desired = DesiredRecords {
+            causes: source.pending_causes(),
+            zone_known: wanted.is_some(),
+            ..DesiredRecords::default()
+        };
+        let mut wanted = wanted.unwrap_or_default();
+        flatten_blocked_fallbacks(zone, source, &mut wanted, current, &mut desired);
+        desired.related.extend(names.into_iter().flat_map(|names| skipped_levels(zone, last_skipped, names)));
+        let known =
+            if incomplete.is_some() && desired.zone_known { source.known_targets(names) } else { BTreeMap::new() };
+        let reduced = restrictions
+            .as_mut()
+            .map(|restrictions| restrictions.restrict_names(zone, source, names, &mut wanted, &known, current));
+        let routed = keep_unread_addresses(zone, &mut wanted, &known, current);
+        for policy in wanted.iter_mut().filter(|_| !with_health_checks).filter_map(|name| name.policy.as_mut()) {
+            Arc::make_mut(policy).check = None;
+        }
+        let reduced = routed.into_iter().chain(reduced.into_iter().flatten()).collect();
+        Self { inputs, wanted, desired, reduced, incomplete, restrictions }
+    }
+
+    /// Removes the names of these child zones.
+    pub(crate) fn exclude(&mut self, colocated: &[&OwnerName]) {
+        self.wanted.retain(|name| !is_in_any_zone(colocated, &name.wanted.owner));
+    }
+
+    /// The names of delegations and their glue.
+    pub(crate) fn delegation_names(&self) -> Vec<OwnerName> {
+        let names = self.wanted.iter().filter(|name| name.wanted.infrastructure == Some(Infrastructure::Delegation));
+        names.map(|name| name.wanted.owner.clone()).collect()
+    }
+
+    /// Reduces the names to what the provider supports, and returns them for the publisher to prepare.
+    pub(crate) fn fit(&mut self, mut servers: BTreeMap<OwnerName, ProviderServers>) -> &[RoutedName] {
+        let (Inputs { zone, current, .. }, desired) = (self.inputs, &mut self.desired);
+        let (lease, limits) = (record_name(&zone.manager, &zone.apex), zone.publisher.limits(&zone.apex));
+        for mut name in std::mem::take(&mut self.wanted).into_iter().filter_map(without_ownership_records) {
+            let owner = name.wanted.owner.clone();
+            if lease.as_ref() == Some(&owner) {
+                let why = "the name is reserved for the lease of linked sites; choose another one";
+                desired.records.insert(owner, Desired::Unpublishable(why.to_owned()));
+                continue;
+            }
+            match servers.remove(&owner) {
+                Some(Ok(servers)) => {
+                    let data: Vec<Box<[u8]>> = servers.iter().map(|server| server.as_wire().into()).collect();
+                    let rrset = (!data.is_empty()).then(|| Rrset::new(RecordType::NS, name.wanted.ttl, data));
+                    name.wanted.rrsets = rrset.into_iter().collect();
+                }
+                Some(Err(why)) => {
+                    desired.records.insert(owner, Desired::Unpublishable(why.0));
+                    continue;
+                }
+                None => {}
+            }
+            let fit = |part: &RoutedName| part.fit(zone.publisher.capabilities());
+            let (fitted, omissions) = name.largest_part(current.names.get(&owner), fit);
+            let mut fitted = fitted.unwrap_or_else(|| name.filtered(|_| false));
+            let notices = limits.apply(&mut fitted);
+            desired.notices.extend((!notices.is_empty()).then(|| (owner.clone(), notices)));
+            if !fitted.is_empty() || fitted.wanted.unsettled.is_some() || !omissions.is_empty() {
+                self.wanted.push(fitted);
+            }
+            desired.omit(&owner, omissions);
+        }
+        &self.wanted
+    }
+
+    /// Returns the plan. The quarantine and the deletion guard are not applied yet.
+    pub(crate) fn finish(self) -> (Plan, DesiredRecords) {
+        let Self { inputs, wanted, mut desired, reduced, incomplete, restrictions } = self;
+        let Inputs { zone, source, names, current, .. } = inputs;
+        translate(inputs, wanted, &mut desired);
+        desired.records.extend(reduced);
+        check_other_writers(zone, current, &mut desired);
+        let DesiredRecords { records, omissions, .. } = &desired;
+        let names: BTreeSet<&OwnerName> = match names {
+            Some(names) => names.iter().collect(),
+            None => current.names.keys().chain(records.keys()).collect(),
+        };
+        let publisher = zone.publisher.name();
+        let plan = plan_with_omissions(publisher, &zone.apex, current, records, omissions, names, zone.options);
+        let plan = spare_name_servers(zone, plan, source, current);
+        hold_last_addresses(&plan, current, &mut desired);
+        let deleted = plan.changes.iter().filter(|change| change.after().is_none());
+        let deleted: BTreeSet<OwnerName> = deleted.map(|change| change.owner().clone()).collect();
+        if !deleted.is_empty() && restrictions.as_ref().is_none_or(Restrictions::knows_all_sites) {
+            desired.withdrawn = source.withdrawn_names(&deleted);
+        }
+        let mut kept = if incomplete.is_some() { deleted } else { BTreeSet::new() };
+        if let Some(restrictions) = &restrictions {
+            kept.extend(plan.changes.iter().filter(|one| !restrictions.allows(one)).map(|one| one.owner().clone()));
+        }
+        let Some(why) = incomplete.or(restrictions.map(|restrictions| restrictions.reason)) else {
+            return (plan, desired);
+        };
+        let kept = &kept - &desired.withdrawn;
+        let Plan { publisher, zone, mut changes, mut skipped, .. } = plan;
+        changes.retain(|change| !kept.contains(change.owner()));
+        skipped.extend(kept.into_iter().map(|owner| Skipped { owner, why: SkipReason::Unsettled(why.clone()) }));
+        (Plan::new(&publisher, zone, changes, skipped), desired)
+    }
+}
+
+impl DesiredRecords {
+    fn omit(&mut self, owner: &OwnerName, omissions: Vec<Omission>) {
+        if !omissions.is_empty() {
+            self.omissions.entry(owner.clone()).or_default().extend(omissions);
+        }
+    }
+
+    /// Whether the plan shows that the provider has the desired addresses at the planned names.
+    pub(crate) fn has_published_addresses(&self, plan: &Plan, Inputs { zone, names, current, .. }: Inputs<'_>) -> bool {
+        let is_unused = |name: &OwnerName| zone.is_dry_run && !current.names.contains_key(name);
+        // Ignored properties and omitted records of other types do not affect where traffic goes.
+        let is_harmless = |skipped: &Skipped| {
+            self.omissions.get(&skipped.owner).into_iter().flatten().any(|omission| {
+                matches!(&skipped.why, SkipReason::Unpublishable(why) if *why == omission.why)
+                    && omission.types.iter().all(|one| type_family(*one) != RecordType::A)
+            })
+        };
+        self.zone_known
+            && names.into_iter().flatten().all(|name| !current.unreadable.contains_key(name))
+            && plan
+                .changes
+                .iter()
+                .all(|change| is_unused(change.owner()) || !change.changed_families().contains(&RecordType::A))
+            && plan.skipped.iter().all(|one| is_unused(&one.owner) || is_harmless(one))
+    }
+}
+
+/// Translates names into the publisher's form.
+fn translate(Inputs { zone, source, current, .. }: Inputs<'_>, fitting: Vec<RoutedName>, desired: &mut DesiredRecords) {
+    // The load balancer of a workload without endpoints counts as unhealthy, and would get no request to wake it.
+    let has_host_name =
+        |name: &&RoutedName| name.wanted.targets.iter().any(|one| matches!(one.target, Target::HostName(_)));
+    let aliases: BTreeSet<_> = fitting.iter().filter(has_host_name).map(|name| name.wanted.owner.clone()).collect();
+    let may_be_idle = if aliases.is_empty() { aliases } else { source.allowing_no_endpoints(aliases) };
+    for name in fitting {
+        let translate = |part: &RoutedName| zone.publisher.translate_routed(part);
+        let existing = current.names.get(&name.wanted.owner);
+        let (translation, mut omissions) =
+            if name.is_empty() { (None, Vec::new()) } else { name.largest_part(existing, translate) };
+        if let Some(policy) = &name.policy {
+            let output = format!("publisher {}", zone.publisher.name());
+            let limitation = |message| Limitation { policy: policy.source.clone(), output: output.clone(), message };
+            let limitations: Vec<_> = zone.publisher.limitations(&name).into_iter().map(limitation).collect();
+            desired.limitations.extend((!limitations.is_empty()).then(|| (name.wanted.owner.clone(), limitations)));
+        }
+        let WantedName { owner, reason, unsettled, .. } = name.wanted;
+        let Translation { mut group, ignored } = translation.unwrap_or_else(|| Group::new(owner.clone(), []).into());
+        if may_be_idle.contains(&owner) {
+            group.ignore_target_health(&zone.apex);
+        }
+        omissions.extend(ignored.into_iter().map(|why| Omission { types: Vec::new(), why }));
+        desired.omit(&owner, omissions);
+        let records = match unsettled {
+            Some(why) => Desired::Unsettled { group, reason, why },
+            None => Desired::Group { group, reason },
+        };
+        desired.records.insert(owner, records);
+    }
+}
+
+/// Removes the ownership TXT records that external-dns stores in mcdns through the webhook. At a provider they would
+/// claim that external-dns owns what mcdns publishes. Returns `None` if the name had only such records.
+fn without_ownership_records(mut name: RoutedName) -> Option<RoutedName> {
+    let is_ownership_record = |rrset: &Rrset| {
+        let mut texts = rrset.data().iter().map(|data| display_rdata(rrset.record_type, data));
+        rrset.record_type == RecordType::TXT && texts.all(|text| parse_labels(&text).is_some())
+    };
+    let had_records = !name.is_empty();
+    name.wanted.rrsets.retain(|rrset| !is_ownership_record(rrset));
+    name.routed.retain(|set| !is_ownership_record(&set.rrset));
+    (!had_records || !name.is_empty()).then_some(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use mcdns_dns::parse_rdata_text;
+
+    use super::*;
+    use crate::{
+        battery::Wishes,
+        fixtures::{config, listing, name},
+    };
+
+    #[test]
+    fn a_draft_omits_colocated_zones_and_reports_unsupported_types() {
+        let (zone, current) = (&config(), &listing(&["old"]));
+        let source =
+            &Wishes::of(&zone.apex, &["new 60 A 192.0.2.1", "a.child 60 A 192.0.2.1", "v6 60 AAAA ::1"]).unwrap();
+        let inputs =
+            Inputs { zone, source, names: None, current, lease: None, last_skipped: &[], with_health_checks: true };
+        let mut draft = Draft::new(inputs, || source.routed_names(&zone.apex, None));
+        draft.exclude(&[&name("child")]);
+        draft.fit(BTreeMap::new());
+        let (plan, desired) = draft.finish();
+        assert_eq!((plan.counts(), &plan.skipped[0].owner), ((1, 0, 1), &name("v6")));
+        assert!(!desired.has_published_addresses(&plan, inputs));
+    }
+
+    #[test]
+    fn ownership_records_of_external_dns_are_not_published() {
+        let apex: OwnerName = "example.com".parse().expect("a name");
+        let wanted = |texts: &[&str]| {
+            let rrset = |text: &&str| {
+                let data = parse_rdata_text(RecordType::TXT, text, &apex).expect("RDATA");
+                Rrset::new(RecordType::TXT, 60, vec![data])
+            };
+            let rrsets = texts.iter().map(rrset).collect();
+            let (owner, apex, reason) = (apex.clone(), apex.clone(), String::new());
+            let (targets, record, unsettled, infrastructure) = (Vec::new(), None, None, None);
+            RoutedName::from(WantedName {
+                owner,
+                apex,
+                rrsets,
+                targets,
+                ttl: 60,
+                record,
+                reason,
+                unsettled,
+                infrastructure,
+            })
+        };
+        assert_eq!(without_ownership_records(wanted(&["\"heritage=external-dns,external-dns/owner=default\""])), None);
+        let ordinary = wanted(&["\"v=spf1 -all\""]);
+        assert_eq!(without_ownership_records(ordinary.clone()), Some(ordinary));
+    }
+}

@@ -1,0 +1,92 @@
+//! Finds the effects of our names on the records of other writers.
+
+use std::{collections::HashMap, iter};
+
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{CurrentZone, Desired, Group, HeldWhy, Omission, Ownership, Plan, RecordSet, Standing, type_family};
+
+use super::DesiredRecords;
+use crate::{config::ZoneConfig, lease::is_lease_label, notices::Notice, records::name_servers};
+
+/// Omits new NS and DNAME records that would hide another writer's records, and adds notices about their wildcards
+/// and addresses.
+pub(super) fn check_other_writers(zone: &ZoneConfig, current: &CurrentZone, desired: &mut DesiredRecords) {
+    let mut exists = HashMap::new();
+    for (owner, records) in &desired.records {
+        let (Desired::Group { group, .. } | Desired::Unsettled { group, .. }) = records else { continue };
+        if group.is_empty() || zone.cuts.above(owner).is_some() {
+            continue;
+        }
+        if let Some(omission) = hiding_cut(zone, group, current) {
+            desired.omissions.entry(owner.clone()).or_default().push(omission);
+        }
+        let foreign = current.names.get(owner).and_then(Standing::foreign_address_type);
+        let wildcard = hidden_wildcard(zone, owner, current, &mut exists);
+        for notice in foreign.map(Notice::ForeignAddresses).into_iter().chain(wildcard) {
+            desired.notices.entry(owner.clone()).or_default().push(notice);
+        }
+    }
+}
+
+fn hiding_cut(zone: &ZoneConfig, group: &Group, current: &CurrentZone) -> Option<Omission> {
+    let (kind, servers) = (zone.new_cut(group, current)?, name_servers(group.sets()));
+    let (name, set) = foreign_sets_from(current, group.owner()).find(|(name, set)| {
+        let is_glue = servers.contains(*name) && type_family(set.record_type) == RecordType::A;
+        let stays_visible = *name == group.owner() && (kind == RecordType::DNAME || set.record_type == RecordType::DS);
+        !is_glue && !stays_visible && !name.labels().any(is_lease_label)
+    })?;
+    let why = format!("{kind}: it would hide another writer's {name} {}; move or delete that", set.record_type);
+    Some(Omission { types: vec![kind], why })
+}
+
+/// A wildcard answers only below the closest ancestor that exists (RFC 4592 section 3.3.1). `exists` caches which
+/// names would exist without ours.
+fn hidden_wildcard(
+    zone: &ZoneConfig,
+    owner: &OwnerName,
+    current: &CurrentZone,
+    exists: &mut HashMap<OwnerName, bool>,
+) -> Option<Notice> {
+    let names = iter::successors(Some(owner.clone()), OwnerName::parent);
+    let top = names.take_while(|name| name.is_below(&zone.apex)).find(|name| {
+        let wildcard = name.parent().and_then(|parent| current.names.get(&parent.child(b"*").ok()?));
+        wildcard.is_some_and(|wildcard| foreign_sets(wildcard).next().is_some())
+    })?;
+    let exists = exists.entry(top.clone()).or_insert_with(|| foreign_sets_from(current, &top).next().is_some());
+    (!*exists).then(|| if top == *owner { Notice::OverridesWildcard } else { Notice::HidesWildcard(top) })
+}
+
+/// Holds the removal of our last addresses beside another writer's. The name would be theirs from then on, so a short
+/// outage of the workload would become permanent.
+pub(super) fn hold_last_addresses(plan: &Plan, current: &CurrentZone, desired: &mut DesiredRecords) {
+    let is_shared = |change: &&mcdns_plan::Change| {
+        change.before().is_some_and(|one| one.former.is_none() && one.foreign_address_type().is_some())
+    };
+    let last: Vec<_> = plan
+        .changes
+        .iter()
+        .filter(|change| change.after().is_none_or(|after| !after.has_address()))
+        .filter(is_shared)
+        .collect();
+    if !last.is_empty() {
+        let cause = "another writer has addresses there, so mcdns could not add its own again".to_owned();
+        let why = HeldWhy::Loss { cause, names: last.len(), of: current.ours().count() };
+        desired.held.extend(last.into_iter().map(|change| (change.owner().clone(), why.clone())));
+    }
+}
+
+/// The sets of other writers, including a former owner's.
+pub(super) fn foreign_sets(existing: &Standing) -> impl Iterator<Item = &RecordSet> {
+    let is_foreign =
+        |ownership: &Ownership| *ownership != Ownership::Ours || existing.former_owner(ownership).is_some();
+    existing.all_sets().filter(move |(_, ownership)| is_foreign(ownership)).map(|(set, _)| set)
+}
+
+/// The sets of other writers at and below a name. In canonical order, those names follow each other.
+fn foreign_sets_from<'a>(
+    current: &'a CurrentZone,
+    top: &'a OwnerName,
+) -> impl Iterator<Item = (&'a OwnerName, &'a RecordSet)> {
+    let names = current.names.range(top..).take_while(move |(name, _)| name.is_at_or_below(top));
+    names.flat_map(|(name, existing)| foreign_sets(existing).map(move |set| (name, set)))
+}

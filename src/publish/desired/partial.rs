@@ -1,0 +1,99 @@
+//! Updates a name while some member clusters have not been read.
+//!
+//! Only its [known targets](crate::WantedSource::known_targets) are replaced. Its other published addresses may belong
+//! to the unread members, so they stay.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_dns::{OwnerName, RecordType, Rrset};
+use mcdns_model::steering::Target;
+use mcdns_plan::{Content, CurrentZone, Desired, Ownership, RecordSet, WantedName, type_family};
+
+use crate::{RoutedName, config::ZoneConfig};
+
+const REASON: &str = "the addresses of unread members stay";
+
+/// Adds the published addresses of unread members to those `names` that have known targets.
+///
+/// Sets with a routing policy cannot be rebuilt without reading all members, so they only lose targets. Their
+/// records are returned instead.
+pub(super) fn keep_unread_addresses(
+    zone: &ZoneConfig,
+    names: &mut Vec<RoutedName>,
+    known: &BTreeMap<OwnerName, BTreeSet<Target>>,
+    current: &CurrentZone,
+) -> BTreeMap<OwnerName, Desired> {
+    let partly_known = names.extract_if(.., |name| known.contains_key(&name.wanted.owner));
+    let mut partly_known: BTreeMap<_, _> = partly_known.map(|name| (name.wanted.owner.clone(), name)).collect();
+    let mut routed = BTreeMap::new();
+    for (owner, known) in known {
+        let Some(published) = current.names.get(owner).filter(|one| one.ownership == Ownership::Ours) else {
+            continue;
+        };
+        let unread = zone.without_targets(&published.group, known).filtered(|set| zone.leads_to_target(set));
+        // A name with nothing left, such as an omitted level, is handled like any other deletion.
+        if unread.is_empty() && !partly_known.contains_key(owner) {
+            continue;
+        }
+        let name = partly_known.entry(owner.clone()).or_insert_with(|| placeholder(zone, owner));
+        if name.wanted.unsettled.is_none() {
+            continue;
+        }
+        if unread.is_empty() {
+            // Without replacements the name stays unsettled, because failing addresses are better than NXDOMAIN.
+            let has_addresses = name.wanted.rrsets.iter().any(|one| type_family(one.record_type) == RecordType::A);
+            name.wanted.unsettled.take_if(|_| has_addresses);
+        } else if let Some(unread) = unread.sets().iter().map(plain_addresses).collect::<Option<Vec<_>>>() {
+            merge_addresses(&mut name.wanted, unread);
+        } else {
+            let group = zone.without_targets(&published.group, &(known - &healthy_targets(name)));
+            if group != published.group {
+                routed.insert(owner.clone(), Desired::Group { group, reason: REASON.to_owned() });
+            }
+        }
+    }
+    names.extend(partly_known.into_values());
+    routed
+}
+
+/// Returns an empty, unsettled name, for one that no known workload asks for any longer.
+fn placeholder(zone: &ZoneConfig, owner: &OwnerName) -> RoutedName {
+    RoutedName::from(WantedName {
+        owner: owner.clone(),
+        apex: zone.apex.clone(),
+        rrsets: Vec::new(),
+        targets: Vec::new(),
+        ttl: 0,
+        record: None,
+        reason: "removed from the members that are read".to_owned(),
+        unsettled: Some("the name may come from a member that could not be read yet".to_owned()),
+        infrastructure: None,
+    })
+}
+
+/// Returns the RRset of a set that has addresses and no routing.
+pub(super) fn plain_addresses(set: &RecordSet) -> Option<Rrset> {
+    let (Content::Data(data), ttl) = (&set.content, set.ttl?) else { return None };
+    let is_plain = set.identifier.is_none() && set.record_type != RecordType::CNAME;
+    is_plain.then(|| Rrset::new(set.record_type, ttl, data.iter().cloned().collect::<Vec<_>>()))
+}
+
+/// Adds addresses to a name, in place of any CNAME, and marks the name as settled.
+pub(super) fn merge_addresses(wanted: &mut WantedName, addresses: Vec<Rrset>) {
+    wanted.rrsets.retain(|rrset| rrset.record_type != RecordType::CNAME);
+    for other in addresses {
+        match wanted.rrsets.iter_mut().find(|rrset| rrset.record_type == other.record_type) {
+            Some(own) => *own = Rrset::new(own.record_type, own.ttl, [own.data(), other.data()].concat()),
+            None => wanted.rrsets.push(other),
+        }
+    }
+    wanted.rrsets.sort_by_key(|rrset| rrset.record_type);
+    (wanted.reason, wanted.unsettled) = (format!("{}; {REASON}", wanted.reason), None);
+}
+
+/// The targets that sets with a routing policy may keep: the active ones and the healthy standbys.
+pub(super) fn healthy_targets(name: &RoutedName) -> BTreeSet<Target> {
+    let standbys = name.policy.iter().flat_map(|policy| &policy.healthy).flat_map(|pool| &pool.targets);
+    let all = name.wanted.targets.iter().chain(standbys);
+    all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain([one.target.clone()])).collect()
+}

@@ -1,0 +1,48 @@
+//! A publisher with its zones and settings.
+
+use std::sync::Arc;
+
+use mcdns_dns::OwnerName;
+use mcdns_engine::EmptyLevels;
+use mcdns_plan::PlanOptions;
+
+use crate::Publisher;
+
+/// One entry of `publish.to`, with its publisher.
+#[derive(Clone)]
+pub struct Destination {
+    /// The publisher, under its name.
+    pub publisher: Arc<dyn Publisher>,
+    /// Apexes of the zones to publish.
+    pub zones: Vec<OwnerName>,
+    /// Zones that other destinations publish to the same system. Those below one of `zones` are left to them if the system
+    /// stores both together.
+    pub beside: Vec<Neighbour>,
+    /// Policy and adoption.
+    pub options: PlanOptions,
+    /// How empty levels are published there.
+    pub empty_levels: EmptyLevels,
+}
+
+impl std::fmt::Debug for Destination {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Destination").field("publisher", &self.publisher.name()).finish_non_exhaustive()
+    }
+}
+
+impl Destination {
+    /// Every zone that is published to this system, for [`PublishedZone::beside`](crate::PublishedZone::beside).
+    pub fn neighbours(&self) -> impl Iterator<Item = Neighbour> {
+        let own = self.zones.iter().map(|apex| Neighbour { apex: apex.clone(), publisher: self.publisher.clone() });
+        own.chain(self.beside.iter().cloned())
+    }
+}
+
+/// Another zone that is published to the same provider, possibly with other settings.
+#[derive(Clone)]
+pub struct Neighbour {
+    /// The zone's name.
+    pub apex: OwnerName,
+    /// The zone's publisher.
+    pub publisher: Arc<dyn Publisher>,
+}

@@ -1,0 +1,108 @@
+//! Values for the synchronous tests of the parts.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Change, CurrentZone, Group, Ownership, Plan, PlanOptions, RecordSet, Standing, WantedName};
+
+use crate::{
+    ApplyReport, Batch, Capabilities, PublishError, Publisher, Scope, Unpublishable,
+    cache::ProviderCache,
+    config::ZoneConfig,
+    quarantine::Quarantine,
+    scheduler::{Scheduler, ZoneState},
+};
+
+/// A provider of A records that cannot be reached.
+struct Offline(Capabilities);
+
+fn unavailable<T>() -> BoxFuture<'static, Result<T, PublishError>> {
+    Box::pin(async { Err(PublishError::Unavailable { words: "offline".to_owned() }) })
+}
+
+impl Publisher for Offline {
+    fn name(&self) -> &'static str {
+        "offline"
+    }
+
+    fn capabilities(&self) -> &Capabilities {
+        &self.0
+    }
+
+    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
+        Ok(Group::of_rrsets(wanted.owner.clone(), &wanted.rrsets))
+    }
+
+    fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {
+        unavailable()
+    }
+
+    fn read<'a>(&'a self, _: &'a OwnerName) -> BoxFuture<'a, Result<CurrentZone, PublishError>> {
+        unavailable()
+    }
+
+    fn apply<'a>(&'a self, _: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
+        unavailable()
+    }
+}
+
+fn group(label: &str, host: u8) -> Group {
+    Group::new(name(label), [RecordSet::data(RecordType::A, 60, [vec![192, 0, 2, host].into()])])
+}
+
+fn published(label: &str) -> Standing {
+    Standing::new(group(label, 1), Ownership::Ours)
+}
+
+pub(crate) fn config() -> ZoneConfig {
+    let publisher = Arc::new(Offline(Capabilities::plain([RecordType::A])));
+    let (manager, apex) = ("test".parse().expect("a manager"), "example.com".parse().expect("a name"));
+    ZoneConfig::new(publisher, manager, apex, PlanOptions::default())
+}
+
+pub(crate) fn name(label: &str) -> OwnerName {
+    format!("{label}.example.com").parse().expect("a name")
+}
+
+pub(crate) fn listing(labels: &[&str]) -> CurrentZone {
+    CurrentZone::new(labels.iter().copied().map(published))
+}
+
+pub(crate) fn create(label: &str) -> Change {
+    Change::Create { after: group(label, 1), reason: String::new() }
+}
+
+pub(crate) fn failover(label: &str) -> Change {
+    Change::Replace { before: published(label), after: group(label, 2), reason: String::new() }
+}
+
+pub(crate) fn delete(label: &str) -> Change {
+    Change::Delete { before: published(label), reason: String::new() }
+}
+
+pub(crate) fn plan(changes: impl IntoIterator<Item = Change>) -> Plan {
+    Plan::new("offline", config().apex, changes.into_iter().collect(), Vec::new())
+}
+
+/// Owns what a [`ZoneState`] refers to.
+pub(crate) struct Parts {
+    pub(crate) zone: ZoneConfig,
+    cache: ProviderCache,
+    quarantine: Quarantine,
+    plan: Plan,
+}
+
+impl Parts {
+    pub(crate) fn with_queue(changes: impl IntoIterator<Item = Change>) -> (Self, Scheduler) {
+        let (zone, plan, quarantine) = (config(), plan(changes), Quarantine::default());
+        let (mut cache, mut scheduler) = (ProviderCache::default(), Scheduler::new());
+        cache.replace(CurrentZone::new(plan.changes.iter().filter_map(Change::before).cloned()));
+        scheduler.enqueue(&zone, &quarantine, &plan, &Scope::Zone);
+        (Self { zone, cache, quarantine, plan }, scheduler)
+    }
+
+    pub(crate) fn state(&self) -> ZoneState<'_> {
+        ZoneState::new(&self.zone, &self.cache, &self.quarantine, &self.plan)
+    }
+}

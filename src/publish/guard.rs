@@ -1,0 +1,239 @@
+//! Holds back mass deletions until an operator releases them. [`Guard`] has the threshold.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::Timestamp;
+use mcdns_plan::{Change, CurrentZone, Guard, GuardOptions, HeldChanges, HeldWhy, Plan, World};
+
+use crate::{Applied, Cause, Scope, config::ZoneConfig, desired::DesiredRecords};
+
+pub(crate) struct DeletionGuard {
+    rule: Guard,
+    /// Why each unfinished name has changed.
+    causes: BTreeMap<OwnerName, Cause>,
+    /// The last accepted plan, with the held and skipped names of the whole zone.
+    last_plan: Plan,
+}
+
+/// A checked plan. Its deletions count only once it is accepted.
+pub(crate) struct Verdict {
+    pub(crate) plan: Plan,
+    rule: Guard,
+    held_causes: Vec<(OwnerName, Cause)>,
+}
+
+/// The part of a verdict that an operator has approved.
+pub(crate) struct Approval {
+    pub(crate) plan: Plan,
+    released: Vec<String>,
+    held: Vec<HeldChanges>,
+    held_causes: Vec<(OwnerName, Cause)>,
+}
+
+impl DeletionGuard {
+    pub(crate) fn new(zone: &ZoneConfig, options: GuardOptions) -> Self {
+        let last_plan = Plan::new(zone.publisher.name(), zone.apex.clone(), Vec::new(), Vec::new());
+        Self { rule: Guard::new(options), causes: BTreeMap::new(), last_plan }
+    }
+
+    pub(crate) fn last_plan(&self) -> &Plan {
+        &self.last_plan
+    }
+
+    pub(crate) fn release(&mut self, checksum: &str) {
+        self.rule.release(checksum);
+    }
+
+    pub(crate) fn withdraw(&mut self, checksum: &str) {
+        self.rule.withdraw(checksum);
+    }
+
+    /// Makes the releases of the last plan valid again, because its changes were discarded.
+    pub(crate) fn restore_releases(&mut self) {
+        self.rule.carried_out(false);
+    }
+
+    /// Records why names have changed, because the deletion guard counts per cause. A held name keeps its original
+    /// cause; otherwise a mass deletion could be split into small ones that pass the guard.
+    pub(crate) fn note_causes(&mut self, causes: impl IntoIterator<Item = (OwnerName, Cause)>) {
+        let held: BTreeSet<&OwnerName> = self.last_plan.held_names().collect();
+        for (owner, cause) in causes {
+            if held.contains(&owner) {
+                self.causes.entry(owner).or_insert(cause);
+            } else {
+                self.causes.insert(owner, cause);
+            }
+        }
+    }
+
+    /// Records a cause only for names that have none yet. Use it for names that are checked without having changed.
+    pub(crate) fn fill_causes(&mut self, causes: impl IntoIterator<Item = (OwnerName, Cause)>) {
+        for (owner, cause) in causes {
+            self.causes.entry(owner).or_insert(cause);
+        }
+    }
+
+    /// Holds the changes that the deletion guard does not allow. Withdrawn names bypass the guard, and so do
+    /// the deletions of a dynamic update, whose client has named each record.
+    pub(crate) fn check(
+        &self,
+        zone: &ZoneConfig,
+        plan: Plan,
+        current: &CurrentZone,
+        desired: &DesiredRecords,
+        is_queued: &dyn Fn(&Change) -> bool,
+        now: Timestamp,
+    ) -> Verdict {
+        let held: BTreeSet<&OwnerName> = self.last_plan.held_names().collect();
+        let cause = |owner: &OwnerName| {
+            let (from_source, recorded) = (desired.causes.get(owner), self.causes.get(owner));
+            let cause = if held.contains(owner) { recorded.or(from_source) } else { from_source.or(recorded) };
+            cause.unwrap_or(&Cause::Comparison)
+        };
+        let world = World { current, cause: &|owner| cause(owner).to_string(), zone_known: desired.zone_known };
+        let mut rule = self.rule.clone();
+        let mut check = |plan| rule.check_new(plan, world, now, is_queued, desired.held.clone());
+        let is_requested = |owner: &OwnerName| {
+            desired.zone_known && matches!(cause(owner), Cause::DynamicUpdate(apex) if apex == zone.zone_of(owner))
+        };
+        let is_exempt = |change: &Change| {
+            desired.withdrawn.contains(change.owner())
+                || matches!(change, Change::Delete { before, .. } if before.former.is_none() && is_requested(change.owner()))
+        };
+        let plan = if plan.changes.iter().any(is_exempt) {
+            let (withdrawn, others): (Vec<_>, _) = plan.changes.into_iter().partition(is_exempt);
+            let mut plan = check(Plan::new(&plan.publisher, plan.zone, others, plan.skipped));
+            plan.changes.extend(withdrawn);
+            Plan { held: plan.held, ..Plan::new(&plan.publisher, plan.zone, plan.changes, plan.skipped) }
+        } else {
+            check(plan)
+        };
+        let mut held_causes = Vec::new();
+        for hold in &plan.held {
+            let HeldWhy::Loss { cause: label, .. } = &hold.why else { continue };
+            for owner in hold.changes.iter().map(Change::owner) {
+                let is_counted = !desired.held.contains_key(owner);
+                let cause = if is_counted { cause(owner).clone() } else { Cause::Event(label.as_str().into()) };
+                held_causes.push((owner.clone(), cause));
+            }
+        }
+        Verdict { plan, rule, held_causes }
+    }
+
+    /// Counts the deletions of a plan that has been queued, and records its holds.
+    pub(crate) fn accept(&mut self, verdict: Verdict, scope: &Scope) {
+        self.rule = verdict.rule;
+        self.causes.extend(verdict.held_causes);
+        self.record(verdict.plan, scope);
+    }
+
+    /// Like [`Self::accept`], but approved changes are neither counted nor held again.
+    pub(crate) fn accept_approved(&mut self, Approval { plan, released, held, held_causes }: Approval, scope: &Scope) {
+        if released.is_empty() {
+            self.causes.extend(held_causes);
+        }
+        for checksum in released {
+            self.rule.use_up(checksum);
+        }
+        let skipped = plan.skipped.clone();
+        self.record(plan, scope);
+        (self.last_plan.skipped, self.last_plan.held) = (skipped, held);
+    }
+
+    /// Records the results of a batch of `size` changes.
+    pub(crate) fn note_results(&mut self, applied: &Applied, size: usize) {
+        // After any other failure, an operator's release stays valid for the queued changes.
+        if !applied.done.is_empty() || applied.refused.len() == size {
+            self.rule.carried_out(!applied.done.is_empty());
+        }
+        for owner in applied.done.keys() {
+            self.causes.remove(owner);
+        }
+    }
+
+    fn record(&mut self, plan: Plan, scope: &Scope) {
+        // The cause of a name that is up to date no longer matters.
+        let unfinished = plan.changes.iter().map(Change::owner).chain(plan.held_names());
+        let waiting: HashSet<&OwnerName> = unfinished.chain(plan.skipped.iter().map(|one| &one.owner)).collect();
+        self.causes.retain(|owner, _| !scope.contains(owner) || waiting.contains(owner));
+        self.last_plan = match scope {
+            Scope::Zone => plan,
+            Scope::Names(names) => merge_plans(&self.last_plan, plan, names),
+        };
+    }
+}
+
+impl Verdict {
+    /// Selects the changes with this checksum. With `force`, it may be that of one hold, or of the plan with all holds.
+    pub(crate) fn approve(self, checksum: &str, force: bool) -> Option<Approval> {
+        let Self { mut plan, held_causes, .. } = self;
+        let (mut held, mut released) = (plan.held.clone(), Vec::new());
+        if force {
+            let all = plan.changes.iter().chain(plan.held.iter().flat_map(|held| &held.changes)).cloned().collect();
+            let full_plan = Plan::new(&plan.publisher, plan.zone.clone(), all, plan.skipped.clone());
+            if full_plan.checksum == checksum {
+                released.extend(plan.held.iter().map(|held| held.checksum.clone()));
+                plan = full_plan;
+            } else if let Some(part) = plan.held.iter().find(|held| held.checksum == checksum) {
+                released.push(part.checksum.clone());
+                plan = Plan::new(&plan.publisher, plan.zone.clone(), part.changes.clone(), plan.skipped.clone());
+            }
+        }
+        held.retain(|part| !released.contains(&part.checksum));
+        (plan.checksum == checksum).then_some(Approval { plan, released, held, held_causes })
+    }
+}
+
+/// Returns `plan`, which covers only `names`, with the other skipped and held names of the last plan.
+fn merge_plans(last_plan: &Plan, plan: Plan, names: &BTreeSet<OwnerName>) -> Plan {
+    let skipped = last_plan.skipped.iter().filter(|entry| !names.contains(&entry.owner)).cloned();
+    let skipped = skipped.chain(plan.skipped).collect();
+    let mut held: Vec<_> = last_plan.held.clone();
+    for entry in &mut held {
+        entry.changes.retain(|change| !names.contains(change.owner()));
+    }
+    held.retain(|entry| !entry.changes.is_empty());
+    held.extend(plan.held);
+    let held = held.into_iter().map(|entry| (entry.why, entry.changes)).collect();
+    Plan::new(&last_plan.publisher, last_plan.zone.clone(), Vec::new(), skipped).with_held(plan.changes, held)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::{config, delete, listing, name, plan};
+
+    const NAMES: [&str; 10] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
+
+    fn guard() -> DeletionGuard {
+        DeletionGuard::new(&config(), GuardOptions::default())
+    }
+
+    fn delete_all(guard: &mut DeletionGuard, cause: impl Fn(&str) -> Cause) -> Verdict {
+        guard.note_causes(NAMES.map(|label| (name(label), cause(label))));
+        let mut desired = DesiredRecords::default();
+        desired.zone_known = true;
+        guard.check(&config(), plan(NAMES.map(delete)), &listing(&NAMES), &desired, &|_| false, Timestamp(0))
+    }
+
+    #[test]
+    fn only_a_dynamic_update_of_this_zone_is_exempt_whatever_a_label_says() {
+        let update = Cause::DynamicUpdate(config().apex);
+        let causes = [Cause::Event(update.to_string().into()), Cause::DynamicUpdate(name("other")), update];
+        assert_eq!(causes.map(|cause| delete_all(&mut guard(), |_| cause.clone()).plan.changes.len()), [0, 0, 10]);
+    }
+
+    #[test]
+    fn held_names_keep_their_cause_until_they_are_approved() {
+        let mut guard = guard();
+        let verdict = delete_all(&mut guard, |_| Cause::Drift);
+        let checksum = verdict.plan.held[0].checksum.clone();
+        guard.accept(verdict, &Scope::Zone);
+        let mut approve = |force| delete_all(&mut guard, |label| Cause::Event(label.into())).approve(&checksum, force);
+        assert!(approve(false).is_none());
+        let approval = approve(true).unwrap();
+        guard.accept_approved(approval, &Scope::Zone);
+        assert_eq!((guard.last_plan().changes.len(), guard.last_plan().held.len()), (10, 0));
+    }
+}

@@ -1,0 +1,84 @@
+//! The permission to write to a provider.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
+use futures::future::BoxFuture;
+use tokio::sync::watch;
+
+use super::Fence;
+
+/// Whether this program is the one that writes.
+pub trait Leadership: Send + Sync {
+    /// True if this program may write now. A lock with a time limit must check it with a monotonic clock, so that a
+    /// program that was frozen gets false when it wakes up.
+    fn holds(&self) -> bool;
+
+    /// Waits until [`Leadership::holds`] returns `holds`.
+    fn until(&self, holds: bool) -> BoxFuture<'_, ()>;
+
+    /// Whether a call may repair a change that was made in part. Unlike [`Leadership::holds`], this stays true when the
+    /// batch is only interrupted for a failover.
+    #[doc(hidden)]
+    fn may_repair(&self) -> bool {
+        self.holds()
+    }
+
+    /// The condition under which the destination itself accepts a write, if other sites may publish there.
+    #[doc(hidden)]
+    fn fence(&self) -> Option<&Fence> {
+        None
+    }
+}
+
+impl Leadership for watch::Receiver<bool> {
+    fn holds(&self) -> bool {
+        *self.borrow()
+    }
+
+    fn until(&self, holds: bool) -> BoxFuture<'_, ()> {
+        let mut receiver = self.clone();
+        Box::pin(async move {
+            if receiver.wait_for(|now| *now == holds).await.is_err() {
+                // Without a sender, this will never change.
+                std::future::pending::<()>().await;
+            }
+        })
+    }
+}
+
+/// A leadership that can be revoked to interrupt a batch, because every publisher checks it between calls.
+pub(crate) struct Revocable {
+    leadership: Arc<dyn Leadership>,
+    is_revoked: AtomicBool,
+}
+
+impl Revocable {
+    pub(crate) fn new(leadership: Arc<dyn Leadership>) -> Self {
+        Self { leadership, is_revoked: false.into() }
+    }
+
+    pub(crate) fn revoke(&self) {
+        self.is_revoked.store(true, Ordering::Relaxed);
+    }
+}
+
+impl Leadership for Revocable {
+    fn holds(&self) -> bool {
+        !self.is_revoked.load(Ordering::Relaxed) && self.leadership.holds()
+    }
+
+    fn may_repair(&self) -> bool {
+        self.leadership.holds()
+    }
+
+    fn until(&self, holds: bool) -> BoxFuture<'_, ()> {
+        self.leadership.until(holds)
+    }
+
+    fn fence(&self) -> Option<&Fence> {
+        self.leadership.fence()
+    }
+}

@@ -1,0 +1,172 @@
+//! The names whose changes the provider has refused, and when to retry them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashSet},
+    time::Duration,
+};
+
+use mcdns_backoff::Backoff;
+use mcdns_dns::OwnerName;
+use mcdns_model::Timestamp;
+use mcdns_plan::{Change, Plan, SkipReason, Skipped};
+
+use crate::{Applied, Scope, records::has_same_result};
+
+/// Delays between retries of a quarantined name.
+const QUARANTINE_BACKOFF: Backoff = Backoff { first: Duration::from_mins(1), max: Duration::from_hours(1) };
+/// How often a change may have no effect, without an error, before it counts as refused. Concurrent writes by others
+/// are unlikely to explain that many failures.
+const MAX_IGNORED_ATTEMPTS: u32 = 5;
+
+/// A name whose change the provider has refused. It is retried with a backoff.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Quarantined {
+    /// The provider's error message.
+    pub words: String,
+    /// Number of refusals.
+    pub attempts: u32,
+    /// When the change is retried.
+    pub until: Timestamp,
+    /// The refused change; a different one is tried at once.
+    change: Change,
+}
+
+#[derive(Default)]
+pub(crate) struct Quarantine {
+    refused: BTreeMap<OwnerName, Quarantined>,
+    /// Changes with an unknown result, and how many times in a row each was sent.
+    attempts: BTreeMap<OwnerName, (u32, Change)>,
+}
+
+impl Quarantine {
+    pub(crate) fn refused(&self) -> &BTreeMap<OwnerName, Quarantined> {
+        &self.refused
+    }
+
+    /// Whether the provider has refused a change with the same result.
+    pub(crate) fn contains(&self, change: &Change) -> bool {
+        self.refused.get(change.owner()).is_some_and(|entry| has_same_result(&entry.change, change))
+    }
+
+    /// When the next quarantined name is due for a retry.
+    pub(crate) fn next_retry(&self, is_pending: impl Fn(&OwnerName) -> bool) -> Option<Timestamp> {
+        self.refused.iter().filter(|(name, _)| !is_pending(name)).map(|(_, entry)| entry.until).min()
+    }
+
+    /// The quarantined names that are due for a retry.
+    pub(crate) fn due(&self, now: Timestamp, is_pending: impl Fn(&OwnerName) -> bool) -> BTreeSet<OwnerName> {
+        self.refused
+            .iter()
+            .filter(|(name, entry)| entry.until <= now && !is_pending(name))
+            .map(|(name, _)| name.clone())
+            .collect()
+    }
+
+    /// Skips the quarantined changes that are not due for a retry.
+    pub(crate) fn filter(&self, plan: Plan, now: Timestamp) -> Plan {
+        let refusal = |change: &Change| {
+            let entry = self.refused.get(change.owner())?;
+            (entry.until > now && has_same_result(&entry.change, change)).then(|| entry.words.clone())
+        };
+        if !plan.changes.iter().any(|change| refusal(change).is_some()) {
+            return plan;
+        }
+        let Plan { publisher, zone, changes, mut skipped, .. } = plan;
+        let mut kept = Vec::new();
+        for change in changes {
+            match refusal(&change) {
+                Some(message) => {
+                    skipped.push(Skipped { owner: change.owner().clone(), why: SkipReason::Quarantined(message) });
+                }
+                None => kept.push(change),
+            }
+        }
+        Plan::new(&publisher, zone, kept, skipped)
+    }
+
+    /// Forgets the names that need no retry, because they are up to date, held, or not ours to change.
+    pub(crate) fn note_plan(&mut self, plan: &Plan, scope: &Scope) {
+        let changed: HashSet<&OwnerName> = plan.changes.iter().map(Change::owner).collect();
+        let is_unresolved = |owner: &OwnerName| !scope.contains(owner) || changed.contains(owner);
+        let refused = plan.skipped.iter().filter(|one| matches!(one.why, SkipReason::Quarantined(_)));
+        let refused: HashSet<&OwnerName> = refused.map(|one| &one.owner).collect();
+        self.refused.retain(|owner, _| is_unresolved(owner) || refused.contains(owner));
+        self.attempts.retain(|owner, _| is_unresolved(owner));
+    }
+
+    /// Records the results of a batch. If it ran to its end, changes that were ignored too often become refused.
+    pub(crate) fn note_results(
+        &mut self,
+        changes: &BTreeMap<OwnerName, &Change>,
+        applied: &mut Applied,
+        is_complete: bool,
+        now: Timestamp,
+    ) {
+        for owner in applied.done.keys() {
+            self.refused.remove(owner);
+        }
+        self.attempts.retain(|owner, _| !changes.contains_key(owner) || applied.unknown.contains_key(owner));
+        if is_complete {
+            self.refuse_ignored_changes(changes, applied);
+        }
+        for (owner, change) in changes {
+            if let Some(message) = applied.refused.get(owner) {
+                self.insert(change, message, now);
+            }
+        }
+    }
+
+    fn insert(&mut self, change: &Change, message: &str, now: Timestamp) {
+        let before = self.refused.get(change.owner()).filter(|one| has_same_result(&one.change, change));
+        let attempts = before.map_or(0, |one| one.attempts) + 1;
+        let until =
+            now.plus_seconds(i64::try_from(QUARANTINE_BACKOFF.delay(attempts - 1).as_secs()).unwrap_or(i64::MAX));
+        let one = Quarantined { words: message.to_owned(), attempts, until, change: change.clone() };
+        self.refused.insert(change.owner().clone(), one);
+    }
+
+    /// Marks a change as refused once the provider has ignored it too often without an error.
+    fn refuse_ignored_changes(&mut self, changes: &BTreeMap<OwnerName, &Change>, applied: &mut Applied) {
+        for (owner, message) in std::mem::take(&mut applied.unknown) {
+            let Some(&change) = changes.get(&owner) else { continue };
+            let before = self.attempts.remove(&owner).filter(|(_, before)| has_same_result(before, change));
+            let attempts = before.map_or(0, |(attempts, _)| attempts) + 1;
+            if self.contains(change) || attempts >= MAX_IGNORED_ATTEMPTS {
+                let message = format!("the system ignores the change without giving a reason: {message}");
+                applied.refused.insert(owner, message);
+            } else {
+                self.attempts.insert(owner.clone(), (attempts, change.clone()));
+                applied.unknown.insert(owner, message);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::{create, delete, name, plan};
+
+    #[test]
+    fn a_refused_change_waits_longer_each_time_but_a_different_one_does_not() {
+        let mut quarantine = Quarantine::default();
+        for until in [60_000, 120_000] {
+            quarantine.insert(&create("a"), "no", Timestamp(0));
+            assert_eq!(quarantine.next_retry(|_| false), Some(Timestamp(until)));
+            let passes = |change, now| quarantine.filter(plan([change]), Timestamp(now)).skipped.is_empty();
+            assert!(!passes(create("a"), until - 1) && passes(create("a"), until) && passes(delete("a"), 0));
+        }
+        quarantine.note_plan(&plan([]), &Scope::Zone);
+        assert!(quarantine.refused().is_empty());
+    }
+
+    #[test]
+    fn a_change_that_is_ignored_repeatedly_counts_as_refused() {
+        let (mut quarantine, change) = (Quarantine::default(), create("a"));
+        for attempt in 1..=MAX_IGNORED_ATTEMPTS {
+            let mut applied = Applied { unknown: [(name("a"), String::new())].into(), ..Applied::default() };
+            quarantine.note_results(&[(name("a"), &change)].into(), &mut applied, true, Timestamp(0));
+            assert_eq!(quarantine.contains(&change), attempt == MAX_IGNORED_ATTEMPTS);
+        }
+    }
+}

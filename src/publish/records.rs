@@ -1,0 +1,68 @@
+//! Questions about record sets and changes that several modules ask.
+
+use std::{collections::BTreeSet, net::IpAddr};
+
+use mcdns_dns::{OwnerName, RecordType, rdata_target};
+use mcdns_model::steering::Target;
+use mcdns_plan::{Change, Content, Group, RecordSet, type_family};
+
+/// The targets of the NS records among these sets.
+pub(crate) fn name_servers<'a>(sets: impl IntoIterator<Item = &'a RecordSet>) -> BTreeSet<OwnerName> {
+    data(sets, &[RecordType::NS]).into_iter().filter_map(|data| OwnerName::from_wire(data).ok()).collect()
+}
+
+/// The data of the A and AAAA records among these sets.
+pub(crate) fn addresses<'a>(sets: impl IntoIterator<Item = &'a RecordSet>) -> BTreeSet<&'a [u8]> {
+    data(sets, &[RecordType::A, RecordType::AAAA])
+}
+
+fn data<'a>(sets: impl IntoIterator<Item = &'a RecordSet>, types: &[RecordType]) -> BTreeSet<&'a [u8]> {
+    let sets = sets.into_iter().filter(|set| types.contains(&set.record_type));
+    let data = sets.filter_map(|set| if let Content::Data(data) = &set.content { Some(data) } else { None });
+    data.flatten().map(|one| &**one).collect()
+}
+
+/// True if both changes have the same result.
+pub(crate) fn has_same_result(before: &Change, change: &Change) -> bool {
+    before.after() == change.after()
+}
+
+/// True if a name belongs to one of these zones.
+pub(crate) fn is_in_any_zone(zones: &[&OwnerName], owner: &OwnerName) -> bool {
+    zones.iter().any(|zone| owner.is_at_or_below(zone))
+}
+
+/// A target as the RDATA of an A, AAAA or CNAME record.
+pub(crate) fn target_rdata(target: &Target) -> Option<Vec<u8>> {
+    match target {
+        Target::Address(IpAddr::V4(address)) => Some(address.octets().to_vec()),
+        Target::Address(IpAddr::V6(address)) => Some(address.octets().to_vec()),
+        Target::HostName(host) => Some(OwnerName::parse(host).ok()?.as_wire().to_vec()),
+    }
+}
+
+/// The target of a CNAME or alias.
+pub(crate) fn reference_target(set: &RecordSet) -> Option<OwnerName> {
+    match &set.content {
+        Content::Alias(target) => Some(target.clone()),
+        Content::Data(data) if set.record_type == RecordType::CNAME => rdata_target(RecordType::CNAME, data.first()?),
+        Content::Data(_) => None,
+    }
+}
+
+pub(crate) fn answers_address_queries(set: &RecordSet) -> bool {
+    type_family(set.record_type) == RecordType::A
+}
+
+pub(crate) fn new_references(change: &Change) -> impl Iterator<Item = &RecordSet> {
+    change.after().into_iter().flat_map(Group::sets).filter(move |set| {
+        let mut before = change.before().into_iter().flat_map(|one| one.group.sets_of(set.record_type));
+        reference_target(set).is_some() && before.all(|old| old.content != set.content)
+    })
+}
+
+/// Whether a change deletes the name, or leaves it without an answer to address queries.
+pub(crate) fn is_removal(change: &Change) -> bool {
+    let has_target = |group: &Group| group.sets().iter().any(answers_address_queries);
+    change.after().is_none_or(|after| !has_target(after) && change.before().is_some_and(|one| has_target(&one.group)))
+}

@@ -1,0 +1,344 @@
+//! Queues the changes that have passed the deletion guard, and picks the next batch.
+
+mod queue;
+mod references;
+
+use std::{
+    collections::{BTreeSet, HashSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use mcdns_backoff::Backoff;
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_plan::{Change, CurrentZone, Group, Plan, Urgency, type_family, urgencies};
+use tokio::time::Instant;
+
+use self::{
+    queue::{ChangeState, Queue},
+    references::References,
+};
+use crate::{
+    Applied, Scope, budget::Grant, cache::ProviderCache, config::ZoneConfig, quarantine::Quarantine,
+    records::has_same_result,
+};
+
+/// How often a zone that waits for tokens asks the rate limiter again.
+const TOKEN_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Without a rate limit, one in this many batches starts with a lower urgency, so that no urgency starves.
+const FAIRNESS_INTERVAL: usize = 8;
+/// How long a batch runs undisturbed. The time grows while batches are interrupted without any result.
+pub(crate) const TIME_SLICE: Backoff = Backoff { first: Duration::from_millis(200), max: Duration::from_mins(1) };
+
+pub(crate) struct Scheduler {
+    queue: Queue,
+    /// When to ask the rate limiter again, if it had no tokens.
+    next_claim: Option<Instant>,
+    /// Number of batches that could not take the whole queue.
+    partial_batches: usize,
+    /// Batches in a row that were interrupted before they had a result.
+    fruitless_batches: u32,
+    /// The last batch had routine changes, and failed or was interrupted. Urgent changes then get their own batch.
+    has_failing_routine: bool,
+    /// The average in the last batch, for estimating the backlog.
+    time_per_change: Duration,
+}
+
+/// The state of the other parts, for reading.
+#[derive(Clone, Copy)]
+pub(crate) struct ZoneState<'a> {
+    pub(crate) zone: &'a ZoneConfig,
+    pub(crate) cache: &'a ProviderCache,
+    pub(crate) quarantine: &'a Quarantine,
+    pub(crate) last_plan: &'a Plan,
+}
+
+/// When the unsent changes of a throttled or interrupted batch may be sent.
+#[derive(Clone, Copy)]
+pub(crate) enum Deferral {
+    NextBatch,
+    After(Duration),
+}
+
+impl<'a> ZoneState<'a> {
+    pub(crate) fn new(
+        zone: &'a ZoneConfig,
+        cache: &'a ProviderCache,
+        quarantine: &'a Quarantine,
+        last_plan: &'a Plan,
+    ) -> Self {
+        Self { zone, cache, quarantine, last_plan }
+    }
+
+    fn can_send(self) -> bool {
+        self.cache.current().is_some() && !self.zone.is_dry_run
+    }
+}
+
+impl Scheduler {
+    pub(crate) fn new() -> Self {
+        Self {
+            queue: Queue::default(),
+            next_claim: None,
+            partial_batches: 0,
+            fruitless_batches: 0,
+            has_failing_routine: false,
+            time_per_change: Duration::from_millis(1),
+        }
+    }
+
+    pub(crate) fn queue(&self) -> &Queue {
+        &self.queue
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.queue.names().len() == 0
+    }
+
+    pub(crate) fn clear(&mut self) {
+        self.queue = Queue::default();
+    }
+
+    /// Replaces the queued changes within the scope by those of a guarded plan.
+    pub(crate) fn enqueue(&mut self, zone: &ZoneConfig, quarantine: &Quarantine, plan: &Plan, scope: &Scope) {
+        let changed: HashSet<&OwnerName> = plan.changes.iter().map(Change::owner).collect();
+        let planned: Vec<OwnerName> = match scope {
+            Scope::Zone => {
+                self.queue.names().chain(self.queue.blocked().map(|(_, blocker)| blocker)).cloned().collect()
+            }
+            Scope::Names(names) => names.iter().cloned().collect(),
+        };
+        for owner in &planned {
+            self.queue.unblock(owner);
+            if !changed.contains(owner) {
+                self.queue.remove(owner);
+            }
+        }
+        for (change, urgency) in plan.changes.iter().zip(urgencies(&zone.apex, &plan.changes)) {
+            // A retry will probably be refused again, and must not delay a new failover.
+            let urgency = if quarantine.contains(change) { Urgency::Routine } else { urgency };
+            self.queue.push(change.clone(), urgency, zone.publisher.cost(&zone.apex, change).into());
+        }
+    }
+
+    pub(crate) fn promote(&mut self, owner: &OwnerName, urgency: Urgency) {
+        self.queue.promote(owner, urgency);
+    }
+
+    /// Keeps the changes of these names from being sent until they are planned again.
+    pub(crate) fn mark_stale(&mut self, names: &BTreeSet<OwnerName>) {
+        for owner in names {
+            self.queue.set_state(owner, ChangeState::Stale);
+        }
+    }
+
+    /// Records that the desired records may change from now on, so queued changes are checked before they are sent.
+    pub(crate) fn expire_plans(&mut self) {
+        self.queue.generation += 1;
+    }
+
+    /// Ends the wait for tokens, and that of the postponed changes that are due.
+    pub(crate) fn resume(&mut self, now: Instant) {
+        self.queue.resume(now);
+        self.next_claim = None;
+    }
+
+    pub(crate) fn wait_for_tokens(&mut self, now: Instant) {
+        self.next_claim = Some(now + TOKEN_POLL_INTERVAL);
+    }
+
+    pub(crate) fn is_ready(&self, state: ZoneState<'_>) -> bool {
+        state.can_send() && self.queue.has_ready()
+    }
+
+    /// When the next batch is due; `None` if nothing can be sent until the next plan.
+    pub(crate) fn next_batch(&self, state: ZoneState<'_>, now: Instant) -> Option<Instant> {
+        if self.is_ready(state) {
+            return Some(self.next_claim.unwrap_or(now));
+        }
+        self.queue.postponed().next().filter(|_| state.can_send()).map(|(until, _)| *until)
+    }
+
+    /// The number of queued changes, or 0 if none can be sent until the next plan.
+    pub(crate) fn queued(&self, state: ZoneState<'_>) -> usize {
+        let has_work = self.queue.has_ready() || self.queue.postponed().next().is_some();
+        if has_work && state.can_send() { self.queue.names().len() } else { 0 }
+    }
+
+    /// Picks the most urgent changes that are not blocked. A blocked change may contribute an interim change.
+    pub(crate) fn pick_batch(&mut self, state: ZoneState<'_>, grant: Option<&Grant<'_>>) -> Vec<Arc<Change>> {
+        let Some(current) = state.cache.current() else { return Vec::new() };
+        let mut order = grant.map_or(Urgency::ALL.to_vec(), |grant| vec![grant.urgency]);
+        let max_changes = state.zone.publisher.capabilities().max_groups.max(1);
+        if grant.is_none() && self.has_failing_routine && self.queue.has_ready_urgent() {
+            order.retain(|urgency| *urgency != Urgency::Routine);
+        } else if grant.is_none() && self.queue.names().len() > max_changes {
+            self.partial_batches += 1;
+            order.rotate_left(if self.partial_batches.is_multiple_of(FAIRNESS_INTERVAL) {
+                1 + self.partial_batches / FAIRNESS_INTERVAL % 3
+            } else {
+                0
+            });
+        }
+        let held = state.last_plan.held_names().cloned().collect();
+        let (mut batch, mut tokens) = (Vec::new(), grant.map_or(u64::MAX, |grant| grant.tokens));
+        while let Some(entry) = order.iter().find_map(|urgency| self.queue.first(*urgency)) {
+            let (change, urgency, cost) = (entry.change.clone(), entry.urgency, entry.cost);
+            if batch.len() == max_changes || cost > tokens {
+                break;
+            }
+            let references = References { state, queue: &self.queue, current, held: &held };
+            let blocker = references.blocker(&change);
+            let is_imminent = |name: &OwnerName| {
+                self.queue.get(name).is_some_and(|other| {
+                    matches!(other.state, ChangeState::Ready | ChangeState::Picked)
+                        && references.blocker(&other.change).is_none()
+                })
+            };
+            let waits = entry.state == ChangeState::Interim || blocker.as_ref().is_some_and(|name| !is_imminent(name));
+            let interim = if waits { references.interim_change(&change) } else { None };
+            if let (Some(blocker), None) = (blocker, &interim) {
+                self.queue.promote(&blocker, urgency);
+                self.queue.set_state(change.owner(), ChangeState::Blocked(blocker));
+            } else {
+                self.queue.set_state(change.owner(), ChangeState::Picked);
+                tokens -= cost;
+                batch.push(interim.map_or(change, Arc::new));
+            }
+        }
+        batch
+    }
+
+    /// The names in a batch whose desired records may have changed since they were planned.
+    pub(crate) fn expired_names(&self, batch: &[Arc<Change>]) -> BTreeSet<OwnerName> {
+        let entries = batch.iter().filter_map(|change| self.queue.get(change.owner()));
+        entries.filter(|one| one.generation != self.queue.generation).map(|one| one.change.owner().clone()).collect()
+    }
+
+    /// Whether a newly planned change equals the queued one, including ownership records.
+    pub(crate) fn is_unchanged(&self, change: &Change) -> bool {
+        self.queue
+            .get(change.owner())
+            .is_some_and(|old| has_same_result(&old.change, change) && old.change.before() == change.before())
+    }
+
+    /// Keeps the changes that may be sent ahead of the queued changes of their names.
+    pub(crate) fn retain_interim(&self, state: ZoneState<'_>, current: &CurrentZone, changes: &mut Vec<Change>) {
+        let other_types = |group: &Group| group.filtered(|set| type_family(set.record_type) != RecordType::A);
+        let held = state.last_plan.held_names().cloned().collect();
+        let references = References { state, queue: &self.queue, current, held: &held };
+        changes.retain(|change| {
+            // The guard has approved only the queued change, so the interim one may differ only in its targets.
+            let queued = self.queue.get(change.owner()).and_then(|entry| entry.change.after()).map(other_types);
+            change.after().zip(queued).is_some_and(|(after, queued)| other_types(after) == queued && *after != queued)
+                && references.blocker(change).is_none()
+                && !state.quarantine.contains(change)
+        });
+    }
+
+    /// How long a batch runs before a failover may interrupt it; `None` if it has no routine changes.
+    pub(crate) fn time_slice(&self, batch: &[Arc<Change>]) -> Option<Duration> {
+        let mut entries = batch.iter().filter_map(|change| self.queue.get(change.owner()));
+        entries.any(|one| one.urgency == Urgency::Routine).then(|| TIME_SLICE.delay(self.fruitless_batches))
+    }
+
+    /// Records how long a batch took, and whether it made progress.
+    pub(crate) fn note_progress(
+        &mut self,
+        batch: &[Arc<Change>],
+        applied: &Applied,
+        is_preempted: bool,
+        elapsed: Duration,
+    ) {
+        let has_routine = self.time_slice(batch).is_some();
+        if has_routine {
+            let is_fruitless = is_preempted && applied.done.is_empty() && applied.refused.is_empty();
+            self.fruitless_batches = if is_fruitless { self.fruitless_batches.saturating_add(1) } else { 0 };
+        }
+        self.has_failing_routine = is_preempted || has_routine && applied.error.is_some();
+        if !applied.done.is_empty() {
+            self.time_per_change = elapsed / u32::try_from(batch.len()).unwrap_or(u32::MAX);
+        }
+    }
+
+    /// Updates the queue with the results of a batch. Returns the completed names, and those to plan again.
+    pub(crate) fn note_results(
+        &mut self,
+        state: ZoneState<'_>,
+        batch: &[Arc<Change>],
+        applied: &Applied,
+        deferral: Option<Deferral>,
+        now: Instant,
+    ) -> (Vec<OwnerName>, BTreeSet<OwnerName>) {
+        let deferred = deferral.map(|deferral| match deferral {
+            Deferral::NextBatch => ChangeState::Ready,
+            Deferral::After(wait) => ChangeState::Postponed(now + wait.max(TOKEN_POLL_INTERVAL)),
+        });
+        let (mut done, mut again, held) = (Vec::new(), BTreeSet::new(), HashSet::new());
+        for change in batch {
+            let owner = change.owner();
+            let is_full_change = self.queue.get(owner).is_some_and(|entry| Arc::ptr_eq(&entry.change, change));
+            self.queue.unblock(owner);
+            if applied.refused.contains_key(owner) {
+                self.queue.remove(owner);
+            } else if let Some(next) = deferred.as_ref().filter(|_| applied.left.contains(owner)) {
+                let has_interim = |current| {
+                    References { state, queue: &self.queue, current, held: &held }.interim_change(change).is_some()
+                };
+                let is_split =
+                    is_full_change && *next != ChangeState::Ready && state.cache.current().is_some_and(has_interim);
+                self.queue.set_state(owner, if is_split { ChangeState::Interim } else { next.clone() });
+            } else if applied.left.contains(owner) || applied.unknown.contains_key(owner) {
+                self.queue.set_state(owner, ChangeState::Stale);
+                again.insert(owner.clone());
+            } else if is_full_change {
+                self.queue.remove(owner);
+                done.push(owner.clone());
+            } else {
+                // Only an interim change was applied. The rest is planned again when it is next picked.
+                self.queue.set_state(owner, ChangeState::Ready);
+            }
+        }
+        (done, again)
+    }
+
+    /// Estimates how long the queue will take, from the rate limit or else from the speed of the last batch.
+    pub(crate) fn backlog(&self, zone: &ZoneConfig) -> Duration {
+        let cost = if zone.is_dry_run { 0 } else { self.queue.cost() };
+        let Some(budget) = zone.publisher.budget() else {
+            return self.time_per_change.saturating_mul(u32::try_from(cost).unwrap_or(u32::MAX));
+        };
+        let postponed: Vec<_> =
+            self.queue.postponed().filter_map(|(_, owner)| Some(&*self.queue.get(owner)?.change)).collect();
+        budget.limit().refill_time(cost).max(zone.publisher.setup_time(&zone.apex, &postponed))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::{Parts, create, delete, failover, name};
+
+    #[test]
+    fn a_failover_goes_before_older_routine_changes() {
+        let (parts, mut scheduler) = Parts::with_queue([delete("a"), failover("b")]);
+        assert_eq!(*scheduler.pick_batch(parts.state(), None)[0], failover("b"));
+    }
+
+    #[test]
+    fn results_complete_postpone_or_replan_their_names() {
+        let (parts, mut scheduler) = Parts::with_queue(["a", "b", "c"].map(create));
+        let (batch, now, wait) = (scheduler.pick_batch(parts.state(), None), Instant::now(), Duration::from_secs(5));
+        let applied = Applied {
+            done: [(name("a"), None)].into(),
+            left: [name("b")].into(),
+            unknown: [(name("c"), String::new())].into(),
+            ..Applied::default()
+        };
+        let results = scheduler.note_results(parts.state(), &batch, &applied, Some(Deferral::After(wait)), now);
+        assert_eq!(results, (vec![name("a")], [name("c")].into()));
+        assert_eq!(scheduler.next_batch(parts.state(), now), Some(now + wait));
+        scheduler.resume(now + wait);
+        assert_eq!(scheduler.pick_batch(parts.state(), None), [Arc::new(create("b"))]);
+    }
+}

@@ -1,0 +1,95 @@
+//! The interface to the desired records.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::{NamespacedName, steering::Target};
+use mcdns_plan::WantedName;
+
+use crate::{Cause, RoutedName, delegation::Delegation};
+
+/// The source of a zone's desired records. It is queried again for every plan.
+pub trait WantedSource: Send + Sync + 'static {
+    /// All names, with empty levels according to the publisher's settings; `None` if there is no such zone.
+    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>>;
+
+    /// One name, as in [`WantedSource::wanted_names`]. The outer option is `None` if there is no such zone.
+    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>>;
+
+    /// Like [`WantedSource::wanted_name`] for several names. It omits those that should not exist, and returns `None`
+    /// if there is no such zone. Override it if one query is cheaper than many.
+    fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
+        let names: Option<Vec<_>> = owners.iter().map(|owner| self.wanted_name(apex, owner)).collect();
+        Some(names?.into_iter().flatten().collect())
+    }
+
+    /// The given names, or all, with their routed sets; `None` if there is no such zone. The publishing loop calls this
+    /// method. By default, no name has routed sets.
+    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        let names = owners.map_or_else(|| self.wanted_names(apex), |owners| self.wanted_of(apex, owners))?;
+        Some(names.into_iter().map(RoutedName::from).collect())
+    }
+
+    /// The names among `owners` that a health check or a drain has emptied. The deletion guard does not count them.
+    fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        let _ = owners;
+        BTreeSet::new()
+    }
+
+    /// Returns a reason if the source may be missing names that exist. No name is then deleted, except those in
+    /// [`WantedSource::withdrawn_names`].
+    fn incomplete(&self) -> Option<String> {
+        None
+    }
+
+    /// For each name that is only partly known and has lost a target, the targets that the source has seen there.
+    /// `owners` limits the names. The desired targets replace these, and other published addresses stay.
+    fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
+        let _ = owners;
+        BTreeMap::new()
+    }
+
+    /// The targets of a name that are known to be down.
+    #[doc(hidden)]
+    fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
+        let _ = owner;
+        BTreeSet::new()
+    }
+
+    /// The names among `owners` whose workloads are answered even without endpoints.
+    #[doc(hidden)]
+    fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        let _ = owners;
+        BTreeSet::new()
+    }
+
+    /// The subset of `policies` whose version, as shared among linked sites, is higher than `version`.
+    #[doc(hidden)]
+    fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
+        let _ = (version, policies);
+        BTreeSet::new()
+    }
+
+    /// The delegation of a zone; `None` if the zone is not served.
+    #[doc(hidden)]
+    fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
+        let _ = zone;
+        None
+    }
+
+    /// The causes of changes that have not been passed to `PublishedZone::note_causes` yet. It is called after the
+    /// names are fetched, because those may include newer changes, which the deletion guard must count under the right
+    /// cause.
+    fn untold_causes(&self) -> BTreeMap<OwnerName, Arc<str>> {
+        BTreeMap::new()
+    }
+
+    /// The successor of [`WantedSource::untold_causes`].
+    #[doc(hidden)]
+    fn pending_causes(&self) -> BTreeMap<OwnerName, Cause> {
+        self.untold_causes().into_iter().map(|(name, text)| (name, Cause::from_released(text))).collect()
+    }
+}

@@ -1,0 +1,338 @@
+//! Drafts plans, and passes them through the quarantine and the deletion guard to the scheduler.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_dns::OwnerName;
+use mcdns_model::Timestamp;
+use mcdns_plan::{Change, CurrentZone, Plan, Policy, SkipReason, Skipped, urgencies};
+
+use super::{
+    PublishedZone,
+    reading::{colocated_zones, delegation_servers, list_own_names},
+};
+use crate::{
+    PublishError, Scope, Step, WantedSource,
+    desired::{Delegations, DesiredRecords, Draft, Inputs, handover_names, is_in_handover, subscribe_to_handovers},
+    guard::Verdict,
+};
+
+type Drafted = Result<(Plan, DesiredRecords), PublishError>;
+
+impl PublishedZone {
+    /// Reads the zone and returns its plan, including what the deletion guard would hold. Nothing is applied or queued.
+    ///
+    /// # Errors
+    ///
+    /// The zone cannot be read.
+    pub async fn preview(&self, source: &dyn WantedSource, now: Timestamp) -> Result<Plan, PublishError> {
+        self.plan_from(&list_own_names(&self.config).await?, source, now).await
+    }
+
+    /// Like [`PublishedZone::preview`], with the result of the last [`PublishedZone::begin_preview`].
+    ///
+    /// # Errors
+    ///
+    /// The zone could not be read.
+    pub async fn preview_of(
+        &mut self,
+        source: &dyn WantedSource,
+        listing: Result<CurrentZone, PublishError>,
+        now: Timestamp,
+    ) -> Result<Plan, PublishError> {
+        let read = self.end_preview(listing)?;
+        self.plan_from(&read, source, now).await
+    }
+
+    /// Like [`PublishedZone::preview`], for records that the caller has read.
+    pub(crate) async fn plan_from(
+        &self,
+        current: &CurrentZone,
+        source: &dyn WantedSource,
+        now: Timestamp,
+    ) -> Result<Plan, PublishError> {
+        Ok(self.preview_verdict(current, source, now).await?.plan)
+    }
+
+    async fn preview_verdict(
+        &self,
+        current: &CurrentZone,
+        source: &dyn WantedSource,
+        now: Timestamp,
+    ) -> Result<Verdict, PublishError> {
+        let (mut plan, desired) = self.draft(source, None, current).await?;
+        if !desired.zone_known {
+            let why = SkipReason::Unpublishable("no Domain defines this zone; add one, or correct `zones`".to_owned());
+            plan.skipped.push(Skipped { owner: self.config.apex.clone(), why });
+        }
+        Ok(self.check(plan, current, &desired, now))
+    }
+
+    /// Reconciles names with the desired records. With [`Scope::Zone`], or if nothing has been read yet, the zone is
+    /// read first. It waits for the publisher's rate limit, and returns when nothing more can be sent.
+    pub async fn converge(&mut self, source: &dyn WantedSource, scope: Scope, now: Timestamp) -> Step {
+        self.enter_term();
+        let step = self.plan(source, scope, now).await;
+        self.flush(source, step, now).await
+    }
+
+    /// Like [`PublishedZone::converge`], but only queues the changes.
+    pub(crate) async fn plan(&mut self, source: &dyn WantedSource, scope: Scope, now: Timestamp) -> Step {
+        if !self.leadership.holds() {
+            self.forget();
+            return Step::failed(PublishError::NotLeader, scope);
+        }
+        self.cache.expire_listing();
+        match self.read(&scope).await {
+            // A new listing may show that any name has changed, as after a restore of the provider.
+            Ok(true) => match self.plan_and_enqueue(source, Scope::Zone, now).await {
+                Step { error: Some(error), .. } => Step::failed(error, scope),
+                step => step,
+            },
+            Ok(false) => self.plan_and_enqueue(source, scope, now).await,
+            Err(error) => Step::failed(error, scope),
+        }
+    }
+
+    /// Reconciles the whole zone, with the result of the last [`PublishedZone::begin_reading`].
+    pub async fn compare(
+        &mut self,
+        source: &dyn WantedSource,
+        listing: Result<CurrentZone, PublishError>,
+        now: Timestamp,
+    ) -> Step {
+        let step = self.plan_reading(source, listing, now).await;
+        self.flush(source, step, now).await
+    }
+
+    /// Like [`PublishedZone::compare`], but only queues the changes.
+    pub(crate) async fn plan_reading(
+        &mut self,
+        source: &dyn WantedSource,
+        listing: Result<CurrentZone, PublishError>,
+        now: Timestamp,
+    ) -> Step {
+        if !self.leadership.holds() {
+            self.forget();
+            return Step::failed(PublishError::NotLeader, Scope::Zone);
+        }
+        match listing {
+            Ok(listing) => self.cache.end_reading(listing),
+            Err(error) => return Step::failed(error, Scope::Zone),
+        }
+        self.trim();
+        if let Err(error) = self.read(&Scope::Names(self.cache.invalidated().clone())).await {
+            return Step::failed(error, Scope::Zone);
+        }
+        self.plan_and_enqueue(source, Scope::Zone, now).await
+    }
+
+    /// Plans the scope against the cached records, and queues the changes.
+    pub(super) async fn plan_and_enqueue(&mut self, source: &dyn WantedSource, scope: Scope, now: Timestamp) -> Step {
+        if let Some(current) = self.cache.current() {
+            subscribe_to_handovers(&self.config, current);
+        }
+        match self.guarded_plan(source, &scope, now).await {
+            Ok(Some((verdict, scope))) => {
+                let unchecked = self.config.names_missing_checks(&verdict.plan.changes);
+                self.enqueue(&verdict.plan, &scope);
+                self.guard.accept(verdict, &scope);
+                // These names are as urgent as their interim changes.
+                let interim = self.unchecked_changes(source, &unchecked).await;
+                for (change, urgency) in interim.iter().zip(urgencies(&self.config.apex, &interim)) {
+                    self.scheduler.promote(change.owner(), urgency);
+                }
+                Step::default()
+            }
+            Ok(None) => Step { again: scope.into_names(), ..Step::default() },
+            Err(error) => Step::failed(error, scope),
+        }
+    }
+
+    /// Returns the plan after the quarantine and the deletion guard, with the scope that it covers. If the guard would
+    /// hold another name, the whole zone is planned, so that one checksum covers everything that is held.
+    /// Returns `None` if the zone has not been read.
+    async fn guarded_plan(
+        &mut self,
+        source: &dyn WantedSource,
+        scope: &Scope,
+        now: Timestamp,
+    ) -> Result<Option<(Verdict, Scope)>, PublishError> {
+        // Held changes count together with new ones; otherwise a mass deletion could pass in parts.
+        let already_held: BTreeSet<OwnerName> = self.last_plan().held_names().cloned().collect();
+        let mut names = scope.names().map(|names| names | &already_held);
+        while let Some(current) = self.cache.current() {
+            let (plan, desired) = self.draft(source, names.as_ref(), current).await?;
+            self.cache.index_referrers(&plan.changes);
+            if let Some(names) = &mut names {
+                let related = &self.cache.dependencies(&plan.changes, &self.config.apex) | &desired.related;
+                if !related.is_subset(names) {
+                    names.extend(related);
+                    continue;
+                }
+            }
+            let Some(current) = self.cache.current() else { break };
+            let verdict = self.check(plan, current, &desired, now);
+            if names.is_none() || verdict.plan.held_names().all(|owner| already_held.contains(owner)) {
+                return Ok(Some((verdict, names.map_or(Scope::Zone, Scope::Names))));
+            }
+            names = None;
+        }
+        Ok(None)
+    }
+
+    fn check(&self, plan: Plan, current: &CurrentZone, desired: &DesiredRecords, now: Timestamp) -> Verdict {
+        let is_queued = |change: &Change| self.scheduler.queue().contains(change);
+        self.guard.check(&self.config, self.quarantine.filter(plan, now), current, desired, &is_queued, now)
+    }
+
+    fn enqueue(&mut self, plan: &Plan, scope: &Scope) {
+        self.scheduler.enqueue(&self.config, &self.quarantine, plan, scope);
+        self.quarantine.note_plan(plan, scope);
+    }
+
+    /// Applies the plan if it has this checksum. With `force`, the checksum may also be that of one hold, or of the
+    /// plan including all holds. Other held changes stay held.
+    ///
+    /// Returns `None`, and applies nothing, if the checksum no longer matches.
+    ///
+    /// # Errors
+    ///
+    /// The zone cannot be read.
+    pub async fn apply_reviewed(
+        &mut self,
+        source: &dyn WantedSource,
+        checksum: &str,
+        force: bool,
+        now: Timestamp,
+    ) -> Result<Option<Step>, PublishError> {
+        let read = list_own_names(&self.config).await?;
+        if self.queue_reviewed(source, read, checksum, force, now).await?.is_none() {
+            return Ok(None);
+        }
+        Ok(Some(self.flush(source, Step::default(), now).await))
+    }
+
+    /// Like [`PublishedZone::apply_reviewed`], but only queues the changes. Returns their names.
+    pub(crate) async fn queue_reviewed(
+        &mut self,
+        source: &dyn WantedSource,
+        read: CurrentZone,
+        checksum: &str,
+        force: bool,
+        now: Timestamp,
+    ) -> Result<Option<BTreeSet<OwnerName>>, PublishError> {
+        let verdict = self.preview_verdict(&read, source, now).await?;
+        let Some(approval) = verdict.approve(checksum, force) else { return Ok(None) };
+        let plan = &approval.plan;
+        if self.config.is_dry_run {
+            let words = format!("publisher {} has policy: dry-run; set policy: sync to write", plan.publisher);
+            return Err(PublishError::Denied { words });
+        }
+        self.cache.replace(read);
+        self.trim();
+        self.cache.index_referrers(&plan.changes);
+        let scope = Scope::Names(plan.changes.iter().map(|change| change.owner().clone()).collect());
+        self.enqueue(plan, &scope);
+        self.guard.accept_approved(approval, &scope);
+        // The first batch may be delayed, so its changes must be checked again before they are sent.
+        self.scheduler.expire_plans();
+        Ok(Some(scope.into_names()))
+    }
+
+    /// Whether the provider is known to have the desired addresses at these names. In a dry run, a name that the
+    /// provider lacks does not count, because no client can be using it.
+    pub async fn holds(&self, source: &dyn WantedSource, names: &BTreeSet<OwnerName>) -> bool {
+        let Some(current) = self.cache.current().filter(|_| self.cache.invalidated().is_disjoint(names)) else {
+            return false;
+        };
+        let inputs = self.inputs(source, Some(names), current);
+        let drafted = Box::pin(self.draft_with_delegations(inputs, false)).await;
+        drafted.is_ok_and(|(plan, desired)| desired.has_published_addresses(&plan, inputs))
+    }
+
+    /// Returns interim changes for queued names whose health checks the provider has yet to create.
+    ///
+    /// The final records include failing addresses, so they are not safe without their health checks. The interim
+    /// records have only the targets that pass mcdns's own checks. The final change stays in the queue.
+    pub(super) async fn unchecked_changes(
+        &self,
+        source: &dyn WantedSource,
+        names: &BTreeSet<OwnerName>,
+    ) -> Vec<Change> {
+        // With create-only, the interim records would never be replaced, and would keep addresses that fail later.
+        let is_needed = !names.is_empty() && self.config.options.policy != Policy::CreateOnly;
+        let Some(current) = self.cache.current().filter(|_| is_needed) else { return Vec::new() };
+        let inputs = Inputs { with_health_checks: false, ..self.inputs(source, Some(names), current) };
+        let Ok((mut plan, _)) = self.draft_records(inputs, None).await else { return Vec::new() };
+        self.scheduler.retain_interim(self.state(), current, &mut plan.changes);
+        plan.changes
+    }
+
+    fn inputs<'a>(
+        &'a self,
+        source: &'a dyn WantedSource,
+        names: Option<&'a BTreeSet<OwnerName>>,
+        current: &'a CurrentZone,
+    ) -> Inputs<'a> {
+        let (zone, lease, last_skipped) = (&self.config, self.lease(), &self.last_plan().skipped);
+        Inputs { zone, source, names, current, lease, last_skipped, with_health_checks: true }
+    }
+
+    /// Plans these names, or the whole zone. The quarantine and the deletion guard are not applied yet.
+    pub(super) async fn draft(
+        &self,
+        source: &dyn WantedSource,
+        names: Option<&BTreeSet<OwnerName>>,
+        current: &CurrentZone,
+    ) -> Drafted {
+        let inputs = self.inputs(source, names, current);
+        if self.config.cuts.zones.is_empty() {
+            self.draft_records(inputs, None).await
+        } else {
+            Box::pin(self.draft_with_delegations(inputs, true)).await
+        }
+    }
+
+    /// Plans the zone's own names, or those of a child zone in `handover`. It ignores `delegate`.
+    async fn draft_records(&self, inputs: Inputs<'_>, handover: Option<&OwnerName>) -> Drafted {
+        let Inputs { zone, source, names, .. } = inputs;
+        let mut draft = Draft::new(inputs, || match handover {
+            Some(cut) => handover_names(zone, source, cut),
+            None => source.routed_names(&zone.apex, names),
+        });
+        draft.exclude(&colocated_zones(zone).await?);
+        let mut servers = BTreeMap::new();
+        for owner in draft.delegation_names() {
+            servers.extend(delegation_servers(zone, &owner).await?.map(|servers| (owner, servers)));
+        }
+        zone.publisher.prepare_routed(&zone.apex, draft.fit(servers)).await?;
+        let (plan, mut desired) = draft.finish();
+        if inputs.with_health_checks {
+            self.notices.replace(names, std::mem::take(&mut desired.notices));
+            self.limitations.replace(names, std::mem::take(&mut desired.limitations));
+        }
+        Ok((plan, desired))
+    }
+
+    /// Without `include_referrals`, the plan has only the names that the parent itself answers for.
+    async fn draft_with_delegations(&self, inputs: Inputs<'_>, include_referrals: bool) -> Drafted {
+        let Inputs { zone, names, current, .. } = inputs;
+        let parent = if zone.cuts.is_exclusive { None } else { Some(self.draft_records(inputs, None).await?) };
+        let (mut draft, colocated) = (Delegations::new(inputs, parent), colocated_zones(zone).await?);
+        for cut in &zone.cuts.zones {
+            if names.is_some_and(|names| !names.iter().any(|name| name.is_at_or_below(cut))) {
+                continue;
+            }
+            let wanted = draft.delegation(cut);
+            let referral = include_referrals.then(|| draft.referral(cut, wanted.as_ref(), &colocated));
+            let handover = if wanted.is_some() && is_in_handover(zone, cut, current) {
+                Some(self.draft_records(Inputs { names: None, with_health_checks: false, ..inputs }, Some(cut)).await?)
+            } else {
+                None
+            };
+            let unfinished = self.scheduler.queue().names().chain(self.quarantine.refused().keys());
+            draft.add(cut, wanted.is_some(), referral.unwrap_or_default(), handover, unfinished);
+        }
+        Ok(draft.finish())
+    }
+}
