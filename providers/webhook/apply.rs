@@ -33,6 +33,8 @@ const PROBES: usize = 64;
 const MAX_DOUBLINGS: u32 = 10;
 /// Answers 500 that are further apart than this are not related.
 const MEMORY: Duration = Duration::from_mins(30);
+const NOT_STORED: &str = "the provider answered 204, but did not store the change; see its log, and check that it \
+                          supports these records (Azure's stores only one TXT value per name)";
 
 /// Where a set is: name, type, identifier.
 type Place = (OwnerName, RecordType, Option<String>);
@@ -55,7 +57,7 @@ struct Edit {
 
 /// Why changes were not made.
 enum Trouble {
-    /// An answer 500, which may mean anything, with the peer's words.
+    /// An answer 500, or a 204 without effect, which may mean anything, with the peer's words.
     Unclear(String),
     /// Anything else.
     Told(PublishError),
@@ -147,7 +149,7 @@ impl Webhook {
     ///   [c] 500   [d] done ──────────────────► c is to blame
     /// ```
     ///
-    /// A peer whose back end is unavailable answers 500 to everything, so no change is blamed before another part has
+    /// A peer whose back end is unavailable answers 500 to everything, so a failure counts only after another part has
     /// succeeded. Parts of one size are tried before smaller ones. If none succeeds after [`PROBES`] calls, and
     /// neither does a harmless write, the peer gets a pause; the next search may take twice as many calls.
     async fn halve(
@@ -181,6 +183,9 @@ impl Webhook {
                 Ok(()) if sent.is_empty() => {}
                 Ok(()) => {
                     self.worked(&sent);
+                    if !worked {
+                        open.extend(suspects.drain(..).map(|(change, _)| vec![change]));
+                    }
                     (worked, failing, certain) = (true, 0, suspects.len());
                 }
                 Err(Trouble::Unclear(words) | Trouble::Told(PublishError::Refused { words, .. })) => {
@@ -206,11 +211,7 @@ impl Webhook {
         }
         if !worked {
             let error = stopped.unwrap_or_else(|| PublishError::Unavailable { words: words.clone() });
-            if !matches!(error, PublishError::Unavailable { .. }) || !self.accepts_writes(batch, &changes).await? {
-                return Err(error);
-            }
-            // The peer may only just have recovered, so each change gets one more attempt.
-            self.blame(&changes);
+            self.rule_out_outage(batch, &changes, error).await?;
             set_all(report, &changes, &Outcome::Unknown(words));
             return Ok(());
         }
@@ -256,25 +257,41 @@ impl Webhook {
             return Err(PublishError::NotLeader);
         }
         let in_order: Vec<_> = sent.iter().filter_map(|change| by_name.get_key_value(change.owner())).collect();
-        let send::Sent { answer, not_added } = self.send(batch, &held, &in_order).await?;
-        if answer.is_ok() {
-            let (names, words) = match self.unconfirmed(batch, by_name).await {
-                Ok(names) => (names, "the peer answered 204, but lists other records; see its log".to_owned()),
-                Err(error) => (sent.iter().map(|change| change.owner().clone()).collect(), error.to_string()),
-            };
-            outcomes.extend(names.into_iter().map(|owner| (owner, Outcome::Unknown(words.clone()))));
-        } else if let Err(Trouble::Unclear(words) | Trouble::Told(PublishError::Refused { words, .. })) = &answer {
-            // The peer made other parts of the call, so these names caused the refusal. They get one more attempt, alone.
-            let suspects = [self.restore(batch, &by_name).await.unwrap_or_default(), not_added].concat();
-            let culprits: Vec<_> =
-                sent.iter().filter(|one| suspects.contains(one.owner()) && !self.is_blamed(one)).collect();
-            if !culprits.is_empty() {
+        let send::Sent { answer, not_added, is_intact } = self.send(batch, &held, &in_order).await?;
+        let words = match &answer {
+            Ok(()) => match self.unconfirmed(batch, by_name).await {
+                Ok(names) if names.len() < sent.len() => {
+                    outcomes.extend(names.into_iter().map(|owner| (owner, Outcome::Unknown(NOT_STORED.to_owned()))));
+                    return Ok(Attempt { outcomes, sent, answer });
+                }
+                Ok(_) if sent.iter().all(|one| self.is_blamed(one)) => {
+                    return Ok(Attempt { outcomes, sent, answer: Err(Trouble::Unclear(NOT_STORED.to_owned())) });
+                }
+                Ok(_) => {
+                    let outage = PublishError::Unavailable { words: NOT_STORED.to_owned() };
+                    self.rule_out_outage(batch, &sent, outage).await?;
+                    NOT_STORED.to_owned()
+                }
+                Err(error) => error.to_string(),
+            },
+            Err(Trouble::Unclear(words) | Trouble::Told(PublishError::Refused { words, .. })) => {
+                // The peer has accepted a write since these names failed.
+                let mut suspects = not_added;
+                if !is_intact {
+                    suspects.extend(self.restore(batch, &by_name).await.unwrap_or_default());
+                }
+                let culprits: Vec<_> =
+                    sent.iter().filter(|one| suspects.contains(one.owner()) && !self.is_blamed(one)).collect();
+                if culprits.is_empty() {
+                    return Ok(Attempt { outcomes, sent, answer });
+                }
                 self.blame(culprits);
-                outcomes.extend(by_name.into_keys().map(|owner| (owner, Outcome::Unknown(words.clone()))));
-                return Ok(Attempt { outcomes, sent: Vec::new(), answer: Ok(()) });
+                words.clone()
             }
-        }
-        Ok(Attempt { outcomes, sent, answer })
+            Err(Trouble::Told(_)) => return Ok(Attempt { outcomes, sent, answer }),
+        };
+        outcomes.extend(sent.iter().map(|change| (change.owner().clone(), Outcome::Unknown(words.clone()))));
+        Ok(Attempt { outcomes, sent: Vec::new(), answer: Ok(()) })
     }
 
     fn held(&self, apex: &OwnerName, listing: Listing) -> Held {
@@ -353,13 +370,14 @@ impl Webhook {
                 return Err(Outcome::Unknown("somebody else's record exists there".to_owned()));
             }
             let edit = held.begin(&mut edits, owner, set);
-            edit.after = Some((owner.clone(), set.clone(), to_endpoint(owner, set, self.labels())));
+            let mut endpoint = to_endpoint(owner, set, self.labels());
+            if let Some(listed) = edit.before.as_ref().filter(|_| set.record_type == RecordType::TXT) {
+                endpoint.keep_listed_texts(listed);
+            }
+            edit.after = Some((owner.clone(), set.clone(), endpoint));
         }
         // Unchanged sets are not sent.
-        edits.retain(|place, edit| {
-            let now = held.places.get(place).map(|(set, _)| set);
-            now != edit.after.as_ref().map(|(_, set, _)| set)
-        });
+        edits.retain(|place, edit| held.set(place) != edit.after.as_ref().map(|(_, set, _)| set));
         Ok(edits)
     }
 
@@ -390,12 +408,12 @@ impl Webhook {
         }
     }
 
-    /// Makes later batches send each of these changes alone.
+    /// Makes later batches send each of these changes alone, and count its next failure as a refusal.
     fn blame<'a>(&self, changes: impl IntoIterator<Item = &'a Change>) {
         self.state().blamed.extend(changes.into_iter().map(|one| (one.owner().clone(), one.after().cloned())));
     }
 
-    /// True if this exact change was found to cause an answer 500.
+    /// True if this exact change has failed although the peer accepts writes.
     fn is_blamed(&self, change: &Change) -> bool {
         self.state().blamed.get(change.owner()).is_some_and(|after| after.as_ref() == change.after())
     }
@@ -452,6 +470,11 @@ fn halves(mut changes: Vec<Change>) -> Vec<Vec<Change>> {
 }
 
 impl Held {
+    /// The set at a place. Unlike its endpoint, it does not depend on the order in which the peer lists targets.
+    fn set(&self, place: &Place) -> Option<&RecordSet> {
+        self.places.get(place).map(|(set, _)| set)
+    }
+
     /// The sets at a name.
     fn at<'a>(&'a self, owner: &'a OwnerName) -> impl Iterator<Item = (&'a Place, &'a (RecordSet, Endpoint))> {
         let first = (owner.clone(), RecordType(0), None);

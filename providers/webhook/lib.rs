@@ -20,9 +20,8 @@
 //! * A record and its ownership record are sent in one call: the ownership record comes before a record that is
 //!   created, and after one that is deleted. So a peer that does half of a call, in order, leaves no record of ours
 //!   without one. The result is read again before anything else is sent.
-//! * The protocol has a single code (500) for everything that goes wrong with changes. At first, this counts as a
-//!   temporary failure of the peer. If it continues while the peer can be read, the content is the cause, and the batch
-//!   is halved.
+//! * Neither an answer 500 nor a 204 without effect tells an outage from a refusal. So a change counts as refused only
+//!   if it fails both before and after a write that succeeds, which a single outage cannot cause.
 
 mod adjust;
 mod apply;
@@ -47,7 +46,7 @@ use filter::Filter;
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::check::said;
-use mcdns_plan::{CurrentZone, Group, ManagerId, WantedName};
+use mcdns_plan::{CurrentZone, Group, ManagerId, RecordSet, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, RoutedName, Translation, Unpublishable,
     lease::LeaseStore, limits::ZoneLimits, ownership::TxtRegistry,
@@ -101,8 +100,10 @@ struct State {
     filter: Option<Filter>,
     /// Names as sent for adjustment, with the peer's answer.
     adjusted: BTreeMap<OwnerName, (Group, Result<Group, String>)>,
-    /// Names whose change the peer answers with 500 while it makes others, with their wanted records.
+    /// Names whose change fails while the peer makes others, with their wanted records.
     blamed: BTreeMap<OwnerName, Option<Group>>,
+    /// The new records of each name that failed their last trial.
+    rejected: BTreeMap<OwnerName, Vec<RecordSet>>,
     /// Number of consecutive batches that were answered with 500, and the time of the last.
     failures: Option<(u32, Instant)>,
     /// The hash of the last listing, unless a write has followed it.

@@ -168,6 +168,21 @@ pub(crate) fn to_endpoint(owner: &OwnerName, set: &RecordSet, labels: BTreeMap<S
     }
 }
 
+impl Endpoint {
+    /// Puts the TXT values that the peer already has first, in its spelling, so that an update cannot lose them. Azure's
+    /// provider stores only the first value, and Cloudflare's deletes a value whose spelling changes.
+    pub(crate) fn keep_listed_texts(&mut self, listed: &Self) {
+        let normal = |text: &str| Some(to_target(RecordType::TXT, &to_data(RecordType::TXT, text).ok()?));
+        let spellings: BTreeMap<_, _> = listed.targets.iter().filter_map(|one| Some((normal(one)?, one))).collect();
+        self.targets.sort_by_key(|target| !spellings.contains_key(target));
+        for target in &mut self.targets {
+            if let Some(&spelling) = spellings.get(target) {
+                target.clone_from(spelling);
+            }
+        }
+    }
+}
+
 impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.dns_name, self.record_type)

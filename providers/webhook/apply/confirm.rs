@@ -36,8 +36,8 @@ impl Webhook {
         if !create.is_empty() && batch.leadership.may_repair() {
             self.post_changes(&Changes { create, ..Changes::default() }).await?;
             drop_made(&mut edits, &contents(self.listing().await?));
+            self.restore(batch, &edits).await?;
         }
-        self.restore(batch, &edits).await?;
         Ok(edits.into_keys().collect())
     }
 

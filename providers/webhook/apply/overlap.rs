@@ -48,6 +48,7 @@ impl Webhook {
                 }
             }
         }
+        sent.is_intact = false;
         sent.add(Self::verdict(&self.post_changes(&changes(first)).await?));
         if postponed.is_empty() || !sent.is_reachable() {
             return Ok(());
@@ -55,6 +56,8 @@ impl Webhook {
         let now = self.held(&batch.apex, self.begin_request(batch).await?);
         let second: Vec<_> = postponed.iter().filter_map(|one| Some((one.is_mark, one.rest(held, &now)?))).collect();
         if second.is_empty() {
+            let mut places = names.iter().flat_map(|(_, edits)| edits.keys());
+            sent.is_intact = places.all(|place| now.set(place) == held.set(place));
             return Ok(());
         }
         if !batch.leadership.holds() {

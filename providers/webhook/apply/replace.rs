@@ -46,10 +46,7 @@ impl Webhook {
                 continue;
             }
             let now = self.held(&batch.apex, self.begin_request(batch).await?);
-            // Sets are compared, because a peer lists the targets of an endpoint in any order.
-            let is_unchanged =
-                |place| now.places.get(place).map(|one| &one.0) == held.places.get(place).map(|one| &one.0);
-            accepted.retain(|(_, edits)| edits.keys().all(is_unchanged));
+            accepted.retain(|(_, edits)| edits.keys().all(|place| now.set(place) == held.set(place)));
             if !batch.leadership.holds() {
                 return Err(PublishError::NotLeader);
             }
@@ -58,6 +55,7 @@ impl Webhook {
                 edited.extend(edits.iter().map(|(place, edit)| (place.0 != **owner, edit.clone())));
             }
             if !edited.is_empty() {
+                sent.is_intact = false;
                 sent.add(Self::verdict(&self.post_changes(&changes(edited)).await?));
             }
         }
@@ -92,7 +90,7 @@ fn candidate<'a>(held: &'a Held, (owner, edits): &'a Part<'_>) -> Candidate<'a> 
     let records = || edits.iter().filter(|(place, _)| place.0 == **owner);
     Candidate {
         owner,
-        old: records().filter_map(|(place, _)| Some(&held.places.get(place)?.0)).collect(),
+        old: records().filter_map(|(place, _)| held.set(place)).collect(),
         new: records().filter_map(|(_, edit)| Some(&edit.after.as_ref()?.1)).collect(),
     }
 }

@@ -15,6 +15,8 @@ pub(super) struct Sent {
     pub(super) answer: Result<(), Trouble>,
     /// The names whose new records the peer did not add, although it made other changes.
     pub(super) not_added: Vec<OwnerName>,
+    /// Whether the names are known to have all their old records, so that nothing needs to be restored.
+    pub(super) is_intact: bool,
 }
 
 impl Webhook {
@@ -32,7 +34,7 @@ impl Webhook {
             others.extend((!rest.is_empty()).then_some((owner, rest)));
         }
         self.remove_trials(batch, held).await?;
-        let mut sent = Sent { answer: Ok(()), not_added: Vec::new() };
+        let mut sent = Sent { answer: Ok(()), not_added: Vec::new(), is_intact: true };
         if !others.is_empty() {
             self.add_then_remove(batch, held, &others, &mut sent).await?;
         }

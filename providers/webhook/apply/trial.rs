@@ -2,6 +2,7 @@
 //!
 //! If it does not, the old records get the same trial. If it refuses those as well, the cause is not the new records
 //! but, for example, a full zone or a rule about names. That must not hold up a failover, so they count as accepted.
+//! A retry of rejected records skips this second trial, which would double its cost.
 //!
 //! A temporary name is `mcdns-trial-MANAGER-OWNER-new` or `-old`, with two hashes. It lies below the real name, where
 //! the peer's filters are most likely to allow it, and has no underscore, because BIND refuses addresses at such names.
@@ -15,7 +16,7 @@ use mcdns_plan::RecordSet;
 use mcdns_publish::{Batch, PublishError};
 use sha2::{Digest as _, Sha256};
 
-use super::{Held, Trouble, place};
+use super::{Held, NOT_STORED, Trouble, place};
 use crate::{
     Webhook,
     wire::{Changes, to_endpoint},
@@ -54,15 +55,23 @@ impl Webhook {
         }
         let (answer, mut now) = self.create_trials(batch, trials.iter().map(|(_, new, _)| new).collect()).await?;
         trials.retain(|(_, new, _)| !is_stored(&now, new));
-        if !trials.is_empty() {
+        let is_retry = |(owner, (_, new), _): &(&OwnerName, Trial<'_>, Trial<'_>)| {
+            self.state().rejected.get(*owner).is_some_and(|sets| sets.iter().eq(new.iter().copied()))
+        };
+        if !trials.iter().all(is_retry) {
             (_, now) = self.create_trials(batch, trials.iter().map(|(_, _, old)| old).collect()).await?;
             trials.retain(|(_, new, old)| is_stored(&now, old) && !is_stored(&now, new));
         }
         // Before the replacement, which may need the room in the zone's quota.
         self.remove_trials(batch, &now).await?;
-        let trouble = answer.err().unwrap_or_else(|| {
-            Trouble::Unclear("the provider answered 204, but did not store the new records; see its log".to_owned())
-        });
+        let rejected = &mut self.state().rejected;
+        for one in candidates {
+            rejected.remove(one.owner);
+        }
+        for &(owner, (_, new), _) in &trials {
+            rejected.insert(owner.clone(), new.iter().copied().cloned().collect());
+        }
+        let trouble = answer.err().unwrap_or_else(|| Trouble::Unclear(NOT_STORED.to_owned()));
         let names: Vec<_> = trials.into_iter().map(|(owner, ..)| owner.clone()).collect();
         Ok((!names.is_empty()).then_some(Rejected { names, trouble }))
     }

@@ -2,6 +2,7 @@
 
 mod bad_peers;
 mod battery;
+mod clouds;
 mod flatten;
 mod lease;
 mod peer;

@@ -4,10 +4,13 @@
 //! * A call is made as a whole or not at all.
 //! * Headers are those of the protocol, octet by octet.
 //! * What DNS forbids is refused: a CNAME beside anything, values that are none of their type, names outside.
+//!
+//! With a [`Cloud`], it writes as that provider of external-dns 0.21 does instead.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
+    ops::Range,
     sync::{Arc, Mutex, MutexGuard},
 };
 
@@ -40,6 +43,15 @@ pub(crate) enum Fault {
     Half,
 }
 
+/// A provider that makes each change of a call separately, the deletions first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cloud {
+    /// Overwrites whole sets, stores only the first TXT value, and answers 204 even if a write fails.
+    Azure,
+    /// Writes single records, and answers 500 if one of them fails.
+    Cloudflare,
+}
+
 /// How a peer behaves.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Manners {
@@ -49,6 +61,7 @@ pub(crate) struct Manners {
     pub(crate) opinionated: bool,
     /// Keeps the deletions of a call that it refuses.
     pub(crate) deletes_first: bool,
+    pub(crate) cloud: Option<Cloud>,
 }
 
 /// The peer.
@@ -68,8 +81,10 @@ struct Inner {
     faults: BTreeMap<usize, Fault>,
     /// Names and targets that are refused.
     poisoned: BTreeSet<String>,
-    /// Its back end is away: 500 without a word to every change.
-    away: bool,
+    /// Calls of `POST /records` since `outage` was set.
+    writes: usize,
+    /// The writes for which its back end is unavailable.
+    outage: Range<usize>,
     /// Stores only the first target of each endpoint.
     truncates: bool,
     /// Lists each record as an endpoint of its own.
@@ -116,7 +131,18 @@ impl Peer {
     }
 
     pub(crate) fn set_away(&self, away: bool) {
-        self.lock().away = away;
+        self.set_outage(0..if away { usize::MAX } else { 0 });
+    }
+
+    /// Makes these writes fail, counted from now.
+    pub(crate) fn set_outage(&self, outage: Range<usize>) {
+        let mut inner = self.lock();
+        (inner.writes, inner.outage) = (0, outage);
+    }
+
+    pub(crate) fn has_recovered(&self) -> bool {
+        let inner = self.lock();
+        inner.writes >= inner.outage.end
     }
 
     pub(crate) fn set_truncates(&self, truncates: bool) {
@@ -207,14 +233,47 @@ impl Inner {
                 };
                 json(&endpoints.into_iter().map(|endpoint| self.adjusted(endpoint)).collect())
             }
-            ("POST", "/records") if self.away => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-            ("POST", "/records") => match self.change(body, fault) {
-                Ok(()) => StatusCode::NO_CONTENT.into_response(),
-                Err(_) if self.manners.mute => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-                Err(why) => (StatusCode::BAD_REQUEST, why).into_response(),
-            },
+            ("POST", "/records") => self.write(body, fault),
             _ => (StatusCode::NOT_FOUND, "no such path").into_response(),
         }
+    }
+
+    fn write(&mut self, body: &[u8], fault: Option<Fault>) -> Response {
+        let is_available = !self.outage.contains(&self.writes);
+        self.writes += 1;
+        let is_done = is_available
+            && match self.manners.cloud {
+                Some(cloud) => self.change_separately(cloud, &serde_json::from_slice(body).expect("JSON")),
+                None => match self.change(body, fault) {
+                    Err(why) if !self.manners.mute => return (StatusCode::BAD_REQUEST, why).into_response(),
+                    result => result.is_ok(),
+                },
+            };
+        let is_success = is_done || self.manners.cloud == Some(Cloud::Azure);
+        (if is_success { StatusCode::NO_CONTENT } else { StatusCode::INTERNAL_SERVER_ERROR }).into_response()
+    }
+
+    /// Returns whether no record was refused.
+    fn change_separately(&mut self, cloud: Cloud, body: &Value) -> bool {
+        let list = |key: &str| body[key].as_array().into_iter().flatten();
+        for endpoint in list("delete").chain(list("updateOld").filter(|_| cloud == Cloud::Cloudflare)) {
+            self.store.remove(&place(endpoint));
+        }
+        let mut is_done = true;
+        for mut endpoint in list("create").chain(list("updateNew")).cloned() {
+            let place = place(&endpoint);
+            let targets = endpoint["targets"].as_array_mut().expect("targets");
+            if cloud == Cloud::Azure && place.1 == "TXT" {
+                targets.truncate(1);
+            }
+            let count = targets.len();
+            targets.retain(|one| !self.poisoned.contains(one.as_str().expect("a text")));
+            is_done &= targets.len() == count;
+            if targets.len() == count || cloud == Cloud::Cloudflare && !targets.is_empty() {
+                self.store.insert(place, endpoint.into());
+            }
+        }
+        is_done
     }
 
     fn adjusted(&self, mut endpoint: Value) -> Value {
