@@ -24,11 +24,12 @@ use std::{
 };
 
 use futures::{FutureExt as _, future::BoxFuture};
-use mcdns_dns::{OwnerName, RecordType, rdata_target};
+use mcdns_dns::{OwnerName, RecordType, Ttl, rdata_target};
 use mcdns_plan::{CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, Standing, WantedName};
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, PublishError, Publisher, Unpublishable, ZoneStore,
+    ApplyReport, Batch, Capabilities, PublishError, Publisher, SettingError, Unpublishable, ZoneStore,
     lease::LeaseStore,
+    limits::ZoneLimits,
     ownership::{TxtRegistry, ownable_types},
 };
 use serde_json::Value;
@@ -44,10 +45,6 @@ const MAX_GROUPS: usize = 250;
 const MAX_GROUP_SIZE: usize = 24_000;
 
 /// Creates the publisher, which connects later.
-///
-/// # Errors
-///
-/// `KEY: what is wrong; help: what would be right`, for each invalid setting.
 pub fn publisher(
     name: &str,
     zones: &[OwnerName],
@@ -55,7 +52,7 @@ pub fn publisher(
     section: &Value,
     keys: Keys,
     view: Option<&View<'_>>,
-) -> Result<Arc<dyn Publisher>, Vec<String>> {
+) -> Result<Arc<dyn Publisher>, Vec<SettingError>> {
     let others = view.into_iter().flat_map(|view| &view.others);
     let mut other_views: Vec<_> = others
         .filter_map(|(apex, section)| Some((apex.clone(), settings::read(section, manager, keys.clone()).ok()?.0)))
@@ -88,6 +85,7 @@ struct Seen {
     /// The lease as stored, because a prerequisite must match a damaged one too.
     lease: Option<RecordSet>,
     is_claimed: bool,
+    negative_ttl: Option<Ttl>,
     children: child_zones::ChildZones,
 }
 
@@ -159,12 +157,15 @@ impl Publisher for Rfc2136 {
 
     fn read<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<CurrentZone, PublishError>> {
         Box::pin(async move {
-            let sets: Vec<_> = wire::sets(self.client.transfer(apex).await?).collect();
+            let records = self.client.transfer(apex).await?;
+            let negative_ttl = records.first().and_then(wire::negative_ttl);
+            let sets: Vec<_> = wire::sets(records).collect();
             self.check_claim(apex, &sets).await?;
             let zone = self.registry.read(apex, sets);
             let mut seen = self.seen();
             let seen = seen.entry(apex.clone()).or_default();
             seen.children.note_transfer(&zone);
+            seen.negative_ttl = negative_ttl;
             seen.foreign.clear();
             zone.names.values().for_each(|standing| seen.note(standing));
             Ok(zone)
@@ -173,6 +174,10 @@ impl Publisher for Rfc2136 {
 
     fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
         Box::pin(self.apply_batch(batch))
+    }
+
+    fn limits(&self, apex: &OwnerName) -> ZoneLimits {
+        ZoneLimits { negative_ttl: self.seen().get(apex).and_then(|seen| seen.negative_ttl), ..ZoneLimits::default() }
     }
 
     fn registry(&self) -> Option<&TxtRegistry> {

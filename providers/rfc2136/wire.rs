@@ -203,6 +203,11 @@ pub(crate) fn sets(records: impl IntoIterator<Item = Record>) -> impl Iterator<I
     sets.into_iter().map(|((owner, kind), (ttl, data))| (owner, RecordSet::data(kind, ttl, data)))
 }
 
+/// The lower of an SOA record's TTL and its last field, MINIMUM.
+pub(crate) fn negative_ttl(soa: &Record) -> Option<Ttl> {
+    Some(soa.ttl.min(Ttl::from_be_bytes(*soa.data.last_chunk()?)))
+}
+
 pub(crate) fn data(set: &RecordSet) -> impl Iterator<Item = &[u8]> {
     let data = if let Content::Data(data) = &set.content { Some(data) } else { None };
     data.into_iter().flatten().map(|one| &**one)

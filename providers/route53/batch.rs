@@ -153,10 +153,9 @@ impl Part {
         Err(format!("it needs {records} records and {characters} characters, which is more than one request may hold"))
     }
 
-    /// True if the zone has more record sets afterwards.
-    pub(crate) fn adds_sets(&self) -> bool {
-        let deletions = self.changes.iter().filter(|change| change.action == ChangeAction::Delete).count();
-        self.changes.len() > 2 * deletions
+    /// The net number of record sets that it adds to the zone.
+    pub(crate) fn growth(&self) -> isize {
+        self.changes.iter().map(|change| if change.action == ChangeAction::Delete { -1 } else { 1 }).sum()
     }
 
     fn fill(

@@ -30,6 +30,8 @@ mod alias;
 mod batch;
 mod checks;
 mod client;
+#[doc(hidden)]
+pub mod direct;
 mod forbidden;
 mod lease;
 mod limiter;
@@ -60,7 +62,7 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Budget, Capabilities, Leadership, Outcome, PublishError, Publisher, ReadName, RoutedName,
-    Translation, Unpublishable, ZoneStore,
+    SettingError, Translation, Unpublishable, ZoneStore,
     lease::LeaseStore,
     limits::ZoneLimits,
     ownership::{TxtRegistry, ownable_types},
@@ -118,8 +120,13 @@ struct Route53 {
 #[derive(Debug, Default)]
 struct Seen {
     zone: Option<HostedZone>,
+    /// The size of the hosted zone at the last listing, adjusted by our changes since.
+    record_sets: Option<usize>,
+    negative_ttl: Option<u32>,
     /// A delegation in the hosted zone that covers the whole zone.
     delegation: Option<OwnerName>,
+    /// See [`Publisher::hiding_zones`].
+    hiding: Vec<OwnerName>,
     spelled: Spelled,
     others: BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>,
     /// Number of times in a row that a name differed from its reading.
@@ -131,16 +138,12 @@ struct Seen {
 }
 
 /// Makes a publisher from the section `route53` of its settings. It connects later.
-///
-/// # Errors
-///
-/// `KEY: what is wrong; help: what would be right`, for each fault.
-pub fn publisher(
+pub fn open(
     name: &str,
     zones: &[OwnerName],
     manager: &ManagerId,
     section: &serde_json::Value,
-) -> Result<Arc<dyn Publisher>, Vec<String>> {
+) -> Result<Arc<dyn Publisher>, Vec<SettingError>> {
     // The zones are listed from the account.
     let _ = zones;
     let settings = Settings::read(section)?;
@@ -166,6 +169,16 @@ pub fn publisher(
         leases: Mutex::default(),
         told: AtomicBool::default(),
     }))
+}
+
+/// Like [`open`], with the errors as text.
+pub fn publisher(
+    name: &str,
+    zones: &[OwnerName],
+    manager: &ManagerId,
+    section: &serde_json::Value,
+) -> Result<Arc<dyn Publisher>, Vec<String>> {
+    open(name, zones, manager, section).map_err(SettingError::texts)
 }
 
 impl Publisher for Route53 {
@@ -230,6 +243,8 @@ impl Publisher for Route53 {
     fn read<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<CurrentZone, PublishError>> {
         Box::pin(async move {
             let zone = self.zone(apex, self.settings.zones_cache).await?;
+            let all = self.account.zones(&self.settings.zone_ids, Duration::MAX).await;
+            let hiding = zones::hiding(&zone, &all.map_err(|trouble| trouble.for_loop(apex))?);
             let sets = match self.account.sets(&zone.id).await {
                 Ok(sets) => sets,
                 Err(trouble) => return Err(self.failed(trouble, apex).await),
@@ -241,8 +256,18 @@ impl Publisher for Route53 {
             let seen = seen.entry(apex.clone()).or_default();
             let forbidden = std::mem::take(&mut seen.forbidden);
             let delegation = reading::delegation_above(&zone.name, apex, &sets);
-            *seen =
-                Seen { zone: Some(zone), delegation, spelled, others, outdated: BTreeMap::new(), samples, forbidden };
+            *seen = Seen {
+                zone: Some(zone),
+                record_sets: Some(sets.len()),
+                negative_ttl: reading::negative_ttl(&sets),
+                delegation,
+                hiding,
+                spelled,
+                others,
+                outdated: BTreeMap::new(),
+                samples,
+                forbidden,
+            };
             Ok(current)
         })
     }
@@ -297,7 +322,18 @@ impl Publisher for Route53 {
     fn limits(&self, apex: &OwnerName) -> ZoneLimits {
         let (read, wanted) =
             (self.seen().get(apex).and_then(|seen| Some(seen.zone.as_ref()?.private)), self.settings.zone_type);
-        ZoneLimits { min_ttl: 0, is_private: read.or((wanted != ZoneType::Any).then_some(wanted == ZoneType::Private)) }
+        let (record_sets, negative_ttl) =
+            self.seen().get(apex).map(|seen| (seen.record_sets, seen.negative_ttl)).unwrap_or_default();
+        ZoneLimits {
+            min_ttl: 0,
+            negative_ttl,
+            record_sets: record_sets.map(|count| (count, self.settings.quotas.record_sets())),
+            is_private: read.or((wanted != ZoneType::Any).then_some(wanted == ZoneType::Private)),
+        }
+    }
+
+    fn hiding_zones(&self, apex: &OwnerName) -> Vec<OwnerName> {
+        self.seen().get(apex).map(|seen| seen.hiding.clone()).unwrap_or_default()
     }
 
     fn budget(&self) -> Option<&Budget> {
@@ -338,7 +374,8 @@ impl Route53 {
     fn with_translator<T>(&self, apex: &OwnerName, translate: impl FnOnce(Translator<'_>) -> T) -> T {
         let (seen, checks) = (self.seen(), self.checks());
         let (zone, checks) = (seen.get(apex).and_then(|seen| seen.zone.as_ref()), checks.get(apex));
-        translate(Translator { settings: &self.settings, registry: &self.registry, limits: self.limits, zone, checks })
+        let (limits, partition) = (self.limits, self.account.partition());
+        translate(Translator { settings: &self.settings, registry: &self.registry, limits, partition, zone, checks })
     }
 
     /// The hosted zone for an apex, from a list that is not older than `age`; if the list lacks it, it is requested
@@ -549,6 +586,7 @@ impl Route53 {
                 seen.spelled.retain(|(name, _), _| !part.places.contains(name));
             }
             seen.outdated.remove(&part.owner);
+            seen.record_sets = seen.record_sets.map(|count| count.saturating_add_signed(part.growth()));
             report.outcomes.insert(part.owner, Outcome::Done(part.after.map(Box::new)));
         }
     }
@@ -614,7 +652,7 @@ fn speaks_of_limit(texts: &[String]) -> bool {
 /// Takes out what would add records to the zone, as refused. The rest may make room.
 fn refuse_new(report: &mut ApplyReport, open: &mut VecDeque<Vec<Part>>, words: &str) {
     for parts in open.iter_mut() {
-        let new = parts.extract_if(.., |part| part.adds_sets());
+        let new = parts.extract_if(.., |part| part.growth() > 0);
         report.outcomes.extend(new.map(|part| (part.owner, Outcome::Refused(words.to_owned()))));
     }
     open.retain(|parts| !parts.is_empty());

@@ -1,8 +1,9 @@
-//! The setting `quotas`: the token buckets of an account.
+//! The setting `quotas`: the token buckets of an account, and the size of its hosted zones.
 //!
 //! The defaults are from the Route 53 Developer Guide, "Throttling for Amazon Route 53 API requests".
 
 use mcdns_plan::RateLimit;
+use mcdns_publish::SettingError;
 use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::Value;
 
@@ -34,6 +35,7 @@ pub(crate) struct Quotas {
     changes: Override,
     create_health_check: Override,
     delete_health_check: Override,
+    record_sets: Option<usize>,
 }
 
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
@@ -66,6 +68,11 @@ impl Quotas {
         })
     }
 
+    /// The most record sets in a hosted zone. Asking AWS for it would need another permission.
+    pub(crate) fn record_sets(&self) -> usize {
+        self.record_sets.unwrap_or(10_000)
+    }
+
     /// The part of the bucket of changes that batches may use.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the range is validated")]
     pub(crate) fn changes(&self) -> RateLimit {
@@ -73,9 +80,15 @@ impl Quotas {
         RateLimit { capacity: burst - LEASE_RESERVE.min(burst / 10), per_second: per_second as u32 }
     }
 
-    /// `KEY: what is wrong; help: what would be right`, for each figure that is out of range.
-    pub(crate) fn faults(&self) -> Vec<String> {
+    /// An error for each figure that is out of range.
+    pub(crate) fn faults(&self) -> Vec<SettingError> {
         let mut faults = Vec::new();
+        if self.record_sets() == 0 {
+            faults.push(
+                SettingError::new("quotas.recordSets", "0 is out of range")
+                    .with_help("write the hosted zone's quota, such as 10000"),
+            );
+        }
         // The lowest rates leave room beside the renewals of leases.
         for (bucket, set, least_rate) in [
             ("requests", self.requests, 1.0),
@@ -88,7 +101,10 @@ impl Quotas {
             {
                 if let Some(value) = value.filter(|value| !(least..=MAX).contains(value)) {
                     let help = format!("write a number from {least} to {MAX}");
-                    faults.push(format!("quotas.{bucket}.{key}: {value} is out of range; help: {help}"));
+                    faults.push(
+                        SettingError::new(format!("quotas.{bucket}.{key}"), format!("{value} is out of range"))
+                            .with_help(help),
+                    );
                 }
             }
         }

@@ -92,6 +92,13 @@ pub(crate) fn delegation_above(hosted: &OwnerName, apex: &OwnerName, raw: &[Reso
     cuts.find(|cut| cut.is_below(hosted) && apex.is_at_or_below(cut))
 }
 
+/// The lower of the SOA record's TTL and its last field, MINIMUM.
+pub(crate) fn negative_ttl(raw: &[ResourceRecordSet]) -> Option<u32> {
+    let soa = raw.iter().find(|raw| raw.r#type == RrType::Soa)?;
+    let minimum = soa.resource_records().first()?.value.split_whitespace().next_back()?.parse().ok()?;
+    soa.ttl?.min(minimum).try_into().ok()
+}
+
 /// Ownership records of ours as they are stored: those of the first name and of the last one.
 pub(crate) fn samples(current: &CurrentZone, raw: &[ResourceRecordSet]) -> Vec<ResourceRecordSet> {
     let mut marks = current.ours().filter_map(|name| current.names.get(name)?.marks.first());

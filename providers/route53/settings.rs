@@ -12,9 +12,9 @@ use mcdns_dns::OwnerName;
 use mcdns_model::units::TimeSpan;
 use mcdns_plan::ManagerId;
 use mcdns_publish::{
-    Overlap,
+    Overlap, SettingError,
     ownership::{OwnershipSettings, TxtRegistry},
-    read_section,
+    parse_section,
 };
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
@@ -38,7 +38,7 @@ pub(crate) struct Settings {
     /// URL of the API; by default, the SDK chooses it for the region.
     #[serde(deserialize_with = "url")]
     pub endpoint: Option<String>,
-    /// URL of AWS STS, for `assume_role`.
+    /// URL of AWS STS, for `assume_role` and web identities.
     #[serde(deserialize_with = "url")]
     pub sts_endpoint: Option<String>,
     /// Region, which determines the partition and the endpoint of STS.
@@ -131,7 +131,7 @@ pub const HELP: [(&str, &str); 20] = [
 
 /// Help texts of all keys.
 pub fn help() -> Vec<(&'static str, &'static str)> {
-    let quotas = "a mapping of requests, changes, createHealthCheck and deleteHealthCheck, such as \
+    let quotas = "a mapping of recordSets, requests, changes, createHealthCheck and deleteHealthCheck, such as \
                   {changes: {burst: 3000, perSecond: 200}}";
     let target_health = "a mapping of names to true or false, such as {www.example.com: false}";
     HELP.into_iter().chain([("quotas", quotas), ("targetHealth", target_health)]).collect()
@@ -186,23 +186,15 @@ pub fn may_share_zone(one: &Value, other: &Value) -> bool {
 
 impl Settings {
     /// Reads the section.
-    ///
-    /// # Errors
-    ///
-    /// `KEY: what is wrong; help: what would be right`, for each fault.
-    pub(crate) fn read(section: &Value) -> Result<Self, Vec<String>> {
-        let (settings, mut faults): (Self, _) = read_section(section, &help());
+    pub(crate) fn read(section: &Value) -> Result<Self, Vec<SettingError>> {
+        let (settings, mut faults): (Self, _) = parse_section(section, &help());
         faults.extend(settings.out_of_range());
         if faults.is_empty() { Ok(settings) } else { Err(faults) }
     }
 
     /// The ownership records of this manager.
-    ///
-    /// # Errors
-    ///
-    /// `KEY: what is wrong; help: what would be right`.
-    pub(crate) fn registry(&self, manager: &ManagerId) -> Result<TxtRegistry, String> {
-        self.ownership.registry(manager.clone()).map_err(|why| format!("ownership.{why}"))
+    pub(crate) fn registry(&self, manager: &ManagerId) -> Result<TxtRegistry, SettingError> {
+        self.ownership.to_registry(manager.clone()).map_err(|error| error.within("ownership"))
     }
 
     /// `EvaluateTargetHealth` of the aliases at a name.
@@ -228,7 +220,7 @@ impl Settings {
         }
     }
 
-    fn out_of_range(&self) -> Vec<String> {
+    fn out_of_range(&self) -> Vec<SettingError> {
         let ranges = [
             // The minimum has room to replace both address families with their ownership records.
             ("batchRecords", self.batch_records, 8..=BATCH_RECORDS),
@@ -240,11 +232,14 @@ impl Settings {
         for (key, value, range) in ranges {
             if !range.contains(&value) {
                 let (least, most) = range.into_inner();
-                faults.push(format!("{key}: {value} is out of range; help: write a number from {least} to {most}"));
+                faults.push(
+                    SettingError::new(key, format!("{value} is out of range"))
+                        .with_help(format!("write a number from {least} to {most}")),
+                );
             }
         }
         if self.external_id.is_some() && self.assume_role.is_none() {
-            faults.push("externalId: there is no role to assume; help: add assumeRole".to_owned());
+            faults.push(SettingError::new("externalId", "there is no role to assume").with_help("add assumeRole"));
         }
         faults
     }
@@ -372,17 +367,19 @@ mod tests {
     #[case(json!({"batchRecords": 1001}), "batchRecords: 1001 is out of range; help: write a number from 8 to 1000")]
     #[case(json!({"quotas": {"changes": {"burst": 0}}}), "quotas.changes.burst: 0 is out of range; help: write a number from 1 to 1000000")]
     #[case(json!({"quotas": {"createHealthCheck": {"perSecond": -1}}}), "quotas.createHealthCheck.perSecond: -1 is out of range; help: write a number from 0.01 to 1000000")]
+    #[case(json!({"quotas": {"recordSets": 0}}), "quotas.recordSets: 0 is out of range; help: write the hosted zone's quota, such as 10000")]
     #[case(json!({"zonesCache": "soon"}), "zonesCache: `soon` is not a valid duration; help: write a duration, such as 1h")]
     #[case(json!({"externalId": "x"}), "externalId: there is no role to assume; help: add assumeRole")]
     #[case(json!({"region": []}), "region: is not text; help: write a region, such as us-east-1 or cn-northwest-1")]
     fn what_is_wrong_is_told_with_its_key(#[case] section: Value, #[case] expected: &str) {
-        assert_eq!(Settings::read(&section).map(|_| ()), Err(vec![expected.to_owned()]));
+        assert_eq!(Settings::read(&section).map(|_| ()).map_err(SettingError::texts), Err(vec![expected.to_owned()]));
     }
 
     #[test]
     fn a_prefix_and_a_suffix_of_ownership_records_are_refused_together() {
         let settings = Settings::read(&json!({"ownership": {"prefix": "a", "suffix": "b"}})).expect("settings");
-        let error = settings.registry(&"prod".parse().expect("a manager")).map(|_| ()).expect_err("refused");
+        let error =
+            settings.registry(&"prod".parse().expect("a manager")).map(|_| ()).expect_err("refused").to_string();
         assert!(error.starts_with("ownership.suffix: "), "{error}");
     }
 }

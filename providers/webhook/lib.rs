@@ -48,8 +48,8 @@ use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::check::said;
 use mcdns_plan::{CurrentZone, Group, ManagerId, RecordSet, WantedName};
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, RoutedName, Translation, Unpublishable,
-    lease::LeaseStore, limits::ZoneLimits, ownership::TxtRegistry,
+    ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, RoutedName, SettingError, Translation,
+    Unpublishable, lease::LeaseStore, limits::ZoneLimits, ownership::TxtRegistry,
 };
 use serde_json::Value;
 use settings::Settings;
@@ -60,18 +60,24 @@ use wire::{Changes, Listing, MEDIA_TYPE, read_listing};
 const MAX_GROUPS: usize = 1000;
 
 /// A publisher that uses a webhook provider. It connects later.
-///
-/// # Errors
-///
-/// `KEY: what is wrong; help: what would be right`, for each fault.
+pub fn open(
+    name: &str,
+    zones: &[OwnerName],
+    manager: &ManagerId,
+    section: &Value,
+) -> Result<Arc<dyn Publisher>, Vec<SettingError>> {
+    let webhook = Webhook::open(name, zones, manager, section)?;
+    Ok(if webhook.flattens { Arc::new(flatten::Flattening(webhook)) } else { Arc::new(webhook) })
+}
+
+/// Like [`open`], with the errors as text.
 pub fn publisher(
     name: &str,
     zones: &[OwnerName],
     manager: &ManagerId,
     section: &Value,
 ) -> Result<Arc<dyn Publisher>, Vec<String>> {
-    let webhook = Webhook::new(name, zones, manager, section)?;
-    Ok(if webhook.flattens { Arc::new(flatten::Flattening(webhook)) } else { Arc::new(webhook) })
+    open(name, zones, manager, section).map_err(SettingError::texts)
 }
 
 /// The publisher.
@@ -113,6 +119,10 @@ struct State {
 impl Webhook {
     /// See [`publisher`], which alone applies `flattenFallbacks`.
     pub fn new(name: &str, zones: &[OwnerName], manager: &ManagerId, section: &Value) -> Result<Self, Vec<String>> {
+        Self::open(name, zones, manager, section).map_err(SettingError::texts)
+    }
+
+    fn open(name: &str, zones: &[OwnerName], manager: &ManagerId, section: &Value) -> Result<Self, Vec<SettingError>> {
         let Settings { client, types, registry, flattens, min_ttl } = Settings::read(section, manager)?;
         let capabilities =
             Capabilities { alias: true, identifiers: true, max_groups: MAX_GROUPS, ..Capabilities::plain(types) };
@@ -278,7 +288,7 @@ impl Publisher for Webhook {
     }
 
     fn limits(&self, _: &OwnerName) -> ZoneLimits {
-        ZoneLimits { min_ttl: self.min_ttl, is_private: None }
+        ZoneLimits { min_ttl: self.min_ttl, ..ZoneLimits::default() }
     }
 
     fn lease_store(&self) -> Option<&dyn LeaseStore> {

@@ -108,7 +108,8 @@ fn wanted_names(
 ) -> BTreeMap<OwnerName, RoutedName> {
     let capabilities = destination.publisher.capabilities();
     let Some(view) = views.engine(engine, destination.publisher.name()) else { return BTreeMap::new() };
-    let names = NamesToPublish(&view, destination.empty_levels).routed(apex, None).into_iter().flatten();
+    let omitted = views.omitted(destination.publisher.name());
+    let names = NamesToPublish(&view, destination.empty_levels, omitted).routed(apex, None).into_iter().flatten();
     let names = names.filter(|name| name.wanted.record.is_some()).filter_map(|mut name| {
         name.wanted.rrsets.retain(|rrset| capabilities.types.contains(&rrset.record_type));
         let wanted = capabilities.fit(name.wanted).ok()??;
@@ -191,11 +192,12 @@ pub(crate) fn sentences(estimate: &PublishingEstimate) -> Vec<(String, Option<&'
     }
     if estimate.names > 0 {
         let first = match estimate.global_names {
-            0 => "everything would be right".to_owned(),
-            count => format!("{} would be right {}, everything", global(count), time(estimate.global_seconds)),
+            0 => "the changes would be sent".to_owned(),
+            count => format!("{} would be sent {}, all changes", global(count), time(estimate.global_seconds)),
         };
-        let tokens = usize::try_from(estimate.tokens).unwrap_or(usize::MAX);
-        let mut work = vec![plural(estimate.names, "name"), plural(tokens, "token")];
+        // Creating or deleting a record set costs one token.
+        let sets = usize::try_from(estimate.tokens).unwrap_or(usize::MAX);
+        let mut work = vec![plural(estimate.names, "name"), plural(sets, "record set") + " to create or delete"];
         work.extend((estimate.health_checks > 0).then(|| plural(estimate.health_checks, "new health check")));
         add(format!("at the rate limits, {first} {} ({})", time(estimate.total_seconds), work.join(", ")), None);
     }

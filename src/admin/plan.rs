@@ -5,9 +5,9 @@ use std::{borrow::Cow, sync::Arc};
 use axum::http::StatusCode;
 use mcdns_dns::OwnerName;
 use mcdns_engine::PublishingEstimate;
-use mcdns_model::check::{Diagnostic, Finding, OneLine, Severity};
+use mcdns_model::check::{Diagnostic, Finding, FindingCode, OneLine, Severity};
 use mcdns_plan::{Plan, PlanReport, SkipReason};
-use mcdns_publish::{PublishError, Publisher, PublisherViews, Publishing, Reviewed};
+use mcdns_publish::{PublishError, Publisher, PublisherViews, Publishing, Reviewed, ZoneReport, usage::ZoneUsage};
 use mcdns_runtime::{RuntimeHandle, SourceId, State};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -23,6 +23,9 @@ use crate::{
 /// Why there is no plan although the settings have publishers.
 pub(crate) const NOT_STARTED: &str = "the publishers have not started: since its start, this replica has not read all its \
                                       sources or ended its first health checks; /readyz says what it waits for";
+
+/// Follows a plan with changes, unless a write is known to have failed.
+const WRITES_UNTESTED: &str = "a plan only reads, so it does not show whether the provider allows these changes";
 
 /// How plans are rendered.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
@@ -75,6 +78,8 @@ struct JsonReport<'a> {
     findings: &'a [Diagnostic],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     estimates: &'a [PublishingEstimate],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    usage: &'a [ZoneUsage],
     #[serde(skip_serializing_if = "PublisherViews::is_empty")]
     views: &'a PublisherViews,
 }
@@ -123,6 +128,13 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
     }
     let mut findings = runtime.view(input_findings).await.unwrap_or_default();
     findings.extend(plans.iter().flat_map(|plan| publishing.notices(&plan.publisher, &plan.zone)));
+    let is_failing = |report: &&ZoneReport| {
+        let plan = plans.iter().find(|plan| plan.publisher == report.publisher && plan.zone == report.zone);
+        // An outage is over if the zone can be read and needs no change, but reading says nothing about permissions.
+        to.is_none_or(|to| to == report.publisher)
+            && (report.last_error_kind == Some("denied") || plan.is_none_or(|plan| !plan.changes.is_empty()))
+    };
+    findings.extend(publishing.reports().iter().filter(is_failing).filter_map(ZoneReport::failure));
     let publishers: Vec<_> = publishing.publishers().map(|(publisher, _)| publisher.clone()).collect();
     let (output, views) = (query.output, publishing.views().clone());
     // A large plan must not delay the probes of the admin port.
@@ -144,7 +156,7 @@ fn input_findings(state: &State) -> Vec<Diagnostic> {
     findings
 }
 
-/// Renders plans, their duration at the limits of `publishers`, the errors of zones that could not be read, and
+/// Renders plans, their size and duration at `publishers`, the errors of zones that could not be read, and
 /// `findings`.
 #[doc(hidden)]
 pub fn render_plans(
@@ -157,6 +169,12 @@ pub fn render_plans(
 ) -> PlanAnswer {
     let line = |(publisher, apex, error)| OneLine(&format!("{publisher} {apex}: {error}")).to_string();
     let failed: Vec<String> = failed.into_iter().map(line).collect();
+    let usage = plans.iter().filter_map(|plan| {
+        let publisher = publishers.iter().find(|publisher| publisher.name() == plan.publisher)?;
+        ZoneUsage::of(&**publisher, &plan.zone, plan.changes.iter())
+    });
+    let usage = &usage.collect::<Vec<_>>();
+    let findings = &findings.iter().cloned().chain(usage.iter().filter_map(ZoneUsage::finding)).collect::<Vec<_>>();
     let plain: Vec<Finding> = findings.iter().map(|one| one.finding.clone()).collect();
     let mut titled = Cow::Borrowed(plans);
     for (index, Plan { publisher, .. }) in plans.iter().enumerate() {
@@ -166,17 +184,22 @@ pub fn render_plans(
     }
     let report = PlanReport { plans: &titled, failed: &failed, findings: &plain };
     let estimates = &estimate_plans(plans, publishers);
-    let messages = describe_estimates(estimates);
+    let mut messages: Vec<_> =
+        usage.iter().map(|one| format!("{} {}: {}", one.publisher, one.zone.fqdn(), one.summary())).collect();
+    if findings.iter().all(|finding| finding.code != FindingCode::PublisherFailing) {
+        messages.extend(describe_estimates(estimates));
+        messages.extend(plans.iter().any(|plan| !plan.changes.is_empty()).then(|| WRITES_UNTESTED.to_owned()));
+    }
     let text = match output {
         PlanFormat::Text => messages.iter().fold(report.to_text(), |text, message| text + message + "\n"),
         PlanFormat::Markdown if messages.is_empty() => report.to_markdown(),
         PlanFormat::Markdown => {
-            format!("{}## Duration\n\n```text\n{}\n```\n", report.to_markdown(), messages.join("\n"))
+            format!("{}## Limits\n\n```text\n{}\n```\n", report.to_markdown(), messages.join("\n"))
         }
         // Plans are plain data, which always has a JSON form.
         PlanFormat::Json => {
             let report = PlanReport { plans, findings: &[], ..report };
-            let report = JsonReport { report, findings, estimates, views };
+            let report = JsonReport { report, findings, estimates, usage, views };
             serde_json::to_string_pretty(&report).unwrap_or_default() + "\n"
         }
     };

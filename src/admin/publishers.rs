@@ -49,7 +49,7 @@ pub struct PublisherSummary {
 pub struct Publication {
     /// The name of the publisher.
     pub publisher: String,
-    /// `Published`, `Pending`, `NotComparedYet`, `DryRun`, or the reason of a false `Published` condition.
+    /// `Published`, `Pending`, `NotComparedYet`, `DryRun`, `Omitted`, or the reason of a false `Published` condition.
     pub state: String,
     /// What that means; may be empty.
     pub message: String,
@@ -90,6 +90,12 @@ pub(crate) fn list(admin: &Admin) -> Vec<PublisherSummary> {
 pub(crate) fn of_name(admin: &Admin, apex: &OwnerName, name: &OwnerName) -> Vec<Publication> {
     let at = |report: &ZoneReport| {
         let mut condition = report.condition([name]);
+        if condition.status == "True"
+            && admin.publisher_views.omitted(&report.publisher).wider_name(apex, name).is_some()
+        {
+            let message = "`levels` omits the service names of this level".to_owned();
+            condition = PublishedCondition { status: "False", reason: "Omitted", message };
+        }
         // That nothing is known against the name says little while the zone cannot be read or written.
         if condition.status == "True" && (report.last_error.is_some() || !report.leading || report.comparisons == 0) {
             condition = report.zone_condition();

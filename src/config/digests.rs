@@ -19,8 +19,12 @@ pub(super) fn of(settings: &Settings) -> BTreeMap<String, String> {
     let publishers = settings.publish.value.to.iter().filter_map(|one| {
         Some((format!("view of publisher {}", one.name), [settings.publisher_view(&one.name)?.to_owned()].into()))
     });
+    let levels =
+        settings.publish.value.to.iter().map(|one| {
+            (format!("levels of publisher {}", one.name), [set(settings.publisher_levels(&one.name))].into())
+        });
     let topics = topics(settings).into_iter().map(|(topic, lines)| (topic.to_owned(), lines));
-    topics.chain(publishers).map(|(topic, lines)| (topic, digest(&lines))).collect()
+    topics.chain(publishers).chain(levels).map(|(topic, lines)| (topic, digest(&lines))).collect()
 }
 
 fn topics(settings: &Settings) -> Vec<(&'static str, Lines)> {
@@ -119,6 +123,8 @@ mod tests {
     #[case("[private, 192.0.2.0/24]", "[192.0.2.0/24, private]", &[])]
     #[case("name: vpc, view: a", "name: other, view: b", &[])]
     #[case("view: a", "view: b", &["view of publisher vpc"])]
+    #[case("view: a", "view: a, levels: [global]", &["levels of publisher vpc"])]
+    #[case("view: a", "view: a, levels: [region, availabilityZone, global]", &[])]
     #[case("[public]", "[private]", &["views"])]
     #[case("192.0.2.0/24", "192.0.2.0/25", &["views"])]
     fn views_and_those_of_common_publishers_are_compared(

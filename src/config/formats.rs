@@ -151,6 +151,7 @@ formats! {
 choices! {
     Mode: HealthMode = [("auto", HealthMode::Auto), ("own", HealthMode::Own), ("observe", HealthMode::Observe)];
     Fallback: EmptyLevels = [("climb", EmptyLevels::Climb), ("omit", EmptyLevels::Omit)];
+    NameLevel: &'static str = publish::LEVELS.map(|level| (level, level));
     StatusFilter: StatusEntries = [("all", StatusEntries::All), ("withTargets", StatusEntries::WithTargets)];
     DiscoverySource: SourceKind = [
         SourceKind::Labels, SourceKind::Annotations, SourceKind::GatewayRoutes, SourceKind::Istio,

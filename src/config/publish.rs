@@ -3,7 +3,10 @@
 //! The mapping under the name of a provider (`etcd`, `route53`, `rfc2136`, `webhook`) is read by that provider: it is handed over
 //! unread, with its place for error messages.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::EmptyLevels;
@@ -14,7 +17,7 @@ use serde_json::Value;
 use super::{
     Settings,
     field::Field,
-    formats::{Format as _, PublishPolicy},
+    formats::{Format as _, NameLevel, PublishPolicy},
     layers::{Layers, Origin, Setting, join},
     parse::{self, Misfit},
     schema,
@@ -23,6 +26,9 @@ use super::{
 
 /// Keys that a provider's own settings are written under, except `rfc2136`: the length is part of the released type.
 pub const PROVIDERS: [&str; 4] = ["etcd", "route53", "webhook", "memory"];
+
+/// The values of `levels`, widest first.
+pub(crate) const LEVELS: [&str; 3] = ["global", "region", "availabilityZone"];
 
 /// `publish`; nothing is published if `to` is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -54,6 +60,7 @@ pub(super) struct DestinationScope {
     view: Option<String>,
     delegate: Vec<OwnerName>,
     mode: Mode,
+    levels: Vec<&'static str>,
 }
 
 /// The value of `policy`.
@@ -75,6 +82,34 @@ impl Settings {
     /// Whether the entry of `publish.to` with this name has `policy: dry-run`.
     pub fn is_dry_run(&self, name: &str) -> bool {
         self.publish_scopes.get(name).is_some_and(|scope| scope.mode == Mode::DryRun)
+    }
+
+    /// The zones whose clients query a provider: all their views are published, and mcdns neither signs them nor
+    /// publishes a delegation to itself.
+    #[doc(hidden)]
+    pub fn provider_zones(&self) -> BTreeSet<OwnerName> {
+        if let Some(zones) = &self.installed_provider_zones {
+            return zones.clone();
+        }
+        let entries = || self.publish.value.to.iter().filter(|one| one.provider.word != "memory");
+        let is_provider_zone = |zone: &&OwnerName| {
+            let own = || entries().filter(|one| one.zones.contains(zone));
+            let delegates = |one: &DestinationSettings| {
+                let has_parent = one.zones.iter().any(|parent| zone.is_below(parent));
+                self.delegated_zones(&one.name).contains(zone)
+                    || has_parent && own().all(|own| own.provider.word != one.provider.word)
+            };
+            self.views().iter().all(|view| own().any(|one| self.publisher_view(&one.name) == Some(&*view.name)))
+                && !self.signing.contains_key(*zone)
+                && !entries().any(delegates)
+        };
+        entries().flat_map(|one| &one.zones).filter(is_provider_zone).cloned().collect()
+    }
+
+    /// `levels` of the entry of `publish.to` with this name.
+    #[doc(hidden)]
+    pub fn publisher_levels(&self, name: &str) -> &[&'static str] {
+        self.publish_scopes.get(name).map_or(&LEVELS, |scope| &scope.levels)
     }
 
     /// `delegate` of the entry of `publish.to` with this name.
@@ -167,6 +202,7 @@ fn read_destination(
     let policy = if let Mode::Write(policy) = mode { policy } else { Policy::Sync };
     let adopt = layers.parse(&entry.adopt).unwrap_or_default();
     layers.row(&entry.adopt, adopt.to_string());
+    let levels = read_levels(layers, entry);
     let empty_levels = layers.file_value(&entry.empty_levels);
     let (provider, options) = (read_provider(layers, entry)?, PlanOptions { policy, adopt });
     if !delegate.is_empty() && !matches!(provider.word, "route53" | "rfc2136") {
@@ -176,7 +212,17 @@ fn read_destination(
     }
     let has_work = !zones.is_empty() || !delegate.is_empty();
     let destination = DestinationSettings { name: name?, zones, options, empty_levels, provider };
-    has_work.then_some((destination, DestinationScope { view, delegate, mode }))
+    has_work.then_some((destination, DestinationScope { view, delegate, mode, levels }))
+}
+
+fn read_levels(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) -> Vec<&'static str> {
+    let Some(levels) = layers.parse_list(&entry.levels, NameLevel::parse) else { return LEVELS.to_vec() };
+    if !levels.contains(&"global") {
+        let help = "the other levels fall back to the global name; write for example: levels: [global, region]";
+        layers.refuse(&entry.levels, "must include `global`", help);
+    }
+    layers.row(&entry.levels, levels.join(", "));
+    levels
 }
 
 fn delegated_zone(text: &str) -> Result<OwnerName, Misfit> {

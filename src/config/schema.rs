@@ -332,6 +332,7 @@ sections! {
         delegate: Values<Apex>, "Served zones whose NS records and glue to keep in their parent zone.";
         policy: PublishPolicy, "Which changes are allowed.";
         adopt: Switch, "Whether to take over records without an owner.";
+        levels: Values<NameLevel>, "Levels of service names to publish; all by default.";
         empty_levels: Fallback, "Overrides the top-level setting.";
         etcd: Mapping, "Publish to etcd, for CoreDNS.";
         route53: Mapping, "Publish to Amazon Route 53.";

@@ -8,8 +8,10 @@ use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine, compat::Update};
 use mcdns_model::compat::Diagnostic;
 use mcdns_plan::WantedName;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
-use crate::{Limitation, NamesToPublish, Publishing, RoutedName};
+use crate::{Limitation, NamesToPublish, Publishing, RoutedName, SettingError, levels::OmittedLevels, parse_section};
 
 /// The names that an engine without views wants published, with empty levels treated as given.
 #[derive(Debug, Clone, Copy)]
@@ -18,17 +20,17 @@ pub struct EngineView<'e>(pub &'e Engine, pub EmptyLevels);
 impl EngineView<'_> {
     /// All names of a zone; `None` if there is no such zone.
     pub fn all(self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        NamesToPublish(&self.0.in_view(None)?, self.1).all(apex)
+        NamesToPublish(&self.0.in_view(None)?, self.1, OmittedLevels::NONE).all(apex)
     }
 
     /// Those of `owners` that exist; `None` if there is no such zone.
     pub fn some(self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
-        NamesToPublish(&self.0.in_view(None)?, self.1).some(apex, owners)
+        NamesToPublish(&self.0.in_view(None)?, self.1, OmittedLevels::NONE).some(apex, owners)
     }
 
     /// The given names, or all, with their routed sets; `None` if there is no such zone.
     pub fn routed(self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        NamesToPublish(&self.0.in_view(None)?, self.1).routed(apex, owners)
+        NamesToPublish(&self.0.in_view(None)?, self.1, OmittedLevels::NONE).routed(apex, owners)
     }
 }
 
@@ -44,4 +46,10 @@ impl Limitation {
     pub fn finding(&self) -> Diagnostic {
         (&self.diagnostic()).into()
     }
+}
+
+/// Like [`parse_section`], with the errors as text.
+pub fn read_section<T: DeserializeOwned + Default>(section: &Value, help: &[(&str, &str)]) -> (T, Vec<String>) {
+    let (section, errors) = parse_section(section, help);
+    (section, SettingError::texts(errors))
 }

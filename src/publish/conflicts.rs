@@ -6,15 +6,17 @@ use mcdns_model::check::Diagnostic;
 use crate::{
     Destination, NamesToPublish,
     delegation::{Cuts, written_zones},
+    levels::OmittedLevels,
     notices::{self, Notice, NoticesByName},
 };
 
 /// Finds the conflicts between a view and the limits of a destination, without contacting the provider.
-pub fn conflicts(destination: &Destination, view: &ServedView<'_>) -> Vec<Diagnostic> {
+pub fn conflicts(destination: &Destination, view: &ServedView<'_>, omitted: &OmittedLevels) -> Vec<Diagnostic> {
     let (publisher, mut findings) = (&destination.publisher, Vec::new());
     for apex in &written_zones(destination) {
         let (limits, cuts, mut found) = (publisher.limits(apex), Cuts::of(destination, apex), NoticesByName::new());
-        let names = NamesToPublish(view, destination.empty_levels).routed(apex, None).filter(|_| !cuts.is_exclusive);
+        let names =
+            NamesToPublish(view, destination.empty_levels, omitted).routed(apex, None).filter(|_| !cuts.is_exclusive);
         for name in names.into_iter().flatten() {
             let notices = match name.fit(publisher.capabilities()) {
                 Ok(mut fitted) => limits.apply(&mut fitted),

@@ -39,6 +39,7 @@ use crate::{
     lease::{Fence, Knowledge, LeaseStatus, ZoneLease},
     pause::Pause,
     review::Review,
+    usage::ZoneUsage,
 };
 
 /// The time between the first two comparisons of a new lease holder, and until the first after an unanswered write.
@@ -549,6 +550,10 @@ impl Driver {
     /// Updates the report and the backlog.
     fn refresh_with(&self, update: impl FnOnce(&mut ZoneReport)) {
         *self.inbox.unsent.lock().unwrap_or_else(PoisonError::into_inner) = self.zone.unsent();
+        let queue = self.zone.scheduler().queue();
+        let refused = self.zone.state().quarantine.changes().filter(|change| !queue.is_queued(change.owner()));
+        *self.inbox.usage.lock().unwrap_or_else(PoisonError::into_inner) =
+            ZoneUsage::of(&**self.zone.publisher(), self.zone.apex(), queue.changes().chain(refused));
         let backlog = self.zone.scheduler().backlog(self.zone.config());
         self.inbox.backlog.store(backlog.as_secs() + u64::from(backlog.subsec_nanos() > 0), Ordering::Relaxed);
         let pending = self.inbox.lock().waiting() + usize::from(self.is_comparing());

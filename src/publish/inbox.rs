@@ -21,6 +21,7 @@ use crate::{
     lease::{LeaseStatus, ZoneLease},
     notices::Notices,
     report::Unsent,
+    usage::ZoneUsage,
 };
 
 /// The pause after a change could not be verified, before [`ZoneHandle::in_force`] asks again.
@@ -61,6 +62,8 @@ pub(crate) struct Inbox {
     pub(crate) filled: Notify,
     /// The seconds that the queued changes take.
     pub(crate) backlog: AtomicU64,
+    /// The size of the zone with the queued and refused changes, as of the last step.
+    pub(crate) usage: Mutex<Option<ZoneUsage>>,
     /// See [`PublishedZone::unsent`](crate::PublishedZone::unsent).
     pub(crate) unsent: Mutex<Unsent>,
 }

@@ -17,6 +17,7 @@ mod budget;
 mod cache;
 mod capabilities;
 mod cause;
+mod change_log;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
 mod config;
@@ -33,6 +34,7 @@ mod guard;
 mod inbox;
 #[doc(hidden)]
 pub mod lease;
+mod levels;
 mod limitations;
 #[doc(hidden)]
 pub mod limits;
@@ -50,6 +52,8 @@ mod section;
 mod source;
 mod step;
 mod together;
+#[doc(hidden)]
+pub mod usage;
 mod views;
 mod zone;
 
@@ -60,7 +64,7 @@ pub use capabilities::{Capabilities, Unpublishable};
 #[doc(hidden)]
 pub use cause::Cause;
 #[allow(deprecated, reason = "the released path")]
-pub use compat::EngineView;
+pub use compat::{EngineView, read_section};
 #[doc(hidden)]
 pub use conflicts::conflicts;
 pub use destination::{Destination, Neighbour};
@@ -69,13 +73,15 @@ pub use error::{PublishError, Retry};
 pub use inbox::{Reviewed, ZoneHandle};
 #[doc(inline)]
 pub use lease::Leadership;
+#[doc(hidden)]
+pub use levels::OmittedLevels;
 pub use limitations::{Limitation, Limitations};
 pub use pause::Timing;
 pub use publisher::{ApplyReport, Batch, Drift, Outcome, Publisher, ReadName, ZoneStore};
 pub use quarantine::Quarantined;
 pub use report::{PublishedCondition, QuarantineReport, ZoneReport};
 pub use routed::{RoutedName, Translation};
-pub use section::{Overlap, read_section};
+pub use section::{Overlap, SettingError, parse_section};
 pub use source::WantedSource;
 pub use step::{Scope, Step};
 #[doc(hidden)]

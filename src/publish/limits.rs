@@ -17,6 +17,10 @@ pub struct ZoneLimits {
     pub min_ttl: Ttl,
     /// Whether only private networks can query the zone; `None` if that is unknown.
     pub is_private: Option<bool>,
+    /// How long resolvers cache a denial: the lower of the SOA's TTL and minimum (RFC 2308 section 5).
+    pub negative_ttl: Option<Ttl>,
+    /// The number of record sets of all writers, and their quota.
+    pub record_sets: Option<(usize, usize)>,
 }
 
 impl ZoneLimits {

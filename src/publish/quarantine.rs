@@ -8,12 +8,15 @@ use std::{
 use mcdns_backoff::Backoff;
 use mcdns_dns::OwnerName;
 use mcdns_model::Timestamp;
-use mcdns_plan::{Change, Plan, SkipReason, Skipped};
+use mcdns_plan::{Change, Plan, SkipReason, Skipped, Urgency, urgencies};
 
 use crate::{Applied, Scope, records::has_same_result};
 
 /// Delays between retries of a quarantined name.
 const QUARANTINE_BACKOFF: Backoff = Backoff { first: Duration::from_mins(1), max: Duration::from_hours(1) };
+/// The most retries that are scheduled in one minute, because each can take many requests. Urgent and routine changes
+/// count separately.
+const RETRIES_PER_MINUTE: usize = 10;
 /// How often a change may have no effect, without an error, before it counts as refused. Concurrent writes by others
 /// are unlikely to explain that many failures.
 const MAX_IGNORED_ATTEMPTS: u32 = 5;
@@ -29,6 +32,9 @@ pub struct Quarantined {
     pub until: Timestamp,
     /// The refused change; a different one is tried at once.
     change: Change,
+    /// The end of the backoff. `until` is later if that minute has too many retries.
+    earliest: Timestamp,
+    is_urgent: bool,
 }
 
 #[derive(Default)]
@@ -41,6 +47,10 @@ pub(crate) struct Quarantine {
 impl Quarantine {
     pub(crate) fn refused(&self) -> &BTreeMap<OwnerName, Quarantined> {
         &self.refused
+    }
+
+    pub(crate) fn changes(&self) -> impl Iterator<Item = &Change> {
+        self.refused.values().map(|entry| &entry.change)
     }
 
     /// Whether the provider has refused a change with the same result.
@@ -97,32 +107,54 @@ impl Quarantine {
     /// Records the results of a batch. If it ran to its end, changes that were ignored too often become refused.
     pub(crate) fn note_results(
         &mut self,
+        apex: &OwnerName,
         changes: &BTreeMap<OwnerName, &Change>,
         applied: &mut Applied,
         is_complete: bool,
         now: Timestamp,
     ) {
-        for owner in applied.done.keys() {
-            self.refused.remove(owner);
-        }
+        let recovered = applied.done.keys().filter_map(|owner| self.refused.remove(owner)).count();
+        // The obstacle may be gone for all names, so each success earns two more retries.
+        let delayed = self.refused.values_mut().filter(|entry| entry.earliest <= now && now < entry.until);
+        delayed.take(2 * recovered).for_each(|entry| entry.until = now);
         self.attempts.retain(|owner, _| !changes.contains_key(owner) || applied.unknown.contains_key(owner));
         if is_complete {
             self.refuse_ignored_changes(changes, applied);
         }
-        for (owner, change) in changes {
-            if let Some(message) = applied.refused.get(owner) {
-                self.insert(change, message, now);
-            }
+        if !applied.refused.is_empty() {
+            let refused =
+                applied.refused.iter().filter_map(|(owner, words)| Some((*changes.get(owner)?, words.as_str())));
+            self.insert(apex, refused, now);
         }
     }
 
-    fn insert(&mut self, change: &Change, message: &str, now: Timestamp) {
-        let before = self.refused.get(change.owner()).filter(|one| has_same_result(&one.change, change));
-        let attempts = before.map_or(0, |one| one.attempts) + 1;
-        let until =
-            now.plus_seconds(i64::try_from(QUARANTINE_BACKOFF.delay(attempts - 1).as_secs()).unwrap_or(i64::MAX));
-        let one = Quarantined { words: message.to_owned(), attempts, until, change: change.clone() };
-        self.refused.insert(change.owner().clone(), one);
+    /// Schedules each retry in the first minute after its backoff that has room.
+    fn insert<'a>(
+        &mut self,
+        apex: &OwnerName,
+        refused: impl IntoIterator<Item = (&'a Change, &'a str)>,
+        now: Timestamp,
+    ) {
+        let slot = |is_urgent: bool, time: Timestamp| (is_urgent, time.0 / 60_000);
+        let mut retries: BTreeMap<_, usize> = BTreeMap::new();
+        for entry in self.refused.values() {
+            *retries.entry(slot(entry.is_urgent, entry.until)).or_default() += 1;
+        }
+        for (change, words) in refused {
+            let before = self.refused.get(change.owner()).filter(|one| has_same_result(&one.change, change));
+            let attempts = before.map_or(0, |one| one.attempts) + 1;
+            let earliest =
+                now.plus_seconds(i64::try_from(QUARANTINE_BACKOFF.delay(attempts - 1).as_secs()).unwrap_or(i64::MAX));
+            let is_urgent = urgencies(apex, std::slice::from_ref(change)) != [Urgency::Routine];
+            let mut until = earliest;
+            while retries.get(&slot(is_urgent, until)).is_some_and(|count| *count >= RETRIES_PER_MINUTE) {
+                until = until.plus_seconds(60);
+            }
+            *retries.entry(slot(is_urgent, until)).or_default() += 1;
+            let entry =
+                Quarantined { words: words.to_owned(), attempts, until, change: change.clone(), earliest, is_urgent };
+            self.refused.insert(change.owner().clone(), entry);
+        }
     }
 
     /// Marks a change as refused once the provider has ignored it too often without an error.
@@ -145,13 +177,13 @@ impl Quarantine {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{create, delete, name, plan};
+    use crate::fixtures::{config, create, delete, failover, name, plan};
 
     #[test]
     fn a_refused_change_waits_longer_each_time_but_a_different_one_does_not() {
         let mut quarantine = Quarantine::default();
         for until in [60_000, 120_000] {
-            quarantine.insert(&create("a"), "no", Timestamp(0));
+            quarantine.insert(&config().apex, [(&create("a"), "no")], Timestamp(0));
             assert_eq!(quarantine.next_retry(|_| false), Some(Timestamp(until)));
             let passes = |change, now| quarantine.filter(plan([change]), Timestamp(now)).skipped.is_empty();
             assert!(!passes(create("a"), until - 1) && passes(create("a"), until) && passes(delete("a"), 0));
@@ -165,8 +197,18 @@ mod tests {
         let (mut quarantine, change) = (Quarantine::default(), create("a"));
         for attempt in 1..=MAX_IGNORED_ATTEMPTS {
             let mut applied = Applied { unknown: [(name("a"), String::new())].into(), ..Applied::default() };
-            quarantine.note_results(&[(name("a"), &change)].into(), &mut applied, true, Timestamp(0));
+            quarantine.note_results(&config().apex, &[(name("a"), &change)].into(), &mut applied, true, Timestamp(0));
             assert_eq!(quarantine.contains(&change), attempt == MAX_IGNORED_ATTEMPTS);
         }
+    }
+
+    #[test]
+    fn retries_are_spread_over_minutes_but_a_failover_waits_for_no_routine_retry() {
+        let changes: Vec<_> = (0..25).map(|index| create(&format!("n{index}"))).chain([failover("www")]).collect();
+        let mut quarantine = Quarantine::default();
+        quarantine.insert(&config().apex, changes.iter().map(|change| (change, "no")), Timestamp(0));
+        let due = [1, 2, 3].map(|minute| quarantine.due(Timestamp(minute * 60_000), |_| false));
+        assert!(due[0].contains(&name("www")));
+        assert_eq!(due.map(|names| names.len()), [11, 21, 26]);
     }
 }

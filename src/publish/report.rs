@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use mcdns_dns::OwnerName;
-use mcdns_model::Timestamp;
+use mcdns_model::{
+    Timestamp,
+    check::{Diagnostic, FindingCode},
+};
 use mcdns_plan::{Change, HeldChanges, SkipReason, Skipped};
 use serde::Serialize;
 
@@ -183,6 +186,21 @@ impl ZoneReport {
             }
         }
         condition("True", "Published", String::new())
+    }
+
+    /// The last error as a finding, with its remedy.
+    #[doc(hidden)]
+    pub fn failure(&self) -> Option<Diagnostic> {
+        let message = format!("{} cannot be published to {}: {}", self.zone, self.publisher, self.last_error.as_ref()?);
+        let remedy = match self.last_error_kind {
+            Some("denied") => "check the publisher's credentials, and allow them to read and change the zone",
+            Some("no-zone") => "create the zone at the provider, or correct the publisher's settings",
+            Some("throttled") => "if this persists, have the provider raise its rate limit",
+            Some("conflict") => "if this persists, stop the other writer",
+            _ => "check that the provider works and is reachable",
+        };
+        let help = format!("{remedy}; existing records stay, and mcdns retries");
+        Some(Diagnostic::new(FindingCode::PublisherFailing, message).help(help))
     }
 
     /// The condition of the Domain of the zone.

@@ -5,7 +5,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, atomic::Ordering},
+    sync::{Arc, PoisonError, atomic::Ordering},
 };
 
 use futures::{FutureExt as _, future::BoxFuture};
@@ -20,7 +20,9 @@ use crate::{
     PublisherViews, Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
     delegation::{Delegation, written_zones},
     lease::{LeaseStatus, SiteView},
+    levels::OmittedLevels,
     start,
+    usage::ZoneUsage,
 };
 
 /// The TTL of an alias to a load balancer, which a publisher cannot lower (Route 53 API reference, `ResourceRecordSet`).
@@ -34,6 +36,7 @@ pub type WithEngine = Arc<dyn Fn(&mut dyn FnMut(&Engine)) + Send + Sync>;
 pub struct EngineSource {
     engine: WithEngine,
     view: Option<String>,
+    omitted: OmittedLevels,
     empty_levels: EmptyLevels,
 }
 
@@ -72,7 +75,7 @@ impl ReportChanges {
 impl EngineSource {
     /// The names of this engine.
     pub fn new(engine: WithEngine, empty_levels: EmptyLevels) -> Self {
-        Self { engine, view: None, empty_levels }
+        Self { engine, view: None, omitted: OmittedLevels::default(), empty_levels }
     }
 
     /// Reads this view. An engine with views gives no names without one.
@@ -80,6 +83,13 @@ impl EngineSource {
     #[must_use]
     pub fn in_view(self, view: Option<&str>) -> Self {
         Self { view: view.map(str::to_owned), ..self }
+    }
+
+    /// Leaves out these levels.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn omitting(self, omitted: OmittedLevels) -> Self {
+        Self { omitted, ..self }
     }
 
     fn ask<T>(&self, ask: impl FnOnce(&ServedView<'_>) -> T) -> Option<T> {
@@ -91,9 +101,9 @@ impl EngineSource {
     }
 }
 
-/// The names to publish from one view, with empty levels treated as given.
+/// The names to publish from one view, with empty and omitted levels treated as given.
 #[derive(Debug, Clone, Copy)]
-pub struct NamesToPublish<'e>(pub &'e ServedView<'e>, pub EmptyLevels);
+pub struct NamesToPublish<'e>(pub &'e ServedView<'e>, pub EmptyLevels, pub &'e OmittedLevels);
 
 impl NamesToPublish<'_> {
     /// All names of a zone; `None` if there is no such zone.
@@ -113,7 +123,10 @@ impl NamesToPublish<'_> {
         let with_routing = |wanted: WantedName| {
             // The routed sets at a delegation or its glue belong to the zone below.
             let is_delegation = wanted.infrastructure == Some(Infrastructure::Delegation);
-            let routed = if is_delegation { Vec::new() } else { self.0.routed_sets(&wanted.owner) };
+            let mut routed = if is_delegation { Vec::new() } else { self.0.routed_sets(&wanted.owner) };
+            for set in &mut routed {
+                self.2.redirect(self.0, apex, &mut set.rrset);
+            }
             RoutedName { routed, policy: policies.remove(&wanted.owner).map(Arc::new), wanted }
         };
         Some(names.into_iter().map(with_routing).collect())
@@ -122,13 +135,14 @@ impl NamesToPublish<'_> {
     fn select(self, apex: &OwnerName, names: impl FnOnce() -> Vec<WantedName>) -> Option<Vec<WantedName>> {
         let mut names = self.0.apexes().any(|known| known == apex).then(names)?;
         names.retain(|wanted| self.1 == EmptyLevels::Climb || !self.0.is_empty_level(wanted));
+        names.retain_mut(|wanted| self.2.apply(self.0, wanted));
         Some(names)
     }
 }
 
 impl WantedSource for EngineSource {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.ask(|view| NamesToPublish(view, self.empty_levels).all(apex))?
+        self.ask(|view| NamesToPublish(view, self.empty_levels, &self.omitted).all(apex))?
     }
 
     fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
@@ -136,11 +150,11 @@ impl WantedSource for EngineSource {
     }
 
     fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
-        self.ask(|view| NamesToPublish(view, self.empty_levels).some(apex, owners))?
+        self.ask(|view| NamesToPublish(view, self.empty_levels, &self.omitted).some(apex, owners))?
     }
 
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        self.ask(|view| NamesToPublish(view, self.empty_levels).routed(apex, owners))?
+        self.ask(|view| NamesToPublish(view, self.empty_levels, &self.omitted).routed(apex, owners))?
     }
 
     fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
@@ -156,7 +170,7 @@ impl WantedSource for EngineSource {
     }
 
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        self.ask(|view| view.withdrawn_levels(owners)).unwrap_or_default()
+        self.ask(|view| self.omitted.withdrawn_names(view, owners)).unwrap_or_default()
     }
 }
 
@@ -371,6 +385,13 @@ impl Publishing {
         self.handle(publisher, apex)
             .map(|handle| handle.notices.findings(publisher, apex, handle.is_dry_run))
             .unwrap_or_default()
+    }
+
+    /// The figures of a zone that this replica reconciles, including its pending changes.
+    #[doc(hidden)]
+    pub fn usage(&self, publisher: &str, apex: &OwnerName) -> Option<ZoneUsage> {
+        let handle = self.handle(publisher, apex).filter(|handle| handle.report.borrow().leading)?;
+        handle.inbox.usage.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// The task of a zone at a publisher.

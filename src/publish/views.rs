@@ -1,23 +1,41 @@
-//! Selects the view that each publisher gets.
+//! Selects the view and the levels that each publisher gets.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_engine::{Engine, ServedView};
 use serde::Serialize;
 
-/// The `view` of each entry of `publish.to`, by the name of the entry. It is no interface.
+use crate::levels::OmittedLevels;
+
+/// The `view` and `levels` of each entry of `publish.to`, by the name of the entry. It is no interface.
 #[derive(Debug, Clone, Default, Serialize)]
-pub struct PublisherViews(Arc<BTreeMap<String, String>>);
+#[serde(transparent)]
+pub struct PublisherViews {
+    views: Arc<BTreeMap<String, String>>,
+    #[serde(skip)]
+    omitted: Arc<BTreeMap<String, OmittedLevels>>,
+}
 
 impl PublisherViews {
+    /// Sets the levels that each publisher omits.
+    #[must_use]
+    pub fn omitting(self, omitted: BTreeMap<String, OmittedLevels>) -> Self {
+        Self { omitted: Arc::new(omitted), ..self }
+    }
+
+    /// Returns the levels that a publisher omits.
+    pub fn omitted(&self, publisher: &str) -> &OmittedLevels {
+        self.omitted.get(publisher).unwrap_or(OmittedLevels::NONE)
+    }
+
     /// Whether no publisher has a view.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.views.is_empty()
     }
 
     /// Returns the name of a publisher's view.
     pub fn of(&self, publisher: &str) -> Option<&str> {
-        self.0.get(publisher).map(String::as_str)
+        self.views.get(publisher).map(String::as_str)
     }
 
     /// Returns the view that a publisher reads. A publisher that names none of the engine's views gets nothing.
@@ -33,7 +51,7 @@ impl PublisherViews {
 
 impl FromIterator<(String, String)> for PublisherViews {
     fn from_iter<T: IntoIterator<Item = (String, String)>>(views: T) -> Self {
-        Self(Arc::new(views.into_iter().collect()))
+        Self { views: Arc::new(views.into_iter().collect()), omitted: Arc::default() }
     }
 }
 

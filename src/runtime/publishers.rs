@@ -203,7 +203,8 @@ impl Publishers {
         findings.extend(blocked.into_iter().flatten());
         for ZoneReport { publisher, zone, .. } in reports.iter().filter(|report| report.leading) {
             let notices = self.runtime.publishing().into_iter().flat_map(|all| all.notices(publisher, zone));
-            findings.extend(notices.map(|notice| about_domain(engine, zone, notice)));
+            let quota = self.runtime.publishing().and_then(|all| all.usage(publisher, zone)?.finding());
+            findings.extend(notices.chain(quota).map(|notice| about_domain(engine, zone, notice)));
         }
         self.lease_findings = self.lease_findings(state);
         findings.extend(self.lease_findings.iter().cloned());
@@ -285,12 +286,18 @@ impl DesiredNames {
         let (views, publisher) = (self.views.clone(), self.publisher.clone());
         self.runtime.blocking_view(move |state| views.engine(state.engine(), &publisher).map(|view| read(&view)))?
     }
+
+    /// Reads the names that the publisher's settings select from its view.
+    fn select<T: Send + 'static>(&self, read: impl FnOnce(NamesToPublish<'_>) -> T + Send + 'static) -> Option<T> {
+        let (views, publisher, empty_levels) = (self.views.clone(), self.publisher.clone(), self.empty_levels);
+        self.read(move |view| read(NamesToPublish(view, empty_levels, views.omitted(&publisher))))
+    }
 }
 
 impl WantedSource for DesiredNames {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        let (apex, levels) = (apex.clone(), self.empty_levels);
-        self.read(move |view| NamesToPublish(view, levels).all(&apex))?
+        let apex = apex.clone();
+        self.select(move |names| names.all(&apex))?
     }
 
     fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
@@ -298,18 +305,18 @@ impl WantedSource for DesiredNames {
     }
 
     fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
-        let (apex, owners, levels) = (apex.clone(), owners.clone(), self.empty_levels);
-        self.read(move |view| NamesToPublish(view, levels).some(&apex, &owners))?
+        let (apex, owners) = (apex.clone(), owners.clone());
+        self.select(move |names| names.some(&apex, &owners))?
     }
 
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        let (apex, owners, levels) = (apex.clone(), owners.cloned(), self.empty_levels);
-        self.read(move |view| NamesToPublish(view, levels).routed(&apex, owners.as_ref()))?
+        let (apex, owners) = (apex.clone(), owners.cloned());
+        self.select(move |names| names.routed(&apex, owners.as_ref()))?
     }
 
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let owners = owners.clone();
-        self.read(move |view| view.withdrawn_levels(&owners)).unwrap_or_default()
+        self.select(move |NamesToPublish(view, _, omitted)| omitted.withdrawn_names(view, &owners)).unwrap_or_default()
     }
 
     fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
@@ -357,11 +364,7 @@ fn findings(reports: &[ZoneReport], engine: &Engine) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
     for report in reports {
         let to = format!("{} at {}", report.zone, report.publisher);
-        if let Some(words) = &report.last_error {
-            let message = format!("{} cannot be published to {}: {words}", report.zone, report.publisher);
-            let help = "existing records stay, and mcdns retries; `mcdns plan` shows what is missing";
-            findings.push(about(report, Diagnostic::new(FindingCode::PublisherFailing, message).help(help)));
-        }
+        findings.extend(report.failure().map(|failure| about(report, failure)));
         for held in &report.held {
             let message = format!("{to}: {} held: {}", plural(held.changes.len(), "change"), held.why);
             let help = format!(

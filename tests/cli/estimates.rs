@@ -84,7 +84,7 @@ impl Fixture {
         json!({"name": name, "zones": ["example.com"], "route53": section})
     }
 
-    fn publish(&self, to: &[Value]) {
+    pub(crate) fn publish(&self, to: &[Value]) {
         self.publish_with(&json!({}), to);
     }
 
@@ -98,6 +98,10 @@ impl Fixture {
         let mut command = mcdns(&[arguments, &[text(&self.federation), "--settings", text(&settings)]].concat());
         command.envs([("AWS_ACCESS_KEY_ID", "AKIAEXAMPLE"), ("AWS_SECRET_ACCESS_KEY", "secret")]);
         command
+    }
+
+    pub(crate) fn start(&self) -> Program {
+        Program::spawn(&mut self.command(&["run", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]))
     }
 
     pub(crate) fn finish(&self, arguments: &[&str]) -> Finished {
@@ -134,7 +138,7 @@ fn the_estimated_tokens_are_those_that_route_53_charges(#[case] targets: Targets
     assert!(fixture.service.log().is_empty(), "a simulation sends nothing");
     let first = fixture.estimate(&["plan"]);
 
-    let program = Program::spawn(&mut fixture.command(&["run", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]));
+    let program = fixture.start();
     let mut total = 0;
     let mut expect_charge = |estimate: &Value| {
         total += estimate["tokens"].as_u64().expect("tokens");
@@ -194,7 +198,7 @@ fn a_plan_includes_the_time_to_create_health_checks_and_creates_none() {
     for format in ["text", "markdown"] {
         let plan = fixture.finish(&["plan", "-o", format]).stdout;
         assert!(
-            plan.contains("everything would be right after 20s") && plan.contains("60 new health checks"),
+            plan.contains("the changes would be sent after 20s") && plan.contains("60 new health checks"),
             "{plan}"
         );
     }
@@ -208,7 +212,7 @@ fn publishers_of_one_account_share_its_limit() {
         &["private", "public"].map(|kind| fixture.route53(kind, json!({"zoneType": kind, "quotas": low_quota()}))),
     );
     let messages = fixture.finish(&FAIL).stderr;
-    let expected = "private, public: at the rate limits, 20 global names and hosts would be right after 4s";
+    let expected = "private, public: at the rate limits, 20 global names and hosts would be sent after 4s";
     assert!(messages.contains(expected) && !messages.contains(ADVICE), "{messages}");
 }
 
@@ -219,7 +223,7 @@ fn a_publisher_that_may_not_change_records_is_not_called_fast() {
     to["policy"] = "create-only".into();
     fixture.publish(&[to]);
     let messages = fixture.finish(&FAIL).stderr;
-    assert!(messages.contains("keeps 4 names from changing") && !messages.contains("be right"), "{messages}");
+    assert!(messages.contains("keeps 4 names from changing") && !messages.contains("be sent"), "{messages}");
 }
 
 #[test]

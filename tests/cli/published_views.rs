@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::{
     estimates::{Fixture, Targets},
-    program::{Program, finish, replace, run, until_equal},
+    program::{finish, replace, run, until_equal},
     traffic::parsed,
 };
 
@@ -50,10 +50,6 @@ impl Fixture {
     #[track_caller]
     fn until_targets(&self, zone: &str, expected: &[&str]) {
         until_equal(zone, &expected.iter().map(ToString::to_string).collect(), || self.targets(zone));
-    }
-
-    fn start(&self) -> Program {
-        Program::spawn(&mut self.command(&["run", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]))
     }
 }
 

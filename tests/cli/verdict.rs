@@ -38,7 +38,7 @@ fn until_verdict(program: &Program, verdict: &str, cause: &str) -> String {
 #[case(json!({"zones": ["example.com"], "memory": {}}), "ok", "names published")]
 #[case(json!({"zones": ["example.com"], "memory": {}, "policy": "dry-run"}), "ok", "dry run")]
 #[case(json!({"zones": ["exmaple.com"], "memory": {}}), "error", "has the zone exmaple.com, but no Domain does")]
-#[case(json!({"zones": ["example.com"], "webhook": {"url": format!("http://{}", support::free_address())}}), "error", "cannot be updated")]
+#[case(json!({"zones": ["example.com"], "webhook": {"url": format!("http://{}", support::free_address())}}), "error", "cannot be published")]
 fn a_publisher_is_ok_only_if_it_does_what_was_asked(
     #[case] mut publisher: Value,
     #[case] verdict: &str,

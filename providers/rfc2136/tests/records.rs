@@ -66,6 +66,7 @@ async fn a_signed_zone_takes_every_kind_of_change(#[values(Kind::Bind, Kind::Kno
     let foreign = "mixed TXT theirs\nodd TYPE65280 \\# 1 ff\nodd RP a.example.com. b.example.com.";
     let primary = Primary::start_with(kind, &[(APEX, foreign)], Options { signed: true, ..Options::default() });
     let mut writer = Writer::new(primary.address, APEX).await;
+    assert_eq!(writer.publisher.limits(&writer.apex).negative_ttl, Some(30));
     let long = format!("www 60 TXT {}", vec!["x".repeat(255); 90].join(" "));
     for lines in [
         &["www 60 A 192.0.2.1", "mixed 60 A 192.0.2.1", "@ 60 A 192.0.2.1"][..],

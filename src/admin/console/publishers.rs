@@ -84,6 +84,7 @@ pub(super) fn badge(state: &str) -> Markup {
     match state {
         "Published" => Tone::Good.badge("In sync"),
         "Pending" => Tone::Neutral.badge("Pending"),
+        "Omitted" => Tone::Neutral.badge("Omitted"),
         "DryRun" => Tone::Neutral.badge("Dry run"),
         "NotComparedYet" => Tone::Neutral.badge("Unknown"),
         "PublisherFailing" => Tone::Bad.badge("Failing"),

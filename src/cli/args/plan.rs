@@ -16,7 +16,7 @@ use super::{
 /// server can apply exactly the plan that was reviewed.
 ///
 /// Exit code 1: a change is held, a name belongs to another manager or cannot be published, the input has an
-/// error, or a publisher cannot be read.
+/// error, the changes exceed a quota, a publisher cannot be read, or the server's writes fail.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = PLAN_EXAMPLES)]
 pub struct Plan {

@@ -9,8 +9,9 @@ use mcdns_model::check::{Diagnostic, FindingCode, OneLine, delegation::ZoneSays}
 use mcdns_sources::master_file;
 
 use super::{
-    Outcome, delegation, engine_options, load, preflight, publishers::destinations, report_ignored,
-    single_thread_runtime,
+    Outcome, delegation, engine_options, load, preflight,
+    publishers::{destinations, publisher_views},
+    report_ignored, single_thread_runtime,
 };
 use crate::{
     args,
@@ -130,14 +131,15 @@ fn check_directory(
     } else {
         findings.extend(loaded.engine.inspect().diagnose_clients(&settings.client_options()));
     }
+    let views = publisher_views(settings);
     for destination in destinations(settings).0 {
-        let view = loaded.engine.in_view(settings.publisher_view(destination.publisher.name()));
-        findings.extend(view.iter().flat_map(|view| mcdns_publish::conflicts(&destination, view)));
+        let name = destination.publisher.name();
+        let (view, omitted) = (views.engine(&loaded.engine, name), views.omitted(name));
+        findings.extend(view.iter().flat_map(|view| mcdns_publish::conflicts(&destination, view, omitted)));
         let is_missing =
             |apex: &&OwnerName| !has_host && view.as_ref().is_some_and(|view| view.snapshot().zone(apex).is_none());
         let missing = destination.zones.iter().filter(is_missing);
-        findings
-            .extend(missing.map(|apex| mcdns_publish::limits::zone_without_domain(destination.publisher.name(), apex)));
+        findings.extend(missing.map(|apex| mcdns_publish::limits::zone_without_domain(name, apex)));
     }
     let has_unread_sources = has_host
         || settings.webhook.is_on()

@@ -58,8 +58,9 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
     single_thread_runtime()?.block_on(async {
         for one in destinations.iter().filter(|one| arguments.to.as_deref().is_none_or(|to| to == one.publisher.name()))
         {
-            let source =
-                EngineSource::new(with_engine.clone(), one.empty_levels).in_view(views.of(one.publisher.name()));
+            let source = EngineSource::new(with_engine.clone(), one.empty_levels)
+                .in_view(views.of(one.publisher.name()))
+                .omitting(views.omitted(one.publisher.name()).clone());
             for apex in &written_zones(one) {
                 let (_, leadership) = watch::channel(false);
                 let (publisher, manager, guard) = (one.publisher.clone(), manager.clone(), GuardOptions::default());

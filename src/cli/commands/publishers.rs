@@ -6,7 +6,9 @@ use mcdns_dns::OwnerName;
 use mcdns_memory::{Memory, Store};
 use mcdns_model::check::{Finding, FindingCode};
 use mcdns_plan::ManagerId;
-use mcdns_publish::{Destination, Neighbour, Overlap, Publisher, PublisherViews, delegation::parent};
+use mcdns_publish::{
+    Destination, Neighbour, OmittedLevels, Overlap, Publisher, PublisherViews, SettingError, delegation::parent,
+};
 
 use super::publisher_keys::PublisherKeys;
 use crate::settings::{DestinationSettings, ProviderSection, Settings};
@@ -64,10 +66,16 @@ pub(super) fn destinations_with(settings: &Settings, keys: &PublisherKeys) -> (V
     (accepted.iter().map(destination).collect(), findings)
 }
 
-/// The view of each publisher that has one.
+/// The view and the levels of each publisher.
 pub(crate) fn publisher_views(settings: &Settings) -> PublisherViews {
     let entries = settings.publish.value.to.iter();
-    entries.filter_map(|one| Some((one.name.clone(), settings.publisher_view(&one.name)?.to_owned()))).collect()
+    let omitted = entries.clone().map(|one| {
+        let [region, availability_zone] =
+            ["region", "availabilityZone"].map(|level| !settings.publisher_levels(&one.name).contains(&level));
+        (one.name.clone(), OmittedLevels { region, availability_zone, zones: one.zones.clone() })
+    });
+    let views = entries.filter_map(|one| Some((one.name.clone(), settings.publisher_view(&one.name)?.to_owned())));
+    views.collect::<PublisherViews>().omitting(omitted.collect())
 }
 
 /// Creates a publisher without connecting it. Each provider has a match arm here, and parses its own section.
@@ -76,20 +84,20 @@ fn publisher(
     manager: &ManagerId,
     keys: &PublisherKeys,
     all: &Settings,
-) -> Result<Arc<dyn Publisher>, Vec<String>> {
+) -> Result<Arc<dyn Publisher>, Vec<SettingError>> {
     match settings.provider.word {
         "memory" => {
             let store = Store::new(settings.zones.iter().cloned());
             Ok(Arc::new(Memory::new(&settings.name, manager.clone(), store)))
         }
-        "etcd" => mcdns_etcd::publisher(&settings.name, &settings.zones, manager, &settings.provider.value),
-        "route53" => mcdns_route53::publisher(&settings.name, &settings.zones, manager, &settings.provider.value),
+        "etcd" => mcdns_etcd::open(&settings.name, &settings.zones, manager, &settings.provider.value),
+        "route53" => mcdns_route53::open(&settings.name, &settings.zones, manager, &settings.provider.value),
         "rfc2136" => {
             let (section, view) = (&settings.provider.value, rfc2136_view(all, &settings.name));
             mcdns_rfc2136::publisher(&settings.name, &settings.zones, manager, section, keys.lookup(), view.as_ref())
         }
-        "webhook" => mcdns_webhook::publisher(&settings.name, &settings.zones, manager, &settings.provider.value),
-        word => Err(vec![format!("the provider {word} is not available in this version")]),
+        "webhook" => mcdns_webhook::open(&settings.name, &settings.zones, manager, &settings.provider.value),
+        word => Err(vec![SettingError::new("", format!("the provider {word} is not available in this version"))]),
     }
 }
 
@@ -128,17 +136,24 @@ fn overlap(one: &DestinationSettings, other: &DestinationSettings) -> Overlap {
 
 /// Describes the conflict if two entries write the same names. They share a manager, so each would delete the other's
 /// records.
-fn zone_conflict(earlier: &DestinationSettings, one: &DestinationSettings) -> Option<String> {
+fn zone_conflict(earlier: &DestinationSettings, one: &DestinationSettings) -> Option<SettingError> {
     let same_place = overlap(earlier, one) == Overlap::All;
     let within = |a: &OwnerName, b: &OwnerName| if one.provider.word == "etcd" { a.is_at_or_below(b) } else { a == b };
     let mut pairs = earlier.zones.iter().flat_map(|theirs| one.zones.iter().map(move |ours| (theirs, ours)));
     let (a, b) = pairs.find(|(a, b)| same_place && (within(a, b) || within(b, a)))?;
-    Some(format!("{b} goes to the same place as {a} of `{}`; put both into one entry", earlier.name))
+    Some(SettingError::new(
+        "",
+        format!("{b} goes to the same place as {a} of `{}`; put both into one entry", earlier.name),
+    ))
 }
 
 /// Describes the conflict if two entries with different views may write to one zone, which would expose one view to the
 /// clients of the other.
-fn view_conflict(settings: &Settings, earlier: &DestinationSettings, one: &DestinationSettings) -> Option<String> {
+fn view_conflict(
+    settings: &Settings,
+    earlier: &DestinationSettings,
+    one: &DestinationSettings,
+) -> Option<SettingError> {
     let zone = one.zones.iter().find(|zone| earlier.zones.contains(zone))?;
     let (is_shared, help) = match (earlier.provider.word, one.provider.word) {
         ("route53", "route53") => (
@@ -147,23 +162,31 @@ fn view_conflict(settings: &Settings, earlier: &DestinationSettings, one: &Desti
         ),
         _ => (overlap(earlier, one) == Overlap::All, "give each view its own destination"),
     };
-    (is_shared && settings.publisher_view(&earlier.name) != settings.publisher_view(&one.name))
-        .then(|| format!("`{}` has another view, and may publish {zone} to the same place; help: {help}", earlier.name))
+    (is_shared && settings.publisher_view(&earlier.name) != settings.publisher_view(&one.name)).then(|| {
+        SettingError::new("", format!("`{}` has another view, and may publish {zone} to the same place", earlier.name))
+            .with_help(help)
+    })
 }
 
 /// Describes the problem if an entry's `delegate` conflicts with itself, its `zones` or another entry.
-fn delegation_conflict(settings: &Settings, one: &DestinationSettings) -> Option<String> {
+fn delegation_conflict(settings: &Settings, one: &DestinationSettings) -> Option<SettingError> {
     let delegated = settings.delegated_zones(&one.name);
     delegated.iter().enumerate().find_map(|(index, zone)| {
         if let Some(hidden) = one.zones.iter().find(|published| published.is_at_or_below(zone)) {
-            return Some(format!(
-                "the delegation of {zone} would hide the records of {hidden}; help: remove it from `zones`; if the provider has it as a \
-                 separate zone, publish that from a second entry until the delegation is in force"
-            ));
+            return Some(
+                SettingError::new("", format!("the delegation of {zone} would hide the records of {hidden}"))
+                    .with_help(
+                        "remove it from `zones`; if the provider has it as a separate zone, publish that from a \
+                         second entry until the delegation is in force",
+                    ),
+            );
         }
         if let Some(other) = delegated[..index].iter().find(|other| other.is_at_or_below(zone) || zone.is_below(other))
         {
-            return Some(format!("{zone} overlaps {other}; help: list only the upper zone, and only once"));
+            return Some(
+                SettingError::new("", format!("{zone} overlaps {other}"))
+                    .with_help("list only the upper zone, and only once"),
+            );
         }
         let apex = parent(zone, &one.zones);
         // Two entries would compete for one lease, or for the delegation.
@@ -174,19 +197,20 @@ fn delegation_conflict(settings: &Settings, one: &DestinationSettings) -> Option
                 && (other.zones.contains(&apex) || theirs.any(|cut| cut == zone || parent(cut, &other.zones) == apex))
         };
         let other = &settings.publish.value.to.iter().find(competes)?.name;
-        Some(format!("`{other}` also writes to {apex} in the same place; help: put both into one entry"))
+        Some(
+            SettingError::new("", format!("`{other}` also writes to {apex} in the same place"))
+                .with_help("put both into one entry"),
+        )
     })
 }
 
-/// Converts a provider's error of the form `KEY: problem; help: advice` into a finding at the position of that key.
-fn provider_finding(section: &ProviderSection, why: &str) -> Finding {
-    let (why, help) = why.split_once("; help: ").map_or((why, None), |(why, help)| (why, Some(help)));
-    let (key, message) = why.split_once(": ").filter(|(key, _)| !key.contains(' ')).unwrap_or(("", why));
+/// Converts a provider's error into a finding at the position of its key.
+fn provider_finding(section: &ProviderSection, SettingError { key, message, help, .. }: &SettingError) -> Finding {
     let place = key.split(['.', '[']).next().and_then(|key| section.places.get(key));
     let (line, column) = place.copied().unwrap_or((section.line, 0));
     let field = if key.is_empty() { section.path.clone() } else { format!("{}.{key}", section.path) };
     let mut finding = Finding::new(FindingCode::RefusedSetting, message).at(&section.file, line, column).field(field);
-    finding.help = help.map(str::to_owned);
+    finding.help.clone_from(help);
     finding
 }
 

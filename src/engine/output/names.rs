@@ -15,7 +15,7 @@ use mcdns_model::{
     steering::ClusterTarget,
     view::{View, is_private},
 };
-use mcdns_plan::WantedName;
+use mcdns_plan::{WantedName, level};
 
 use super::ServedView;
 use crate::{
@@ -81,6 +81,26 @@ impl ServedView<'_> {
         let target = alias.data().first().and_then(|data| OwnerName::from_wire(data).ok());
         let above = self.layer.context().globals_above(&wanted.owner);
         above.contains(global) && target.is_some_and(|target| target != wanted.owner)
+    }
+
+    /// Returns the apex of the zone in which this is the regional or availability zone name of a service.
+    ///
+    /// An unused name counts if a service could get it, so the result does not change when that service appears.
+    pub fn level_zone(&self, name: &OwnerName) -> Option<&OwnerName> {
+        let layer = self.layer;
+        let apex = &layer.zones().list[layer.zones().zone_of(name)?].apex;
+        let (_, global) = level(apex, name)?;
+        let is_level = match layer.winner(name) {
+            Some(Winner::Single(_)) => false,
+            Some(Winner::Family(service)) => layer.is_present(&service.key()) || layer.endpoints_at(name).is_none(),
+            None => {
+                let domain = global.labels().nth(global.label_count() - apex.label_count() - 2)?;
+                layer.zones().domain(str::from_utf8(domain).ok()?).iter().any(|zone| zone.apex == *apex)
+                    && layer.context().globals_above(name).contains(&global)
+                    && self.authoritative(apex)?.rrsets_at(name).is_empty()
+            }
+        };
+        (is_level && !layer.is_reserved(name)).then_some(apex)
     }
 
     /// Whether the workload at a name has backends, and is to be answered even while they have no endpoints.

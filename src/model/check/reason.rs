@@ -407,6 +407,10 @@ reasons! {
         LeaseBehind = "lease-behind",
         /// The delegation of a zone in `delegate` is not written to its parent, or only in part.
         DelegationBlocked = "delegation-blocked",
+        /// A delegation to or from a private hosted zone points to mcdns, although the zone is not in `delegate`.
+        DelegationUnrequested = "delegation-unrequested",
+        /// A name in a private hosted zone is hidden by another private hosted zone below it.
+        HiddenByZone = "hidden-by-zone",
         /// Another writer has added A records beside the AAAA records of mcdns, or the reverse. They do not fail over.
         ForeignAddresses = "foreign-addresses",
         /// A name in a public hosted zone leads to a private address.
@@ -415,6 +419,8 @@ reasons! {
         TtlRaised = "ttl-raised",
         /// The publisher has `policy: dry-run`.
         DryRun = "dry-run",
+        /// A hosted zone needs 80% or more of its quota of record sets.
+        RecordSetQuota = "record-set-quota",
     }
 }
 

@@ -23,8 +23,8 @@ pub(super) fn checks(publishing: &Publishing, state: &State) -> Vec<Check> {
         {
             check.add_finding(&zone_without_domain(name, apex));
         }
-        if let Some(error) = &report.last_error {
-            check.add(Verdict::Error, format!("{apex} cannot be updated: {error}"), RUN_PLAN);
+        if let Some(failure) = report.failure() {
+            check.add_finding(&failure);
         }
         let summary = match handle.dry_run_condition().or_else(|| handle.standby_condition()) {
             Some(condition) => condition.message,
@@ -36,8 +36,9 @@ pub(super) fn checks(publishing: &Publishing, state: &State) -> Vec<Check> {
                 format!("{} published", plural(report.published, "name"))
             }
         };
+        let usage = publishing.usage(name, apex).map(|usage| format!(", {}", usage.summary())).unwrap_or_default();
         let separator = if check.summary.is_empty() { "" } else { "; " };
-        check.summary = format!("{}{separator}{apex}: {summary}", check.summary);
+        check.summary = format!("{}{separator}{apex}: {summary}{usage}", check.summary);
     }
     checks.into_values().collect()
 }

@@ -26,7 +26,7 @@ use mcdns_model::{
     traffic::{AddressVerdict, ProbeResult},
 };
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions, WantedName};
-use mcdns_publish::{NamesToPublish, PublishedZone, WantedSource};
+use mcdns_publish::{NamesToPublish, OmittedLevels, PublishedZone, WantedSource};
 use mcdns_report::{Planner, Reader};
 use mcdns_runtime::{
     InitialSync, Role, SourceId, State,
@@ -267,7 +267,7 @@ impl Desired {
 
     pub(crate) fn in_view(state: &State, view: &str) -> Self {
         let engine = views::publisher_engine(state, view);
-        let names = NamesToPublish(&engine, EmptyLevels::Omit).all(&apex());
+        let names = NamesToPublish(&engine, EmptyLevels::Omit, OmittedLevels::NONE).all(&apex());
         Self(names, state.unread().next().map(str::to_owned), engine.known_targets(None))
     }
 }

@@ -1,0 +1,76 @@
+//! The setting `levels`, which omits the regional or availability zone names of services from a publisher.
+
+use std::collections::BTreeSet;
+
+use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_target};
+use mcdns_engine::ServedView;
+use mcdns_plan::{Urgency, WantedName, level, type_family};
+
+/// The levels that one publisher omits. It is no interface.
+#[derive(Debug, Clone, Default)]
+pub struct OmittedLevels {
+    /// Whether regional names are omitted.
+    pub region: bool,
+    /// Whether availability zone names are omitted.
+    pub availability_zone: bool,
+    /// The publisher's zones. References into other zones stay as they are.
+    pub zones: Vec<OwnerName>,
+}
+
+impl OmittedLevels {
+    /// Omits nothing.
+    pub const NONE: &'static Self = &Self { region: false, availability_zone: false, zones: Vec::new() };
+
+    /// If a name has the form of an omitted level, returns the next wider name that is published.
+    pub fn wider_name(&self, apex: &OwnerName, name: &OwnerName) -> Option<OwnerName> {
+        match level(apex, name)? {
+            (Urgency::AvailabilityZone, _) if !self.availability_zone => None,
+            (Urgency::AvailabilityZone, _) if !self.region => {
+                let mut labels: Vec<_> = name.labels().take(name.label_count() - apex.label_count()).collect();
+                labels.remove(labels.len() - 2);
+                labels.into_iter().rev().try_fold(apex.clone(), |name, label| name.child(label)).ok()
+            }
+            (_, global) => self.region.then_some(global),
+        }
+    }
+
+    /// The names that bypass the deletion guard. An omitted level never does, even if its clusters are drained.
+    pub fn withdrawn_names(&self, view: &ServedView<'_>, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
+        let mut names = view.withdrawn_levels(owners);
+        names.retain(|name| self.substitute(view, name).is_none());
+        names
+    }
+
+    /// Removes the addresses of an omitted level, and redirects a CNAME to one. Returns false if nothing is left.
+    pub(crate) fn apply(&self, view: &ServedView<'_>, wanted: &mut WantedName) -> bool {
+        if self.substitute(view, &wanted.owner).is_some() {
+            // Other types at the name do not come from the service.
+            wanted.rrsets.retain(|rrset| type_family(rrset.record_type) != RecordType::A);
+            (wanted.targets, wanted.record, wanted.unsettled) = (Vec::new(), None, None);
+            return !wanted.rrsets.is_empty();
+        }
+        if wanted.rrsets.iter_mut().any(|rrset| self.redirect(view, &wanted.apex, rrset)) {
+            wanted.reason += "; `levels` omits its target";
+        }
+        true
+    }
+
+    /// Points a CNAME or alias in the zone `apex` past the omitted levels. Returns whether that changed it.
+    pub(crate) fn redirect(&self, view: &ServedView<'_>, apex: &OwnerName, rrset: &mut Rrset) -> bool {
+        if rrset.record_type == RecordType::CNAME
+            && let Some(target) = rrset.data().first().and_then(|data| rdata_target(RecordType::CNAME, data))
+            && let Some((zone, wider)) = self.substitute(view, &target)
+            && (zone == apex || self.zones.contains(zone))
+        {
+            *rrset = Rrset::new(RecordType::CNAME, rrset.ttl, vec![wider.as_wire().into()]);
+            return true;
+        }
+        false
+    }
+
+    /// If a name is an omitted level of a service, returns its zone and the name to use instead.
+    fn substitute<'v>(&self, view: &'v ServedView<'_>, name: &OwnerName) -> Option<(&'v OwnerName, OwnerName)> {
+        let apex = (self.region || self.availability_zone).then(|| view.level_zone(name))??;
+        Some((apex, self.wider_name(apex, name)?))
+    }
+}

@@ -1,0 +1,114 @@
+//! The publisher setting `levels`.
+
+use std::fs;
+
+use rstest::rstest;
+use serde_json::json;
+
+use crate::{
+    estimates::{Fixture, Targets},
+    program::{finish, replace, run, until_equal},
+    traffic::parsed,
+};
+
+const GLOBAL: &str = "s0.shop.galactic.svc.example.com";
+const REGION: &str = "s0.shop.galactic.svc.us-east-2.example.com";
+const AVAILABILITY_ZONE: &str = "s0.shop.galactic.svc.us-east-2a.us-east-2.example.com";
+
+fn publish(fixture: &Fixture, levels: &[&str]) {
+    let mut to = fixture.route53("aws", json!({"requestsPerSecond": 1000}));
+    to["levels"] = levels.into();
+    fixture.publish(&[to]);
+}
+
+/// The record sets that a plan creates at a name, one on each line.
+fn created(plan: &str, name: &str) -> String {
+    let lines = plan.lines().skip_while(|line| !line.starts_with(&format!("  create {name}. "))).skip(1);
+    lines.map_while(|line| line.strip_prefix("    + ")).collect::<Vec<_>>().join("\n")
+}
+
+#[rstest]
+#[case(&["global"], GLOBAL)]
+#[case(&["global", "region"], REGION)]
+#[case(&["global", "availabilityZone"], AVAILABILITY_ZONE)]
+fn references_lead_to_the_next_published_level(#[case] levels: &[&str], #[case] target: &str) {
+    let fixture = Fixture::new(1, Targets::DualStack, Some(&json!({"weights": {"clusters": {"ohio-1": 3}}})));
+    // Its levels become fallback CNAMEs.
+    fs::remove_file(fixture.federation.join("members/tokyo-1/web.yaml")).expect("removed");
+    let entry =
+        |name: &str, kind: &str, target: &str| json!({"dnsName": name, "recordType": kind, "targets": [target]});
+    let mut routed = entry("routed.example.com", "CNAME", AVAILABILITY_ZONE);
+    routed["setIdentifier"] = "blue".into();
+    routed["providerSpecific"] = json!([{"name": "aws/weight", "value": "1"}]);
+    let lookalike = REGION.replace("s0", "static");
+    let endpoints = [
+        routed,
+        entry("plain.example.com", "CNAME", AVAILABILITY_ZONE),
+        entry("early.example.com", "CNAME", &AVAILABILITY_ZONE.replace("s0", "later")),
+        entry(&lookalike, "A", "52.0.9.9"),
+        entry(REGION, "TXT", "kept"),
+    ];
+    let object = json!({
+        "apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "DNSEndpoint",
+        "metadata": {"name": "more", "namespace": "shop"}, "spec": {"endpoints": endpoints},
+    });
+    replace(&fixture.federation.join("host/more.json"), &object.to_string());
+    publish(&fixture, levels);
+
+    let plan = fixture.finish(&["plan"]).stdout;
+    for (name, level) in [(GLOBAL, "global"), (REGION, "region"), (AVAILABILITY_ZONE, "availabilityZone")] {
+        assert_eq!(created(&plan, name).contains("52.0.1.0"), levels.contains(&level), "{name}: {plan}");
+    }
+    for (name, expected) in [
+        ("plain.example.com", target),
+        ("routed.example.com", target),
+        ("early.example.com", &target.replace("s0", "later")),
+        (&lookalike, "52.0.9.9"),
+        (REGION, "kept"),
+    ] {
+        assert!(created(&plan, name).contains(expected), "{name}: {plan}");
+    }
+    for target in plan.split_whitespace().filter(|word| word.starts_with("s0.")) {
+        assert_ne!(created(&plan, target.trim_end_matches('.')), "", "{target} dangles: {plan}");
+    }
+}
+
+#[test]
+fn removed_levels_are_held_until_they_are_released() {
+    let fixture = Fixture::new(3, Targets::Ipv4, None);
+    let levels = || {
+        let sets = fixture.service.records(&fixture.zone);
+        sets.iter().filter(|set| set.name.contains(".svc.") && !set.name.contains(".svc.example.com")).count()
+    };
+    publish(&fixture, &["global", "region", "availabilityZone"]);
+    let program = fixture.start();
+    until_equal("all is published", &true, || program.page("/plan").1.contains(": 0 to create"));
+    program.stop();
+    let before = levels();
+
+    publish(&fixture, &["global"]);
+    let plan = parsed(&finish(&mut fixture.command(&["plan", "-o", "json"])).expect_code(1));
+    let checksum = plan["plans"][0]["held"][0]["checksum"].as_str().expect("a hold");
+    let program = fixture.start();
+    until_equal("the server holds the same changes", &true, || program.page("/findings").1.contains(checksum));
+    assert_eq!(levels(), before);
+
+    let admin = program.admin.to_string();
+    run(&["plan", "--admin", &admin, "--apply", "--force", "--checksum", checksum]).expect_code(0);
+    assert_eq!(levels(), 0);
+    assert_eq!(program.data(&format!("{REGION} A")), ["52.0.1.0"]);
+    until_equal("explain names the setting", &true, || {
+        run(&["explain", REGION, "--admin", &admin]).stdout.contains("`levels` omits")
+    });
+}
+
+#[rstest]
+#[case(&[], "must include `global`")]
+#[case(&["region"], "must include `global`")]
+#[case(&["global", "regions"], "`regions` is not a known value")]
+fn invalid_levels_are_refused(#[case] levels: &[&str], #[case] expected: &str) {
+    let fixture = Fixture::new(0, Targets::Ipv4, None);
+    publish(&fixture, levels);
+    let error = finish(&mut fixture.command(&["plan"])).stderr;
+    assert!(error.contains("publish.to[0].levels") && error.contains(expected), "{error}");
+}
