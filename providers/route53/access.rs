@@ -22,6 +22,12 @@ use aws_sdk_route53::{
     Client,
     config::{Region, SharedCredentialsProvider, SharedHttpClient},
 };
+use aws_smithy_runtime_api::client::{
+    http::{HttpClient as _, HttpConnector, HttpConnectorFuture, SharedHttpConnector, http_client_fn},
+    orchestrator::HttpRequest,
+    result::ConnectorError,
+};
+use mcdns_aws::Partition;
 
 use crate::settings::Settings;
 
@@ -29,8 +35,6 @@ use crate::settings::Settings;
 const CALL: Duration = Duration::from_secs(20);
 /// Time limit for opening a connection.
 const CONNECT: Duration = Duration::from_secs(5);
-/// Default region, for Route 53 in the standard partition.
-const REGION: &str = "us-east-1";
 /// Name of the sessions of assumed roles, as `CloudTrail` shows it.
 const SESSION: &str = "mcdns";
 
@@ -71,17 +75,16 @@ impl Access {
 ///
 /// An endpoint in the settings overrides `AWS_ENDPOINT_URL*` and the profile's `endpoint_url`; without one, those apply.
 pub(crate) async fn connect(access: &Access, http: &SharedHttpClient) -> Client {
+    let http = &with_sts_endpoint(access, http.clone());
     let region = region(access, http).await;
     let mut config = aws_sdk_route53::config::Builder::from(&loader(access, &region, http).load().await);
     // The account's limiter must count every attempt.
     config.set_retry_config(Some(RetryConfig::disabled()));
     if let Some(endpoint) = &access.endpoint {
         config.set_endpoint_url(Some(endpoint.clone()));
-        // With an explicit endpoint the SDK signs for the region, but Route 53 accepts one region per partition.
-        if access.region.is_none() && is_in_standard_partition(&region) {
-            config.set_region(Some(Region::new(REGION)));
-        }
     }
+    // With a custom endpoint the SDK signs for the client's region, but Route 53 accepts one region per partition.
+    config.set_region(Some(Region::new(Partition::of(region.as_ref()).global_region)));
     if let Some(role) = &access.assume_role {
         let mut sts = loader(access, &region, http);
         if let Some(endpoint) = &access.sts_endpoint {
@@ -120,7 +123,7 @@ fn loader(access: &Access, region: &Region, http: &SharedHttpClient) -> ConfigLo
     loader
 }
 
-/// The region of the settings, the environment, the profile or the instance, else [`REGION`].
+/// The region of the settings, the environment, the profile or the instance, else that of the standard partition.
 async fn region(access: &Access, http: &SharedHttpClient) -> Region {
     let provider = provider_config(http);
     let mut profile = ProfileFileRegionProvider::builder().configure(&provider).profile_files(files(access));
@@ -134,12 +137,34 @@ async fn region(access: &Access, http: &SharedHttpClient) -> Region {
     if access.endpoint.is_none() {
         chain = chain.or_else(ImdsRegionProvider::builder().configure(&provider).build());
     }
-    chain.region().await.unwrap_or_else(|| Region::new(REGION))
+    chain.region().await.unwrap_or_else(|| Region::new(Partition::STANDARD.global_region))
 }
 
-/// False for `cn-north-1`, `us-gov-west-1`, `us-iso-east-1`, `eusc-de-east-1` and their like.
-fn is_in_standard_partition(region: &Region) -> bool {
-    matches!(region.as_ref().split('-').collect::<Vec<_>>()[..], [area, _, _] if area != "cn")
+/// Applies `stsEndpoint` to web identities, whose provider takes an endpoint only from the environment.
+fn with_sts_endpoint(access: &Access, http: SharedHttpClient) -> SharedHttpClient {
+    let Some(endpoint) = access.sts_endpoint.clone() else { return http };
+    http_client_fn(move |settings, components| {
+        let inner = http.http_connector(settings, components);
+        SharedHttpConnector::new(WebIdentityRedirect { endpoint: endpoint.clone(), inner })
+    })
+}
+
+/// Changes the URL of `AssumeRoleWithWebIdentity`, which is possible because that request is not signed.
+#[derive(Debug)]
+struct WebIdentityRedirect {
+    endpoint: String,
+    inner: SharedHttpConnector,
+}
+
+impl HttpConnector for WebIdentityRedirect {
+    fn call(&self, mut request: HttpRequest) -> HttpConnectorFuture {
+        if request.body().bytes().is_some_and(|form| form.starts_with(b"Action=AssumeRoleWithWebIdentity&"))
+            && let Err(error) = request.set_uri(self.endpoint.as_str())
+        {
+            return HttpConnectorFuture::ready(Err(ConnectorError::user(error.into())));
+        }
+        self.inner.call(request)
+    }
 }
 
 fn provider_config(http: &SharedHttpClient) -> ProviderConfig {

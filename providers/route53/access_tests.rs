@@ -14,6 +14,7 @@ use crate::trouble::Trouble;
 
 const CASE: &str = "MCDNS_TEST_CASE";
 const KEYS: [(&str, &str); 2] = [("AWS_ACCESS_KEY_ID", "AKIAEXAMPLE"), ("AWS_SECRET_ACCESS_KEY", "secret")];
+const AGENT: &str = "http://127.0.0.1:6/v1/credentials";
 const ROLE: &str = "arn:aws:iam::123456789012:role/dns";
 const WEB_IDENTITY: [(&str, &str); 2] = [("AWS_ROLE_ARN", ROLE), ("AWS_WEB_IDENTITY_TOKEN_FILE", "token")];
 
@@ -23,10 +24,17 @@ struct Recorder {
     /// The server of each request, and the region of its signature.
     requests: Arc<Mutex<Vec<String>>>,
     sts_errors: Arc<Mutex<Vec<(u16, &'static str)>>>,
+    /// The status that the Pod Identity agent answers with; `None` if it is down.
+    agent_status: Option<u16>,
 }
 
 impl HttpConnector for Recorder {
     fn call(&self, request: HttpRequest) -> HttpConnectorFuture {
+        if request.uri() == AGENT {
+            let response = |status: u16| HttpResponse::new(status.try_into().expect("a status"), "no".into());
+            let down = ConnectorError::io("connection refused".into());
+            return HttpConnectorFuture::ready(self.agent_status.map(response).ok_or(down));
+        }
         let server: Vec<&str> = request.uri().split('/').take(3).collect();
         let region = request.headers().get("authorization").and_then(|header| header.split('/').nth(2));
         self.requests.lock().expect("a lock").push(format!("{} {}", server.join("/"), region.unwrap_or("unsigned")));
@@ -98,10 +106,11 @@ fn endpoints_and_regions_come_from_the_settings_then_from_the_environment() {
     const ROUTE_53: (&str, &str) = ("AWS_ENDPOINT_URL_ROUTE_53", "http://127.0.0.1:2");
     const STS: (&str, &str) = ("AWS_ENDPOINT_URL_STS", "http://127.0.0.1:3");
     let (own, profile) = ("http://127.0.0.1:4", "[default]\nendpoint_url = http://127.0.0.1:5\n");
-    let cases: [Case; 11] = [
+    let cases: [Case; 12] = [
         (json!({}), &[], "", &["https://route53.amazonaws.com us-east-1"]),
         (json!({}), &[ALL], "", &["http://127.0.0.1:1 us-east-1"]),
         (json!({}), &[ALL, ROUTE_53], "", &["http://127.0.0.1:2 us-east-1"]),
+        (json!({}), &[ALL, ("AWS_REGION", "cn-north-1")], "", &["http://127.0.0.1:1 cn-northwest-1"]),
         (json!({}), &[], profile, &["http://127.0.0.1:5 us-east-1"]),
         (json!({"endpoint": "http://me:secret@127.0.0.1:4"}), &[ROUTE_53], "", &["http://127.0.0.1:4 us-east-1"]),
         (json!({"assumeRole": ROLE}), &[ALL], "", &["http://127.0.0.1:1 us-east-1", "http://127.0.0.1:1 us-east-1"]),
@@ -171,4 +180,49 @@ fn an_sts_outage_is_unavailable_and_a_refusal_is_denied() {
             }
         });
     }
+}
+
+#[test]
+fn every_partition_has_one_signing_region_with_or_without_an_endpoint() {
+    isolated("every_partition_has_one_signing_region_with_or_without_an_endpoint", 0, &KEYS, "", || {
+        for (region, domain, signed) in [
+            ("eu-west-1", "amazonaws.com", "us-east-1"),
+            ("cn-north-1", "amazonaws.com.cn", "cn-northwest-1"),
+            ("aws-cn-global", "amazonaws.com.cn", "cn-northwest-1"),
+            ("us-gov-east-1", "us-gov.amazonaws.com", "us-gov-west-1"),
+            ("eusc-de-east-1", "amazonaws.eu", "eusc-de-east-1"),
+            ("us-iso-west-1", "c2s.ic.gov", "us-iso-east-1"),
+            ("us-isob-west-1", "sc2s.sgov.gov", "us-isob-east-1"),
+            ("eu-isoe-west-1", "cloud.adc-e.uk", "eu-isoe-west-1"),
+            ("us-isof-east-1", "csp.hci.ic.gov", "us-isof-south-1"),
+        ] {
+            let (recorder, own) = (Recorder::default(), "http://127.0.0.1:4");
+            recorder.list_zones(&json!({"region": region}));
+            recorder.list_zones(&json!({"region": region, "endpoint": own}));
+            assert_eq!(recorder.requests(), [format!("https://route53.{domain} {signed}"), format!("{own} {signed}")]);
+        }
+    });
+}
+
+#[test]
+fn a_web_identity_uses_the_sts_endpoint() {
+    let profile = format!("[default]\nrole_arn = {ROLE}\nweb_identity_token_file = token\n");
+    for (index, (variables, config)) in [(&WEB_IDENTITY[..], ""), (&[], &profile)].into_iter().enumerate() {
+        isolated("a_web_identity_uses_the_sts_endpoint", index, variables, config, || {
+            let recorder = Recorder::default();
+            let section = json!({"stsEndpoint": "http://127.0.0.1:3", "endpoint": "http://127.0.0.1:4"});
+            assert_eq!(recorder.list_zones(&section), None);
+            assert_eq!(recorder.requests(), ["http://127.0.0.1:3 unsigned", "http://127.0.0.1:4 us-east-1"]);
+        });
+    }
+}
+
+#[test]
+fn a_pod_identity_outage_is_unavailable_and_a_refusal_is_denied() {
+    let variables = [("AWS_CONTAINER_CREDENTIALS_FULL_URI", AGENT)];
+    isolated("a_pod_identity_outage_is_unavailable_and_a_refusal_is_denied", 0, &variables, "", || {
+        let kind = |agent_status| Recorder { agent_status, ..Recorder::default() }.list_zones(&json!({}));
+        assert_eq!([None, Some(200), Some(408), Some(429), Some(500), Some(503)].map(kind), [Some("unavailable"); 6]);
+        assert_eq!([Some(400), Some(403), Some(404)].map(kind), [Some("denied"); 3]);
+    });
 }

@@ -5,14 +5,15 @@
 //! interface endpoints (`<name>.<region>.vpce.amazonaws.com`) and regional API Gateways
 //! (`<name>.execute-api.<region>.amazonaws.com`). In China the names end in `.com.cn`.
 //!
-//! Host names that are not in it (S3 websites, Elastic Beanstalk, newer regions) are resolved like any other, unless
-//! the settings name their zone.
+//! Host names that are not in it (S3 websites, Elastic Beanstalk, newer regions) or in another partition are
+//! resolved like any other, unless the settings name their zone.
 
 use std::{
     collections::{BTreeMap, HashMap},
     sync::LazyLock,
 };
 
+use mcdns_aws::Partition;
 use mcdns_dns::OwnerName;
 
 /// `CloudFront`, whose targets have no health to follow.
@@ -64,25 +65,27 @@ const REGIONS: [(&str, [&str; 4]); 38] = [
     ("us-west-2", ["Z1H1FL5HABSF5", "Z18D5FSROUN65G", "Z1YSA3EXCYUU9Z", "Z2OJLYMUO9EFXC"]),
 ];
 
-/// Every suffix with its zone.
-static ZONES: LazyLock<HashMap<OwnerName, &'static str>> = LazyLock::new(|| {
+/// Every suffix with its zone and partition.
+static ZONES: LazyLock<HashMap<OwnerName, (&'static str, Partition)>> = LazyLock::new(|| {
     let regional = REGIONS.iter().flat_map(|(region, zones)| {
-        let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
+        let partition = Partition::of(region);
+        let domain = partition.domain;
         let suffixes = [
             format!("{region}.elb.{domain}"),
             format!("elb.{region}.{domain}"),
             format!("{region}.vpce.{domain}"),
             format!("execute-api.{region}.{domain}"),
         ];
-        suffixes.into_iter().zip(zones.iter().copied())
+        suffixes.into_iter().zip(zones.map(|zone| (zone, partition)))
     });
-    let global = GLOBAL.iter().map(|(suffix, zone)| ((*suffix).to_owned(), *zone));
-    let all = regional.chain(global).filter(|(_, zone)| !zone.is_empty());
+    let global = GLOBAL.iter().map(|(suffix, zone)| ((*suffix).to_owned(), (*zone, Partition::STANDARD)));
+    let all = regional.chain(global).filter(|(_, (zone, _))| !zone.is_empty());
     all.filter_map(|(suffix, zone)| Some((OwnerName::parse(&suffix).ok()?, zone))).collect()
 });
 
-/// The hosted zone in which AWS keeps this host name; `more` has the suffixes of the settings, which take precedence.
-pub(crate) fn zone_of<'a>(host: &OwnerName, more: &'a BTreeMap<OwnerName, String>) -> Option<&'a str> {
+/// The hosted zone in which AWS keeps this host name, if an alias in the partition `from` can point there.
+/// `more` has the suffixes of the settings, which take precedence.
+pub(crate) fn zone_of<'a>(host: &OwnerName, from: Partition, more: &'a BTreeMap<OwnerName, String>) -> Option<&'a str> {
     let mut suffix = host.parent();
     let mut found = None;
     // The shortest suffix wins, as with external-dns; no suffix in the table is below another.
@@ -93,7 +96,7 @@ pub(crate) fn zone_of<'a>(host: &OwnerName, more: &'a BTreeMap<OwnerName, String
         found = ZONES.get(&name).copied().or(found);
         suffix = name.parent();
     }
-    found
+    found.and_then(|(zone, to)| (from == to).then_some(zone))
 }
 
 /// True for a distribution of `CloudFront`. An alias to one cannot evaluate its health, or be in a private hosted zone.
@@ -114,13 +117,15 @@ mod tests {
     use super::*;
 
     fn zone(host: &str) -> Option<String> {
-        zone_of(&OwnerName::parse(host).expect("a name"), &BTreeMap::new()).map(str::to_owned)
+        let from =
+            host.split('.').map(Partition::of).find(|one| *one != Partition::STANDARD).unwrap_or(Partition::STANDARD);
+        zone_of(&OwnerName::parse(host).expect("a name"), from, &BTreeMap::new()).map(str::to_owned)
     }
 
     #[test]
     fn every_suffix_of_the_table_gives_its_zone() {
         assert_eq!(ZONES.len(), 133);
-        for (suffix, id) in &*ZONES {
+        for (suffix, (id, _)) in &*ZONES {
             assert_eq!(zone(&format!("foo.{suffix}")).as_deref(), Some(*id));
             assert_eq!(zone(&format!("dualstack.a.b.{suffix}.")).as_deref(), Some(*id));
         }
@@ -154,9 +159,12 @@ mod tests {
             (name("elb.eastwest-1.amazonaws.com"), "ZNEW".to_owned()),
             (name("eu-west-1.elb.amazonaws.com"), "ZOTHER".to_owned()),
         ]);
-        assert_eq!(zone_of(&name("foo.elb.eastwest-1.amazonaws.com"), &more), Some("ZNEW"));
-        assert_eq!(zone_of(&name("foo.eu-west-1.elb.amazonaws.com"), &more), Some("ZOTHER"));
-        assert_eq!(zone_of(&name("foo.eu-west-2.elb.amazonaws.com"), &more), Some("ZHURV8PSTC4K8"));
+        assert_eq!(zone_of(&name("foo.elb.eastwest-1.amazonaws.com"), Partition::STANDARD, &more), Some("ZNEW"));
+        assert_eq!(zone_of(&name("foo.eu-west-1.elb.amazonaws.com"), Partition::STANDARD, &more), Some("ZOTHER"));
+        assert_eq!(
+            zone_of(&name("foo.eu-west-2.elb.amazonaws.com"), Partition::STANDARD, &more),
+            Some("ZHURV8PSTC4K8")
+        );
     }
 
     #[test]

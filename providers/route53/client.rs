@@ -30,7 +30,7 @@ use aws_sdk_route53::{
     },
 };
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
-use mcdns_aws::http_client;
+use mcdns_aws::{Partition, http_client};
 use mcdns_backoff::Backoff;
 use mcdns_dns::OwnerName;
 use mcdns_publish::Budget;
@@ -71,6 +71,8 @@ pub(crate) struct Account {
     access: Access,
     /// None until the next call, which reads credentials from where they are now.
     client: tokio::sync::Mutex<Option<Client>>,
+    /// The partition of the last client.
+    partition: Mutex<Partition>,
     pub limiter: Limiter,
     /// The bucket of changes, which the loop waits for.
     pub budget: Budget,
@@ -127,6 +129,7 @@ impl Account {
         let account = Arc::new(Self {
             access: access.clone(),
             client: tokio::sync::Mutex::default(),
+            partition: Mutex::new(settings.region.as_deref().map_or(Partition::STANDARD, Partition::of)),
             limiter: Limiter::new(settings),
             budget: Budget::new(settings.quotas.changes()),
             listed: tokio::sync::Mutex::default(),
@@ -269,13 +272,18 @@ impl Account {
         Err(Trouble::Garbage("a list of record sets does not end".to_owned()))
     }
 
+    /// Waits for the earlier changes of a zone. Later ones wait until the result is dropped.
+    pub(crate) async fn write_turn(&self, zone: &str) -> tokio::sync::OwnedMutexGuard<()> {
+        let turn = lock(&self.writing).entry(zone.to_owned()).or_default().clone();
+        turn.lock_owned().await
+    }
+
     /// Makes all changes or none, and returns the id of the change. Changes of one zone are made one after the other.
     pub(crate) async fn change(&self, urgency: Urgency, zone: &str, changes: Vec<Change>) -> Result<String, Trouble> {
         let (tokens, was_throttled) = (tokens(&changes), AtomicBool::new(false));
         let batch = ChangeBatch::builder().set_changes(Some(changes)).build();
         let batch = batch.map_err(|error| Trouble::Refused(vec![error.to_string()]))?;
-        let turn = lock(&self.writing).entry(zone.to_owned()).or_default().clone();
-        let _turn = turn.lock().await;
+        let _turn = self.write_turn(zone).await;
         let refused = |error: &SdkError<ChangeResourceRecordSetsError, HttpResponse>| match error.as_service_error() {
             // Old answers contain a list, newer ones a text in brackets.
             Some(ChangeResourceRecordSetsError::InvalidChangeBatch(refusal)) if !refusal.messages().is_empty() => {
@@ -350,10 +358,19 @@ impl Account {
 
     async fn connected(&self) -> Client {
         let mut client = self.client.lock().await;
-        match &*client {
-            Some(client) => client.clone(),
-            None => client.insert(connect(&self.access, &http_client()).await).clone(),
+        if let Some(client) = &*client {
+            return client.clone();
         }
+        let new = connect(&self.access, &http_client()).await;
+        if let Some(region) = new.config().region() {
+            *lock(&self.partition) = Partition::of(region.as_ref());
+        }
+        client.insert(new).clone()
+    }
+
+    /// The partition of the account. A region from the environment counts after the first call.
+    pub(crate) fn partition(&self) -> Partition {
+        *lock(&self.partition)
     }
 
     /// Makes a call, with retries while the service is throttling or busy, and up to `silent` attempts if there is no

@@ -17,6 +17,7 @@ use std::{
     net::IpAddr,
 };
 
+use mcdns_aws::Partition;
 use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_target};
 use mcdns_model::steering::Target;
 use mcdns_plan::{Content, Group, RecordSet, WantedName, type_family};
@@ -49,6 +50,7 @@ pub(crate) struct Translator<'a> {
     pub settings: &'a Settings,
     pub registry: &'a TxtRegistry,
     pub limits: Limits,
+    pub partition: Partition,
     /// None until the zone has been read.
     pub zone: Option<&'a HostedZone>,
     /// None until the zone has been read.
@@ -162,7 +164,7 @@ impl Translator<'_> {
 
     /// The hosted zone of a host name that AWS knows, if an alias to it is possible.
     pub(crate) fn alias_zone(&self, host: &OwnerName) -> Option<&str> {
-        zone_of(host, &self.settings.alias_zones).filter(|_| self.allows_alias(host))
+        zone_of(host, self.partition, &self.settings.alias_zones).filter(|_| self.allows_alias(host))
     }
 
     /// An alias of type A.

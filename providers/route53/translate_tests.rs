@@ -57,7 +57,9 @@ fn group(
     wanted: &WantedName,
     limits: Limits,
 ) -> Result<Group, Unpublishable> {
-    Ok(Translator { settings, registry, limits, zone: None, checks: None }.translate(&wanted.clone().into())?.group)
+    let translator =
+        Translator { settings, registry, limits, partition: Partition::STANDARD, zone: None, checks: None };
+    Ok(translator.translate(&wanted.clone().into())?.group)
 }
 
 /// `A [identifier] weight value`, sorted.

@@ -2,6 +2,7 @@
 
 use std::{error::Error, iter};
 
+use aws_config::imds::client::error::ImdsError;
 use aws_credential_types::provider::error::CredentialsError;
 use aws_sdk_route53::error::{ConnectorError, ErrorMetadata, ProvideErrorMetadata, SdkError};
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
@@ -127,7 +128,11 @@ fn chain<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn 
 fn is_transient(error: &CredentialsError) -> bool {
     const OUTAGE: [&str; 4] = ["InternalError", "InternalFailure", "ServiceUnavailable", "RequestTimeout"];
     if !matches!(error, CredentialsError::ProviderError(_)) {
-        return matches!(error, CredentialsError::ProviderTimedOut(_));
+        // `Unhandled` stands for an agent that gives no answer, or an unreadable one.
+        return matches!(error, CredentialsError::ProviderTimedOut(_) | CredentialsError::Unhandled(_));
+    }
+    if let Some(status) = chain(error).find_map(node_status) {
+        return matches!(status, 408 | 429 | 500..);
     }
     if let Some(code) = chain(error).find_map(|cause| cause.downcast_ref::<ErrorMetadata>()?.code()) {
         return OUTAGE.contains(&code) || THROTTLED.contains(&code);
@@ -140,6 +145,15 @@ fn is_transient(error: &CredentialsError) -> bool {
             .any(|start| text.starts_with(start))
             || cause.downcast_ref::<ConnectorError>().is_some_and(|error| !error.is_user())
     })
+}
+
+/// The HTTP status from instance metadata or the Pod Identity agent. The SDK exposes the latter only as text.
+fn node_status(error: &(dyn Error + 'static)) -> Option<u16> {
+    if let Some(ImdsError::ErrorResponse(answer)) = error.downcast_ref() {
+        return Some(answer.response().status().as_u16());
+    }
+    let text = error.to_string();
+    text.strip_prefix("Non-success status from HTTP credential provider: StatusCode(")?.strip_suffix(')')?.parse().ok()
 }
 
 /// Removes the user name and password from every URL in a text.

@@ -92,6 +92,12 @@ pub(crate) fn of_other_kind(
     choose(settings, &others, tags, apex).ok().filter(|_| settings.zone_ids.is_empty())
 }
 
+/// The private zones below a private zone. A VPC that has both asks only the lower one, even without NS records.
+pub(crate) fn hiding(zone: &HostedZone, all: &[HostedZone]) -> Vec<OwnerName> {
+    let below = all.iter().filter(|other| zone.private && other.private && other.name.is_below(&zone.name));
+    below.map(|other| other.name.clone()).collect()
+}
+
 /// The error text if no zone matches.
 fn none(settings: &Settings, zones: &[&HostedZone], apex: &OwnerName) -> String {
     let mut filters = Vec::new();

@@ -19,15 +19,14 @@ use data_encoding::BASE64URL_NOPAD;
 use mcdns_model::check::causes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+use crate::Partition;
+
 /// All but the unreserved characters of RFC 3986, as Signature Version 4 requires.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 /// How long EKS accepts a token, whatever `X-Amz-Expires` says.
 const LIFETIME: Duration = Duration::from_mins(15);
 /// The largest token that EKS accepts, in bytes.
 const MAX_TOKEN: usize = 4096;
-/// The partitions other than `aws`: how the names of their regions start, and the domain of their endpoints.
-const PARTITIONS: [(&str, &str); 3] =
-    [("cn-", "amazonaws.com.cn"), ("eusc-", "amazonaws.eu"), ("us-gov-", "amazonaws.com")];
 
 /// Whom a token is for, and whose identity it has.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -62,7 +61,8 @@ async fn token_with(request: &Request, http: SharedHttpClient) -> Result<Token, 
     let provider = ProviderConfig::without_region().with_http_client(http.clone());
     let profile = ProfileFileRegionProvider::builder().configure(&provider).build();
     let own = RegionProviderChain::first_try(EnvironmentVariableRegionProvider::new()).or_else(profile).region().await;
-    let own = own.filter(|own| !own.as_ref().is_empty() && partition(own.as_ref()) == partition(&request.region));
+    let own =
+        own.filter(|own| !own.as_ref().is_empty() && Partition::of(own.as_ref()) == Partition::of(&request.region));
     let region = own.unwrap_or_else(|| Region::new(request.region.clone()));
     let config = aws_config::defaults(BehaviorVersion::latest()).http_client(http).region(region).load().await;
     let credentials = if let Some(role) = &request.role {
@@ -74,10 +74,6 @@ async fn token_with(request: &Request, http: SharedHttpClient) -> Result<Token, 
     presign(request, credentials.map_err(|error| causes(&error))?, SystemTime::now())
 }
 
-fn partition(region: &str) -> Option<(&'static str, &'static str)> {
-    PARTITIONS.into_iter().find(|(prefix, _)| region.starts_with(prefix))
-}
-
 fn presign(request: &Request, credentials: Credentials, now: SystemTime) -> Result<Token, String> {
     let expires = credentials.expiry().map_or(now + LIFETIME, |expiry| expiry.min(now + LIFETIME));
     let mut settings = SigningSettings::default();
@@ -87,7 +83,7 @@ fn presign(request: &Request, credentials: Credentials, now: SystemTime) -> Resu
     let parameters = SigningParams::builder().identity(&identity).region(region).name("sts").time(now);
     let parameters = parameters.settings(settings).build().map_err(|error| causes(&error))?.into();
 
-    let domain = partition(region).map_or("amazonaws.com", |(_, domain)| domain);
+    let domain = Partition::of(region).domain;
     let mut url = format!("https://sts.{region}.{domain}/?Action=GetCallerIdentity&Version=2011-06-15");
     let headers = [("x-k8s-aws-id", request.cluster.as_str())];
     let unsigned = SignableRequest::new("GET", url.as_str(), headers.into_iter(), SignableBody::empty());
@@ -173,6 +169,7 @@ mod tests {
             ("eu-west-1", "us-east-2", "amazonaws.com"),
             ("us-gov-west-1", "us-gov-west-1", "amazonaws.com"),
             ("cn-north-1", "cn-north-1", "amazonaws.com.cn"),
+            ("us-iso-west-1", "us-iso-west-1", "c2s.ic.gov"),
             ("eusc-de-east-1", "eusc-de-east-1", "amazonaws.eu"),
         ] {
             let role = Some("arn:aws:iam::111122223333:role/read".to_owned());

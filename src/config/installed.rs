@@ -40,6 +40,8 @@ impl Settings {
         let root = Node::parse(text, &name).ok()?;
         let (document, locations, _) = field::locate(&name, Some(&root));
         let mut layers = Layers::new(name, locations, self.source.environment.iter().cloned());
+        let installed = Self::read(&mut layers, &document, &Flags::default());
+        let installed_provider_zones = Some(installed.provider_zones());
         let Self {
             grace,
             advertise,
@@ -52,7 +54,7 @@ impl Settings {
             dns_endpoint_groups,
             views,
             ..
-        } = Self::read(&mut layers, &document, &Flags::default());
+        } = installed;
         for zone in &mut zones {
             zone.file = None;
         }
@@ -67,6 +69,7 @@ impl Settings {
             probes,
             dns_endpoint_groups,
             views,
+            installed_provider_zones,
             ..self.clone()
         })
     }

@@ -205,6 +205,8 @@ pub struct Settings {
     views: views::ViewSettings,
     annotation_prefix: Setting<Option<String>>,
     publish_scopes: publish::DestinationScopes,
+    /// Set by [`Settings::with_installed`], which does not take the publishers themselves.
+    installed_provider_zones: Option<BTreeSet<OwnerName>>,
     rows: Vec<Row>,
     source: Source,
     secret_sections: secret_files::SecretSections,
@@ -552,6 +554,7 @@ impl Settings {
             signing_disabled: zones.signing_disabled,
             publish: publish::read(layers, &document.publish, &mut publish_scopes),
             publish_scopes,
+            installed_provider_zones: None,
             webhook: webhook::read(layers, &document.webhook, &mut keys.warnings),
             member_selector: selector::read_members(layers, &document.member_selector),
             empty_levels: layers.value(&document.empty_levels, EmptyLevels::Climb),

@@ -98,3 +98,24 @@ fn every_fault_is_told_with_its_place() {
         assert!(error.contains(expected), "{text}: {error}");
     }
 }
+
+#[test]
+fn a_provider_answers_for_a_zone_unless_a_view_or_a_delegation_leads_to_mcdns() {
+    let views =
+        "serve: {views: [{name: in, clients: [10.0.0.0/8], addresses: [private]}, {name: out, addresses: [public]}]}";
+    for (serve, rest, expected) in [
+        ("", "route53: {}", true),
+        ("", "memory: {}", false),
+        ("", "route53: {}}, {name: b, delegate: [a.b.test], route53: {}", false),
+        ("", "route53: {}}, {name: b, zones: [b.test], route53: {}", true),
+        ("", "route53: {}}, {name: b, zones: [b.test], webhook: {}", false),
+        (views, "view: in, route53: {}", false),
+        (views, "view: in, route53: {}}, {name: b, zones: [a.b.test], view: out, route53: {}", true),
+    ] {
+        let text =
+            format!("version: 1\n{serve}\npublish: {{manager: m, to: [{{name: a, zones: [a.b.test], {rest}}}]}}");
+        for settings in [accepted(&text), accepted("version: 1").with_installed(&text).expect("settings")] {
+            assert_eq!(settings.provider_zones().iter().any(|zone| zone.to_string() == "a.b.test"), expected, "{text}");
+        }
+    }
+}

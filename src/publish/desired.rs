@@ -3,6 +3,7 @@
 //! A *level* is the global, regional or availability zone name of a service. A level without addresses normally falls
 //! back to the next wider one with a CNAME.
 
+mod child_zones;
 mod delegations;
 mod fallbacks;
 mod handover;
@@ -31,15 +32,16 @@ use self::{
     partial::keep_unread_addresses,
 };
 use crate::{
-    Cause, Limitation, RoutedName, Translation, Unpublishable, WantedSource,
+    Cause, Limitation, RoutedName, Translation, WantedSource,
     config::ZoneConfig,
     lease::{ZoneLease, record_name},
-    notices::NoticesByName,
+    notices::{Notice, NoticesByName},
     ownership::parse_labels,
     records::is_in_any_zone,
 };
 
 pub(crate) use self::{
+    child_zones::ProviderServers,
     delegations::Delegations,
     handover::{handover_names, is_in_handover, subscribe_to_handovers},
 };
@@ -77,9 +79,6 @@ pub(crate) struct DesiredRecords {
     pub(crate) related: BTreeSet<OwnerName>,
     pub(crate) limitations: BTreeMap<OwnerName, Vec<Limitation>>,
 }
-
-/// The provider's own name servers for a delegation; empty for its glue, which is then not published.
-pub(crate) type ProviderServers = Result<Vec<OwnerName>, Unpublishable>;
 
 /// A plan in preparation. The caller queries the provider between the steps, which are listed in order.
 pub(crate) struct Draft<'a> {
@@ -135,6 +134,7 @@ impl<'a> Draft<'a> {
     pub(crate) fn fit(&mut self, mut servers: BTreeMap<OwnerName, ProviderServers>) -> &[RoutedName] {
         let (Inputs { zone, current, .. }, desired) = (self.inputs, &mut self.desired);
         let (lease, limits) = (record_name(&zone.manager, &zone.apex), zone.publisher.limits(&zone.apex));
+        let hiding = zone.publisher.hiding_zones(&zone.apex);
         for mut name in std::mem::take(&mut self.wanted).into_iter().filter_map(without_ownership_records) {
             let owner = name.wanted.owner.clone();
             if lease.as_ref() == Some(&owner) {
@@ -142,22 +142,19 @@ impl<'a> Draft<'a> {
                 desired.records.insert(owner, Desired::Unpublishable(why.to_owned()));
                 continue;
             }
-            match servers.remove(&owner) {
-                Some(Ok(servers)) => {
-                    let data: Vec<Box<[u8]>> = servers.iter().map(|server| server.as_wire().into()).collect();
-                    let rrset = (!data.is_empty()).then(|| Rrset::new(RecordType::NS, name.wanted.ttl, data));
-                    name.wanted.rrsets = rrset.into_iter().collect();
-                }
+            let notice = match servers.remove(&owner).map(|servers| servers.apply(&mut name.wanted, zone, current)) {
+                Some(Ok(notice)) => notice,
                 Some(Err(why)) => {
-                    desired.records.insert(owner, Desired::Unpublishable(why.0));
+                    desired.records.insert(owner, Desired::Unpublishable(why));
                     continue;
                 }
-                None => {}
-            }
+                None => hiding.iter().find(|other| owner.is_at_or_below(other)).cloned().map(Notice::HiddenByZone),
+            };
             let fit = |part: &RoutedName| part.fit(zone.publisher.capabilities());
             let (fitted, omissions) = name.largest_part(current.names.get(&owner), fit);
             let mut fitted = fitted.unwrap_or_else(|| name.filtered(|_| false));
-            let notices = limits.apply(&mut fitted);
+            let mut notices = limits.apply(&mut fitted);
+            notices.extend(notice.filter(|_| !fitted.is_empty()));
             desired.notices.extend((!notices.is_empty()).then(|| (owner.clone(), notices)));
             if !fitted.is_empty() || fitted.wanted.unsettled.is_some() || !omissions.is_empty() {
                 self.wanted.push(fitted);

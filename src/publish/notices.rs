@@ -30,6 +30,10 @@ pub(crate) enum Notice {
     PrivateAddress(IpAddr),
     /// The name is delegated from a private zone.
     PrivateDelegation,
+    /// The name has our NS records, which would no longer be created without `delegate`.
+    UnrequestedDelegation,
+    /// The provider answers for the name from this other zone.
+    HiddenByZone(OwnerName),
     /// The TTL is raised to this minimum.
     TtlRaised(Ttl),
     /// The provider cannot hold the records. A plan reports this as a skipped name instead.
@@ -123,6 +127,19 @@ impl Notice {
                 Severity::Info,
                 format!("{name} is in `delegate`, but {PRIVATE_DELEGATION}"),
                 "create that rule, or list the zone in `zones` instead",
+            ),
+            Self::UnrequestedDelegation => (
+                Reason::DelegationUnrequested,
+                Severity::Warning,
+                format!("{name} has its own hosted zone, but is delegated to mcdns without being in `delegate`"),
+                "if clients query mcdns for it, list it in `delegate` and publish it from a second entry; \
+                 otherwise delete its NS records at the provider",
+            ),
+            Self::HiddenByZone(zone) => (
+                Reason::HiddenByZone,
+                Severity::Warning,
+                format!("the private hosted zone {zone} hides {name} in every VPC that has both zones"),
+                "create a Domain for that zone and add it to `zones`; if no VPC has both, leave it out of `zoneIds`",
             ),
             Self::TtlRaised(ttl) => (
                 Reason::TtlRaised,

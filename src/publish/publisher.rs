@@ -148,6 +148,13 @@ pub trait Publisher: Send + Sync + 'static {
         ZoneLimits::default()
     }
 
+    /// The system's zones that answer in place of this one without a delegation, as of the last reading; pure.
+    #[doc(hidden)]
+    fn hiding_zones(&self, apex: &OwnerName) -> Vec<OwnerName> {
+        let _ = apex;
+        Vec::new()
+    }
+
     /// The system's limit on changes. The loop waits for tokens, and the publisher [spends](Budget::spend) them.
     ///
     /// With a budget, [`PublishError::Throttled`] from [`apply`](Self::apply) returns changes to the queue. With `after`,

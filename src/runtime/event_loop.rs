@@ -99,6 +99,7 @@ impl Runtime {
         inbox.handle.policy.get_or_init(|| reload.policy().clone());
         subscribers.push(Box::new(LimitationReporter::new(inbox.handle.clone())));
         setup.views = settings.views().to_vec();
+        setup.provider_zones = settings.provider_zones();
         setup.events.push(settings_event(&reload));
         setup.events.extend(setup.state.as_ref().map(|(directory, _)| damage_event(directory)));
         let clock = ClockReading::now();

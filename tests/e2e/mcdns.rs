@@ -3,7 +3,7 @@
 use std::{
     fs,
     io::{Read, Write},
-    net::{Ipv4Addr, SocketAddr, TcpStream},
+    net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream},
     path::{Path, PathBuf},
     process::{Command, Stdio},
     thread,
@@ -38,6 +38,7 @@ pub struct Wanted {
     kubeconfig: Option<PathBuf>,
     folder: PathBuf,
     settings: Value,
+    listen: Option<IpAddr>,
     arguments: Vec<String>,
     environment: Vec<(String, String)>,
 }
@@ -59,7 +60,16 @@ impl Wanted {
         fs::create_dir_all(&folder).expect("a folder");
         let settings = json!({"version": 1});
         let (arguments, environment) = Default::default();
-        Self { program: None, subcommand: "run", kubeconfig: None, folder, settings, arguments, environment }
+        Self {
+            program: None,
+            listen: None,
+            subcommand: "run",
+            kubeconfig: None,
+            folder,
+            settings,
+            arguments,
+            environment,
+        }
     }
 
     /// `mcdns serve` for a master file, with its settings, state and log in this folder.
@@ -100,6 +110,12 @@ impl Wanted {
             self.settings = settings;
         }
         self
+    }
+
+    /// Listens on the wildcard address like a pod, so that it has no address to advertise.
+    #[must_use]
+    pub fn on_wildcard(self) -> Self {
+        Self { listen: Some(Ipv4Addr::UNSPECIFIED.into()), ..self }
     }
 
     /// With this argument besides.
@@ -190,7 +206,8 @@ impl Mcdns {
         command.args([wanted.subcommand, "--settings"]).arg(&settings);
         let listens = wanted.settings["site"]["role"] != "agent";
         if listens {
-            command.args(["--listen", &self.server.to_string(), "--admin", &self.admin.to_string()]);
+            let listen = SocketAddr::new(wanted.listen.unwrap_or(self.server.ip()), self.server.port());
+            command.args(["--listen", &listen.to_string(), "--admin", &self.admin.to_string()]);
         }
         if let Some(kubeconfig) = &wanted.kubeconfig {
             command.arg("--kubeconfig").arg(kubeconfig);

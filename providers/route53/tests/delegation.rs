@@ -321,3 +321,13 @@ async fn names_in_a_private_zone_fail_over_until_their_delegation_is_released() 
     }
     assert_eq!(place.lines(), DELEGATED);
 }
+
+#[tokio::test]
+async fn a_private_child_is_delegated_on_request() {
+    let place = Place::new();
+    let publisher = place.publisher(&json!({"zoneIds": [place.service.create_zone(ZONE, true, &[])]}));
+    let mut zone = start(&place, &[APEX], false).beside(vec![mcdns_publish::Neighbour { apex: name(ZONE), publisher }]);
+    publish(&mut zone, &servers(&[NS1])).await;
+    assert_eq!(place.lines()[..2], DELEGATED);
+    assert!(zone.notices().is_empty());
+}

@@ -8,7 +8,7 @@ use rstest::rstest;
 use serde_json::{Value, json};
 use support::route53::{Fault, RecordSet};
 
-use crate::common::{APEX, Place, Writer, name, wishes};
+use crate::common::{APEX, Place, Writer, name, targeted, wishes};
 
 /// A private zone beside the public one, and one below it.
 fn account() -> (Place, String, String) {
@@ -182,19 +182,82 @@ async fn a_zone_leaves_alone_what_a_zone_below_it_keeps_in_the_same_hosted_zone(
     assert_eq!((records.len(), place.calls("GetHostedZone")), (2 + 4, 1));
 }
 
-#[tokio::test]
-async fn a_private_zone_with_settings_of_its_own_is_delegated_to_our_servers() {
-    let (place, child) = (Place::new(), name("eu.example.com"));
-    let private = place.service.create_zone("eu.example.com", true, &[]);
-    let below = place.publisher(&json!({"zoneIds": [private]}));
-    let above = Writer::new(place.publisher(&json!({"zoneType": "public"})), name(APEX));
-    let mut above = above.beside(vec![Neighbour { apex: child.clone(), publisher: below }]);
-    let mut parents = wishes(&["eu 60 NS ns1.eu", "ns1.eu 60 A 192.0.2.3"]);
-    for wanted in parents.0.values_mut() {
+/// The records that a parent generates for the child zone `eu`.
+fn generated_delegation(address: &str) -> Wishes {
+    let mut names = wishes(&["eu 60 NS ns1.eu", &format!("ns1.eu 60 A {address}")]);
+    for wanted in names.0.values_mut() {
         wanted.infrastructure = Some(Infrastructure::Delegation);
     }
-    above.converge(&parents).await;
-    assert_eq!(place.lines(), ["eu.example.com. NS ns1.eu.example.com.", "ns1.eu.example.com. A 192.0.2.3"]);
+    names
+}
+
+#[rstest]
+#[tokio::test]
+async fn a_delegation_to_or_from_a_private_zone_is_kept_but_not_created(
+    #[values((false, true), (true, true), (true, false))] private: (bool, bool),
+) {
+    let (mut place, child) = (Place::new(), "eu.example.com");
+    place.zone = place.service.create_zone(APEX, private.0, &[]);
+    let below = place.publisher(&json!({"zoneIds": [place.service.create_zone(child, private.1, &[])]}));
+    let parent = || place.writer(&json!({"zoneIds": [place.zone]}));
+    let mut above = parent().beside(vec![Neighbour { apex: name(child), publisher: below }]);
+    above.converge(&generated_delegation("192.0.2.3")).await;
+    assert!(place.lines().is_empty() && above.zone.notices().is_empty());
+
+    parent().converge(&generated_delegation("192.0.2.3")).await;
+    above.converge(&generated_delegation("192.0.2.4")).await;
+    assert_eq!(place.lines(), ["eu.example.com. NS ns1.eu.example.com.", "ns1.eu.example.com. A 192.0.2.4"]);
+    let reasons: Vec<_> = above.zone.notices().iter().map(|notice| notice.reason.as_str()).collect();
+    assert_eq!(reasons, ["delegation-unrequested"]);
+
+    place.service.remove_foreign(&place.zone, child, "NS", None);
+    above.converge(&generated_delegation("192.0.2.4")).await;
+    assert!(place.lines().is_empty() && place.marks().is_empty() && above.zone.notices().is_empty());
+}
+
+#[rstest]
+#[case("private", 1)]
+#[case("public", 0)]
+#[tokio::test]
+async fn a_name_that_a_private_child_zone_hides_is_reported(#[case] kind: &str, #[case] count: usize) {
+    let (place, ..) = account();
+    let child = place.service.create_zone("west.example.com", true, &[]);
+    let mut writer = place.writer(&json!({"zoneType": kind, "zonesCache": "0s"}));
+    let wanted = wishes(&["app.west 60 A 192.0.2.1", "app.fed 60 A 192.0.2.1", "www 60 A 192.0.2.1"]);
+    writer.converge(&wanted).await;
+    let notices = writer.zone.notices();
+    assert_eq!(notices.len(), count);
+    assert!(notices.iter().all(|notice| notice.message.contains("west.example.com hides app.west.example.com")));
+    place.service.delete_zone(&child);
+    writer.converge(&wanted).await;
+    assert!(writer.zone.notices().is_empty());
+}
+
+#[rstest]
+#[case("cn-north-1", "cn-northwest-1.elb.amazonaws.com.cn", "us-east-2.elb.amazonaws.com", "Z3AADJGX6KTTL2")]
+#[case("us-gov-east-1", "us-gov-west-1.elb.amazonaws.com", "awsglobalaccelerator.com", "Z2BJ6XQ5FK7U4H")]
+#[case("eu-west-1", "us-west-1.elb.amazonaws.com", "cn-north-1.elb.amazonaws.com.cn", "Z1GDH35T77C1KE")]
+#[tokio::test]
+async fn a_target_in_another_partition_is_resolved(
+    #[case] region: &'static str,
+    #[case] reachable: &str,
+    #[case] outside: &str,
+    #[case] outside_zone: &str,
+) {
+    let (place, www) = (Place::new(), "www.example.com");
+    place.service.set_partition(&place.zone, region);
+    let hosts = [reachable, outside].map(|suffix| format!("lb.{suffix}"));
+    let targets = [("a", &*hosts[0], "192.0.2.1"), ("b", &*hosts[1], "192.0.2.2")];
+    let wanted = |targets| Wishes([(name(www), targeted(www, targets))].into());
+    let mut writer = place.writer(&json!({"region": region}));
+    writer.converge(&wanted(&targets[..1])).await;
+    assert_eq!(place.lines()[0], format!("www.example.com. A ALIAS lb.{reachable}."));
+    writer.converge(&wanted(&targets[..])).await;
+    assert_eq!(place.lines(), ["www.example.com. A 192.0.2.1 192.0.2.2"]);
+
+    let mut forced = place.writer(&json!({"region": region, "aliasZones": {outside: outside_zone}}));
+    forced.step(&wanted(&targets[1..]), Scope::Zone).await;
+    assert_eq!(forced.zone.quarantine().len(), 1, "the model refuses the alias");
 }
 
 #[tokio::test]

@@ -56,6 +56,7 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<F
     let mut engine = Engine::new(options)
         .with_views(settings.views())
         .with_traffic_options(settings.traffic_options())
+        .with_provider_zones(settings.provider_zones())
         .with_signed_zones(settings.signing.keys().cloned())
         .with_discovery(settings.discovery_options());
     let mut observations = batch.observations;

@@ -91,6 +91,14 @@ impl Engine {
         self
     }
 
+    /// Names the zones whose clients query a provider, so that their default name server needs no address.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_provider_zones(mut self, zones: BTreeSet<OwnerName>) -> Self {
+        self.facts.set_provider_zones(zones);
+        self
+    }
+
     /// Sets which zones accept dynamic updates, with their records.
     #[must_use]
     pub fn with_dynamic_records(mut self, zones: BTreeMap<OwnerName, Arc<DynamicRecords>>) -> Self {

@@ -16,6 +16,7 @@ use std::{
 };
 
 use mcdns_answer::clients::{ClientMap, ClientOptions, GeoTable, Member};
+use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, EndpointEntry, EndpointId, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope,
     Timestamp, WorkloadRef,
@@ -36,6 +37,8 @@ use crate::{
 #[derive(Debug)]
 pub struct Facts {
     options: Options,
+    /// The zones whose clients query a provider instead of mcdns.
+    provider_zones: BTreeSet<OwnerName>,
     model: Model,
     discovery: Discovery,
     clusters: Clusters,
@@ -50,8 +53,18 @@ pub struct Facts {
 
 impl Facts {
     pub(crate) fn new(options: Options) -> Self {
-        let (model, discovery, clusters, cleared, staged) = Default::default();
-        Self { options, model, discovery, clusters, cleared, has_default_imports: false, now: None, staged }
+        let (provider_zones, model, discovery, clusters, cleared, staged) = Default::default();
+        Self {
+            options,
+            provider_zones,
+            model,
+            discovery,
+            clusters,
+            cleared,
+            has_default_imports: false,
+            now: None,
+            staged,
+        }
     }
 
     /// Copies the objects and cordons for a simulation: those that `records` need, or all.
@@ -72,6 +85,14 @@ impl Facts {
             ..Clusters::default()
         };
         Self { model, clusters, ..Self::new(self.options.clone()) }
+    }
+
+    pub(crate) fn set_provider_zones(&mut self, zones: BTreeSet<OwnerName>) {
+        self.provider_zones = zones;
+    }
+
+    pub(crate) fn is_provider_zone(&self, apex: &OwnerName) -> bool {
+        self.provider_zones.contains(apex)
     }
 
     pub(crate) fn model(&self) -> &Model {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use mcdns_dns::RecordType;
 use mcdns_model::{
     ClusterName, ClusterSelection, NamespacedName, Object, ObjectKey, Origin, ResourceKind,
-    check::{Diagnostic, FindingCode, Reason},
+    check::{Diagnostic, FindingCode, Reason, Severity},
     discovery::UNREADY_ANNOTATION,
     traffic::WhenNone,
 };
@@ -68,7 +68,7 @@ impl Inspector<'_> {
             && only.reason == Reason::HostOutsideDomains
             && self.is_labelled_in_vain(&state.claimant.key())
         {
-            only.finding.severity = mcdns_model::check::Severity::Warning;
+            only.finding.severity = Severity::Warning;
         }
         let Some(why) = &state.no_targets else { return findings };
         let key = state.claimant.key();
@@ -116,6 +116,7 @@ impl Inspector<'_> {
         let layer = self.layer;
         for zone in &self.layer.zones().list {
             let Some(domain) = zone.domains.first() else { continue };
+            let is_unused = layer.zones().has_unused_servers(zone, |apex| self.facts.is_provider_zone(apex));
             for server in &zone.name_servers {
                 let Some(holder) = self.layer.zones().zone_of(&server.name) else { continue };
                 let entry = layer.compose(holder, &server.name);
@@ -126,7 +127,9 @@ impl Inspector<'_> {
                     continue;
                 }
                 let message = format!("the name server {} of {} has no address", server.name, zone.apex);
-                let help = if server.name.is_at_or_below(&zone.apex) {
+                let help = if is_unused {
+                    "a published zone needs none; set serve.advertise only if you delegate it to mcdns".to_owned()
+                } else if server.name.is_at_or_below(&zone.apex) {
                     "write the server's IP address there, or set serve.advertise".to_owned()
                 } else {
                     // `serve.advertise` applies only to name servers inside the zone that they serve.
@@ -137,6 +140,7 @@ impl Inspector<'_> {
                 };
                 let key = NamespacedName::new(&self.facts.options().system_namespace, &domain.name);
                 let finding = Diagnostic::new(FindingCode::ZoneTarget, message)
+                    .with_severity(if is_unused { Severity::Info } else { Severity::Warning })
                     .with_subject(ObjectKey::host(ResourceKind::Domain, &key.namespace, &key.name))
                     .field("nameServer")
                     .help(help);

@@ -137,6 +137,21 @@ fn the_help_for_a_server_without_an_address_depends_on_whose_zone_it_is_in() {
 }
 
 #[test]
+fn only_the_default_server_of_a_zone_that_a_provider_answers_for_needs_no_address() {
+    let published = ["a.test", "x.a.test", "b.test", "x.c.test"].map(|apex| apex.parse().expect("a name"));
+    let mut federation = Federation::with(Options::default());
+    federation.engine = federation.engine.with_provider_zones(published.into());
+    let plain = [("a", "a.test"), ("xa", "x.a.test"), ("c", "c.test"), ("xc", "x.c.test")];
+    federation.load(plain.map(|(name, apex)| domain(name, apex)).to_vec());
+    federation.load(vec![domain_with_server("b", "b.test", "ns1.b.test")]);
+    let findings = federation.engine.inspect().diagnose();
+    for (apex, warns) in [("a", false), ("x.a", false), ("b", true), ("c", true), ("x.c", true)] {
+        let finding = findings.iter().find(|one| one.message.contains(&format!("of {apex}.test has no address")));
+        assert_eq!(finding.expect("a finding").severity == mcdns_model::check::Severity::Warning, warns, "{apex}");
+    }
+}
+
+#[test]
 fn the_status_of_a_record_explains_its_invalid_domain() {
     let mut federation = Federation::default();
     federation

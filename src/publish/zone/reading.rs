@@ -7,8 +7,8 @@ use mcdns_plan::CurrentZone;
 
 use super::PublishedZone;
 use crate::{
-    Neighbour, PublishError, ReadName, Retry, Scope, Unpublishable, config::ZoneConfig, desired::ProviderServers,
-    lease::record_name, records::is_in_any_zone,
+    Neighbour, PublishError, ReadName, Retry, Scope, config::ZoneConfig, desired::ProviderServers, lease::record_name,
+    records::is_in_any_zone,
 };
 
 impl PublishedZone {
@@ -131,24 +131,27 @@ pub(super) async fn delegation_servers(
     zone: &ZoneConfig,
     owner: &OwnerName,
 ) -> Result<Option<ProviderServers>, PublishError> {
+    let mut private = None;
     // The same zone may be published twice, as a public and as a private zone.
     for child in zone.child_zones.iter().filter(|child| owner.is_at_or_below(&child.apex)) {
         match provider_name_servers(zone, child).await {
-            Ok(Some(servers)) => return Ok(Some(Ok(if *owner == child.apex { servers } else { Vec::new() }))),
-            Ok(None) => {}
+            Ok(Some(servers @ ProviderServers::Public { .. })) => return Ok(Some(servers)),
+            Ok(other) => private = private.or(other),
             // An operator has to fix the child zone. The rest of this zone is still published.
-            Err(error) if error.retry() == Retry::Slowly => return Ok(Some(Err(Unpublishable(error.to_string())))),
+            Err(error) if error.retry() == Retry::Slowly => {
+                return Ok(Some(ProviderServers::Unknown(error.to_string())));
+            }
             Err(error) => return Err(error),
         }
     }
-    Ok(None)
+    Ok(private)
 }
 
 /// The provider's name servers for a child zone; `None` if the delegation should point at ours.
-async fn provider_name_servers(zone: &ZoneConfig, child: &Neighbour) -> Result<Option<Vec<OwnerName>>, PublishError> {
-    // Clients of a private zone need no delegation, and all others are referred to our servers.
+async fn provider_name_servers(zone: &ZoneConfig, child: &Neighbour) -> Result<Option<ProviderServers>, PublishError> {
+    let cut = child.apex.clone();
     if zone.publisher.store(&zone.apex).await?.private || child.publisher.store(&child.apex).await?.private {
-        return Ok(None);
+        return Ok(Some(ProviderServers::Private { cut }));
     }
-    child.publisher.servers(&child.apex).await
+    Ok(child.publisher.servers(&child.apex).await?.map(|servers| ProviderServers::Public { cut, servers }))
 }

@@ -1,6 +1,9 @@
 //! Builds the first state from the settings, the state directory and the first event of each source.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_catalog::{Catalog, read_note};
 use mcdns_dns::OwnerName;
@@ -54,6 +57,8 @@ pub struct Setup {
     pub site: SiteOptions,
     /// `serve.views`. [`Runtime::launch`](crate::Runtime::launch) takes them from its settings.
     pub views: Vec<View>,
+    /// The zones whose clients query a provider; also from the settings.
+    pub provider_zones: BTreeSet<OwnerName>,
 }
 
 impl State {
@@ -74,6 +79,7 @@ impl State {
             renews_state,
             site,
             views,
+            provider_zones,
         } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
         let is_new = !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
@@ -91,6 +97,7 @@ impl State {
             engine: Engine::new(withhold_zones(options, defers))
                 .with_traffic_options(traffic)
                 .with_discovery(discovery)
+                .with_provider_zones(provider_zones)
                 .with_signed_zones(signed)
                 .with_dynamic_records(dynamic_records)
                 .with_views(&views),

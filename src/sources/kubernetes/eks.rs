@@ -10,22 +10,16 @@ use std::{
 
 use kube::Config;
 pub(super) use mcdns_aws::eks::Request;
-use mcdns_aws::eks::Token;
+use mcdns_aws::{Partition, eks::Token};
 use mcdns_model::{check::shorten, discovery::InventoryOptions};
 
 /// How long before it expires a token is replaced.
 const MARGIN: Duration = Duration::from_mins(1);
 /// Time limit for finding credentials.
 const CREDENTIALS_TIME: Duration = Duration::from_secs(20);
-/// What follows the region in the name of an EKS endpoint. Those with `api` are dual-stack.
-const DOMAINS: [&str; 6] = [
-    ".eks.amazonaws.com",
-    ".eks.amazonaws.com.cn",
-    ".eks.amazonaws.eu",
-    ".api.aws",
-    ".api.amazonwebservices.com.cn",
-    ".api.amazonwebservices.eu",
-];
+/// What follows the region in the name of an EKS endpoint, unless that is `.eks` and the domain of its partition.
+const OTHER_DOMAINS: [&str; 4] =
+    [".api.aws", ".api.amazonwebservices.com.cn", ".amazonwebservices.com.cn", ".api.amazonwebservices.eu"];
 
 /// Translates a command that prints an EKS token; `None` for any other command, option or variable.
 pub(super) fn of_command(command: &str, arguments: &[String], variables: &BTreeMap<String, String>) -> Option<Request> {
@@ -61,7 +55,7 @@ pub(super) fn of_command(command: &str, arguments: &[String], variables: &BTreeM
 /// Checks a request against the settings and completes its region. The error says what to correct.
 pub(super) fn admit(mut request: Request, config: &Config, options: &InventoryOptions) -> Result<Request, String> {
     let server = config.cluster_url.host().unwrap_or_default().to_ascii_lowercase();
-    let endpoint = DOMAINS.iter().find_map(|domain| Some((server.strip_suffix(domain)?.rsplit_once('.')?.1, domain)));
+    let endpoint = region_and_domain(&server);
     if !options.eks_servers.iter().any(|pattern| matches(&pattern.to_ascii_lowercase(), &server)) {
         let pattern = endpoint.map(|(region, domain)| format!(" or `*.{region}{domain}`")).unwrap_or_default();
         return Err(format!(
@@ -87,6 +81,15 @@ pub(super) fn admit(mut request: Request, config: &Config, options: &InventoryOp
         return Err(format!("`{}` is not an AWS region", shorten(&request.region)));
     }
     Ok(request)
+}
+
+/// The region in the name of an EKS endpoint, and what follows it.
+fn region_and_domain(server: &str) -> Option<(&str, &str)> {
+    server.match_indices('.').find_map(|(dot, _)| {
+        let (region, domain) = (server[..dot].rsplit_once('.')?.1, &server[dot..]);
+        let is_usual = domain.strip_prefix(".eks.") == Some(Partition::of(region).domain);
+        (is_usual || OTHER_DOMAINS.contains(&domain)).then_some((region, domain))
+    })
 }
 
 /// Whether a text matches a pattern in which each `*` stands for any text.
@@ -196,6 +199,8 @@ mod tests {
         for (server, region) in [
             ("https://0A.gr7.eks-cluster.eu-west-1.api.aws", "eu-west-1"),
             ("https://0A.cn-north-1.api.amazonwebservices.com.cn", "cn-north-1"),
+            ("https://0A.gr7.cn-north-1.amazonwebservices.com.cn", "cn-north-1"),
+            ("https://0A.gr7.us-iso-east-1.eks.c2s.ic.gov", "us-iso-east-1"),
             ("https://0A.yl4.cn-northwest-1.eks.amazonaws.com.cn:443", "cn-northwest-1"),
         ] {
             let request = Request { cluster: "prod".to_owned(), ..Request::default() };

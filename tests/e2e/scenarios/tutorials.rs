@@ -25,7 +25,7 @@ use serde_json::{Value, json};
 use support::{
     free_address,
     process::Process,
-    route53::{Query, Route53},
+    route53::{Query, Route53, Routing},
 };
 
 /// Number, region and load balancer network of each member.
@@ -36,6 +36,9 @@ const IMAGE_WARNING: &str = "is not a published image";
 const SWITCH: &str = "\n## Switch from labels\n";
 /// The reader's AWS account, which differs from those in the example policies.
 const ACCOUNT: &str = "777788889999";
+/// The page must take the partition from the answer of AWS.
+const ROLE: &str = "arn:aws-cn:iam::777788889999:role/mcdns-route53";
+const SOA: &str = "ns-1.awsdns-00.com. awsdns-hostmaster.amazon.com. 1 7200 900 1209600 86400";
 
 #[test]
 fn the_federation_zone_is_served_and_delegated() {
@@ -77,7 +80,8 @@ fn the_federation_zone_is_served_and_delegated() {
 
 #[test]
 fn route_53_gets_aliases_with_the_documented_permissions() {
-    let page = read("route53.md");
+    // Helm would wait for a kubelet.
+    let page = read("route53.md").replace("values.yaml --wait", "values.yaml");
     let balancer = |_: &str, region: &str, host: u8| format!("lb-{host}.{region}.elb.amazonaws.com");
     let mut reader = Reader::new(balancer);
     let route53 = Route53::start();
@@ -95,14 +99,23 @@ fn route_53_gets_aliases_with_the_documented_permissions() {
         ("AWS_ACCESS_KEY_ID", "AKIAEXAMPLE".to_owned()),
         ("AWS_SECRET_ACCESS_KEY", "secret".to_owned()),
     ];
-    // `aws` notes its arguments and copies the policies, and `dig` notes the name for the model of Route 53.
+    // `aws` notes its arguments and copies the policies, and `dig` notes the name for the model of Route 53. Its first
+    // answer is empty.
     reader.functions = format!(
         r#"aws() {{
   echo "$*" > "$HOME/$2.arguments"
   for word; do case $word in file://*) cp "${{word#file://}}" "$HOME/$2.json";; esac; done
-  case $1 in sts) echo {ACCOUNT};; route53) echo /hostedzone/{zone};; esac
+  case $2 in
+    get-caller-identity) echo {ACCOUNT};; create-role) echo {ROLE};; create-hosted-zone) echo /hostedzone/{zone};;
+    get-hosted-zone) echo ns.test;; list-resource-record-sets) echo {SOA};;
+  esac
 }}
-dig() {{ echo "$2" >> ~/queried; }}"#
+sleep() {{ touch ~/waited; }}
+dig() {{
+  [ -e ~/waited ] || return 0
+  if [ "${{3-}}" = @ns.test ]; then echo "$2" >> ~/queried; fi
+  echo 192.0.2.1
+}}"#
     );
     let check_queries = || {
         let names = fs::read_to_string(home.join("queried")).expect("the queried names");
@@ -118,19 +131,33 @@ dig() {{ echo "$2" >> ~/queried; }}"#
     let (role, rest) = page.split_once("\n## 3.").expect("a third step");
     reader.follow(role);
     check_trust(&home);
+    check_soa(&home);
     let policy = fs::read_to_string(home.join("put-role-policy.json")).expect("the policy");
     route53.set_policy(&serde_json::from_str(&policy).expect("JSON"));
     let (deploy, publish) = rest.split_once("\n## 5.").expect("a fifth step");
+    let (publish, status) = publish.split_once("\n## 7.").expect("a seventh step");
     reader.follow(deploy);
     reader.pod().until_data("www.fed.example.com", &["192.0.2.12", "198.51.100.12"]);
     // There is no pod to forward a port to.
     reader.follow(&publish.replace("plan --context host", &format!("plan --admin {}", reader.pod().admin)));
     check_queries();
+    let status = blocks(status, "sh")[0].replace("--context host", &format!("--admin {}", reader.pod().admin));
+    e2e::wait_for("the verdict ok", || match reader.run(&status) {
+        output if output.contains("Verdict: ok") => Ok(()),
+        output => Err(output),
+    });
 
     reader.switch_to_record_objects("fed.example.com");
     reader.run(blocks(&read("records.md"), "sh").last().expect("a wait for the publisher"));
     reader.run(blocks(publish, "sh").last().expect("the queries"));
     check_queries();
+
+    let next = read("../providers/route53.md");
+    let standby = blocks(&next, "yaml").into_iter().find(|block| block.contains("kind: TrafficPolicy"));
+    reader.run(&format!("kubectl --context host apply -f - <<END\n{}END", standby.expect("a policy")));
+    until_equal("Route 53 has failover sets", &true, || {
+        route53.records(&zone).iter().any(|set| matches!(set.routing, Some(Routing::Failover(_))))
+    });
 }
 
 #[test]
@@ -176,7 +203,15 @@ fn check_trust(home: &Path) {
     });
     assert_eq!(trust["Statement"][0]["Condition"]["StringEquals"], expected);
     assert_ne!(flag("--cluster-name"), "host", "the cluster of the example policy");
-    assert_eq!(flag("--role-arn"), format!("arn:aws:iam::{ACCOUNT}:role/mcdns-route53"));
+    assert_eq!(flag("--role-arn"), ROLE);
+}
+
+/// Checks that the page lowers the TTL of the SOA record, and keeps its data.
+fn check_soa(home: &Path) {
+    let arguments = fs::read_to_string(home.join("change-resource-record-sets.arguments")).expect("a change");
+    let batch: Value = serde_json::from_str(arguments.split_once("--change-batch").expect("a batch").1).expect("JSON");
+    let set = json!({"Name": "fed.example.com", "Type": "SOA", "TTL": 60, "ResourceRecords": [{"Value": SOA}]});
+    assert_eq!(batch, json!({"Changes": [{"Action": "UPSERT", "ResourceRecordSet": set}]}));
 }
 
 /// Adds the defaults of the Gateway API's CRDs to the route `shop/api`.
@@ -304,9 +339,11 @@ fn installed_settings(world: &World) -> Option<Value> {
 pub(crate) fn start_pod(world: &World, variables: &[(&str, String)]) -> Mcdns {
     let name = format!("{SYSTEM}/mcdns");
     let wanted = Wanted::new(world).settings(&installed_settings(world).expect("the installed settings"));
+    let is_exposed = world.host().read(kinds::SERVICE, &name).expect("the Service")["spec"]["type"] == "LoadBalancer";
+    let wanted = if is_exposed { wanted } else { wanted.on_wildcard() };
     let mut mcdns = variables.iter().fold(wanted, |wanted, (name, value)| wanted.variable(name, value)).start();
     mcdns.until_ready();
-    if world.host().read(kinds::SERVICE, &name).expect("the Service")["spec"]["type"] == "LoadBalancer" {
+    if is_exposed {
         world.host().balance(kinds::SERVICE, &name, &[&mcdns.server.ip().to_string()]);
     }
     mcdns

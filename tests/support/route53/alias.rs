@@ -77,6 +77,13 @@ pub(super) fn holds(zone_id: &str, name: &Name) -> Option<bool> {
     }
 }
 
+/// Whether a hosted zone in the partition of `region` may have an alias into one of Amazon's zones.
+pub(super) fn is_reachable(zone_id: &str, region: &str) -> bool {
+    let partition = |region: &str| ["cn-", "us-gov-"].into_iter().find(|prefix| region.starts_with(prefix));
+    let target = ZONES.iter().find(|(_, zones)| zones.contains(&zone_id)).and_then(|(region, _)| partition(region));
+    partition(region) == target
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

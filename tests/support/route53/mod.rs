@@ -209,6 +209,15 @@ impl Route53 {
         id
     }
 
+    /// Moves a zone to the partition of a region, which limits the targets of its aliases.
+    ///
+    /// # Panics
+    ///
+    /// If there is no such zone.
+    pub fn set_partition(&self, id: &str, region: &'static str) {
+        self.lock().zones.get_mut(id).expect("a zone").region = region;
+    }
+
     /// Deletes a zone with all that is in it.
     pub fn delete_zone(&self, id: &str) {
         self.lock().zones.remove(id);

@@ -25,6 +25,8 @@ pub(super) struct Zone {
     pub(super) id: String,
     pub(super) apex: Name,
     pub(super) private: bool,
+    /// A region of its partition.
+    pub(super) region: &'static str,
     pub(super) tags: Vec<(String, String)>,
     sets: BTreeMap<Place, RecordSet>,
 }
@@ -36,7 +38,7 @@ impl Zone {
         let soa = "ns-1.awsdns-00.com. awsdns-hostmaster.amazon.com. 1 7200 900 1209600 86400";
         let servers =
             ["ns-1.awsdns-00.com.", "ns-513.awsdns-00.net.", "ns-1025.awsdns-00.org.", "ns-1537.awsdns-00.co.uk."];
-        let mut zone = Self { id, apex, private, tags, sets: BTreeMap::new() };
+        let mut zone = Self { id, apex, private, region: "us-east-1", tags, sets: BTreeMap::new() };
         zone.put(RecordSet::new(&name, "NS", 172_800, &servers));
         zone.put(RecordSet::new(&name, "SOA", 900, &[soa]));
         zone
@@ -212,7 +214,8 @@ impl Zone {
         let missing = format!("{told}, but that target was not found");
         let Ok(target) = Name::parse(&alias.name) else { return vec![outside] };
         if alias.zone_id != self.id {
-            return if alias::holds(&alias.zone_id, &target) == Some(true) {
+            let is_reachable = alias::is_reachable(&alias.zone_id, self.region);
+            return if is_reachable && alias::holds(&alias.zone_id, &target) == Some(true) {
                 Vec::new()
             } else {
                 vec![outside, missing]

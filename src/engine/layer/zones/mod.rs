@@ -177,6 +177,16 @@ impl Zones {
         self.by_apex.get(apex).map(|&index| &self.list[index])
     }
 
+    /// Whether a zone's name servers are only defaults, and no parent that mcdns answers for refers to them.
+    pub(crate) fn has_unused_servers(&self, zone: &ZoneInfo, is_provider_zone: impl Fn(&OwnerName) -> bool) -> bool {
+        let parent = zone.apex.parent().and_then(|above| self.zone_of(&above));
+        is_provider_zone(&zone.apex)
+            && parent.is_none_or(|parent| is_provider_zone(&self.list[parent].apex))
+            && !zone.has_configured_servers
+            && zone.domains.iter().all(|domain| domain.name_server.is_none())
+            && zone.name_servers.iter().all(|server| zone.advertised.contains(&server.name))
+    }
+
     /// Returns the role of a name that the zone `apex` generates for a name server or a delegation.
     pub(crate) fn infrastructure(&self, apex: &OwnerName, name: &OwnerName) -> Option<Infrastructure> {
         let zone = self.by_apex(apex).filter(|zone| name != apex && zone.generated.contains_key(name))?;
