@@ -28,6 +28,7 @@ mod suite;
 mod workflows;
 
 use std::{
+    os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
     process::ExitCode,
 };
@@ -66,6 +67,13 @@ enum Command {
     Ci,
     /// Run mcdns beside CoreDNS on the same keys in a real etcd, with many random questions.
     Interop,
+    /// Test the Route 53 publisher in a hosted zone of your AWS account, and compare AWS with our model.
+    #[command(disable_help_flag = true)]
+    Aws {
+        /// `--hosted-zone ID`; `--help` lists the other options.
+        #[arg(required = true, allow_hyphen_values = true, value_name = "--hosted-zone ID")]
+        options: Vec<String>,
+    },
     /// Write the generated parts anew: CRDs, Kustomize, what the chart renders, dashboard and alert rules.
     Generate {
         /// Write nothing; fail when something on file is not what would be written.
@@ -132,6 +140,11 @@ fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Command::Publish(options) => publish::run(&top, options),
         Command::Docs(options) => docs::build(&top, options),
         Command::Interop => e2e::compare_with_coredns(&top),
+        Command::Aws { options } => {
+            // The program replaces this process, so that after Ctrl-C the shell waits for its cleanup.
+            let mut program = process::cargo(Path::new("."), &["run", "--package", "aws-check", "--"]);
+            Err(program.args(options).exec()).context("cannot start Cargo")
+        }
         Command::Generate { check } => generate::run(&top, *check),
         Command::Image { options, push } => image::build(&top, options, push.as_deref()),
         Command::CheckRooms => rooms::run(&top),

@@ -234,7 +234,7 @@ fn escaped(behind: &str, radix: u32) -> Option<(u8, usize)> {
 }
 
 /// Everything that a set has besides records, TTL and identifier.
-fn properties(raw: &ResourceRecordSet) -> BTreeMap<String, String> {
+pub(crate) fn properties(raw: &ResourceRecordSet) -> BTreeMap<String, String> {
     let geo = raw.geo_location.as_ref();
     let near = raw.geo_proximity_location.as_ref();
     let cidr = raw.cidr_routing_config.as_ref();

@@ -26,6 +26,8 @@ use thiserror::Error;
 
 use crate::Publisher;
 
+#[doc(hidden)]
+pub use cases::{CASES, Case};
 pub use random::random_zone;
 pub use routed::RoutedRecords;
 #[doc(hidden)]
@@ -68,6 +70,18 @@ pub trait Subject: Send + Sync {
     fn many(&self) -> usize {
         10_000
     }
+
+    /// The ID of the manager that a case calls `name`.
+    #[doc(hidden)]
+    fn manager_id(&self, name: &str) -> String {
+        name.to_owned()
+    }
+
+    /// Whether the cases wait until each change is in force.
+    #[doc(hidden)]
+    fn awaits_receipts(&self) -> bool {
+        true
+    }
 }
 
 /// A fault of a call.
@@ -97,7 +111,7 @@ impl fmt::Display for Failures {
 /// Runs every case. The error has one line for each failed case.
 pub async fn run(factory: Factory<'_>) -> Result<(), Failures> {
     let mut failures = Vec::new();
-    for (name, case) in cases::ALL {
+    for (name, case) in CASES {
         let subject = factory().await;
         if let Err(why) = case(&*subject).await {
             failures.push(format!("{name}: {why}"));

@@ -18,12 +18,13 @@ use super::{
 use crate::{Batch, Outcome, PublishError, Scope};
 
 pub(super) type Verdict = Result<(), String>;
-type Case = for<'a> fn(&'a dyn Subject) -> BoxFuture<'a, Verdict>;
+/// A test of a subject with an empty zone.
+pub type Case = for<'a> fn(&'a dyn Subject) -> BoxFuture<'a, Verdict>;
 
 macro_rules! cases {
     ($($name:ident),+ $(,)?) => {
         /// Every case with its name.
-        pub(super) const ALL: &[(&str, Case)] =
+        pub const CASES: &[(&str, Case)] =
             &[$((stringify!($name), |subject| Box::pin($name(subject)))),+];
     };
 }

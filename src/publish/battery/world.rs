@@ -86,13 +86,17 @@ impl<'a> Writer<'a> {
     }
 
     pub(super) fn with(subject: &'a dyn Subject, manager: &str, options: PlanOptions) -> Result<Self, String> {
-        let manager: ManagerId = manager.parse().map_err(|error| format!("{error}"))?;
+        let manager: ManagerId = subject.manager_id(manager).parse().map_err(|error| format!("{error}"))?;
+        Ok(Self::of_manager(subject, manager, options))
+    }
+
+    fn of_manager(subject: &'a dyn Subject, manager: ManagerId, options: PlanOptions) -> Self {
         let (leading, leads) = watch::channel(true);
         let publisher = subject.publisher(&manager);
         // The guard allows any loss: the cases delete names on purpose, and it has tests of its own.
         let guard = mcdns_plan::GuardOptions { percent: 100, ..Default::default() };
         let zone = PublishedZone::new(publisher, manager.clone(), subject.apex(), options, guard, Arc::new(leads));
-        Ok(Self { subject, manager, zone, leading, options, now: Timestamp(0) })
+        Self { subject, manager, zone, leading, options, now: Timestamp(0) }
     }
 
     pub(super) fn publisher(&self) -> &Arc<dyn Publisher> {
@@ -126,7 +130,7 @@ impl<'a> Writer<'a> {
     pub(super) async fn step(&mut self, wishes: &Wishes, scope: Scope) -> Step {
         self.now = self.now.plus_seconds(1);
         let step = self.zone.converge(wishes, scope, self.now).await;
-        for receipt in &step.receipts {
+        for receipt in step.receipts.iter().filter(|_| self.subject.awaits_receipts()) {
             // A failed receipt shows in what a fresh publisher reads.
             let _ = self.publisher().verify(&self.subject.apex(), receipt).await;
         }
@@ -140,7 +144,7 @@ impl<'a> Writer<'a> {
 
     /// The law of convergence.
     async fn at_rest(&self, wishes: &Wishes) -> Result<Plan, String> {
-        let newcomer = Writer::with(self.subject, self.manager.as_str(), self.options)?;
+        let newcomer = Writer::of_manager(self.subject, self.manager.clone(), self.options);
         let mut answer = newcomer.zone.preview(wishes, self.now).await;
         for _ in 0..PATIENCE {
             // A fault that no call has met yet.

@@ -1,0 +1,133 @@
+//! The cases: the shared publisher suite, which includes lease fencing, and those that are specific to Route 53.
+
+use anyhow::{Context as _, Result, ensure};
+use mcdns_model::Timestamp;
+use mcdns_plan::{ManagerId, RecordSet, to_text};
+use mcdns_publish::battery::{self, RoutedRecords, Subject as _, TestSite, wish};
+use mcdns_route53::direct::{ChangeAction, RawSet};
+
+use crate::sandbox::Sandbox;
+
+/// Shared cases that test nothing unless the service fails on demand.
+const NEED_FAULTS: [&str; 3] =
+    ["a_fault_at_any_call_is_made_good", "throttling_passes", "a_refused_name_keeps_nobody_else_from_being_published"];
+
+/// The properties of two sets of one name. Each row replaces the one before.
+const ROUTING: [(&str, &str, &str); 6] = [
+    ("weighted", "aws/weight=100", "aws/weight=0"),
+    ("reweighted", "aws/weight=0", "aws/weight=255"),
+    ("latency", "aws/region=us-east-2", "aws/region=eu-west-1"),
+    ("multivalue", "aws/multi-value-answer=true", "aws/multi-value-answer=true"),
+    ("geolocation", "aws/geolocation-continent-code=EU", "aws/geolocation-country-code=*"),
+    ("geoproximity", "aws/geoproximity-region=us-east-1", "aws/geoproximity-region=eu-west-1 aws/geoproximity-bias=-5"),
+];
+
+/// Change batches in order. Fencing relies on their atomicity, and the publisher parses their error messages.
+const BATCHES: [&[&str]; 10] = [
+    &["CREATE www 60 A 192.0.2.1", "CREATE * 60 TXT one"],
+    &["CREATE www 60 A 192.0.2.2"],
+    &["DELETE www 60 A 192.0.2.2"],
+    &["DELETE www 30 A 192.0.2.1"],
+    &["DELETE missing 60 A 192.0.2.1", "CREATE * 60 TXT two"],
+    &["CREATE www 60 CNAME example.net."],
+    &["CREATE twice 60 A 192.0.2.1", "CREATE twice 60 A 192.0.2.2"],
+    &["DELETE * 60 TXT stale", "CREATE fenced 60 A 192.0.2.1", "CREATE * 60 TXT two"],
+    &["DELETE * 60 TXT one", "CREATE * 60 TXT one"],
+    &["DELETE www 60 A 192.0.2.1", "CREATE www 60 CNAME example.net."],
+];
+
+pub(crate) enum Case {
+    Shared(battery::Case),
+    RoutedSets,
+    ChangeBatches,
+}
+
+/// The cases whose names contain the text.
+pub(crate) fn select(text: &str) -> Result<Vec<(&'static str, Case)>> {
+    let shared = battery::CASES.iter().filter(|(name, _)| !NEED_FAULTS.contains(name));
+    let mut cases = vec![("change_batches", Case::ChangeBatches), ("routed_sets", Case::RoutedSets)];
+    cases.extend(shared.map(|(name, case)| (*name, Case::Shared(*case))));
+    let names: Vec<&str> = cases.iter().map(|(name, _)| *name).collect();
+    cases.retain(|(name, _)| name.contains(text));
+    ensure!(!cases.is_empty(), "--only {text} matches none of the cases:\n  {}", names.join("\n  "));
+    Ok(cases)
+}
+
+impl Case {
+    /// Empties the sandbox, runs the case, and returns its transcript.
+    pub(crate) async fn run(&self, sandbox: &Sandbox) -> Result<Vec<String>> {
+        sandbox.clear().await.context("cannot prepare the next case")?;
+        sandbox.check(match self {
+            Self::Shared(case) => case(sandbox).await,
+            Self::RoutedSets => routed_sets(sandbox).await,
+            Self::ChangeBatches => change_batches(sandbox).await,
+        });
+        sandbox.note_sets("at the end").await;
+        Ok(sandbox.take_transcript())
+    }
+}
+
+/// Makes a change and waits until it is in sync, so that a missing permission is not reported as a difference.
+pub(crate) async fn first_change(sandbox: &Sandbox) -> Result<(), String> {
+    let (change, publisher) = (parse_change(sandbox, "CREATE @ 60 TXT first")?, sandbox.publisher(&manager(sandbox)?));
+    let attempt = async {
+        let id = sandbox.zone.change(vec![change]).await?;
+        // The publisher tolerates a denial of this call.
+        sandbox.zone.is_in_sync(&id).await?;
+        publisher.verify(&sandbox.apex, &id).await
+    };
+    attempt.await.map_err(|error| error.to_string())
+}
+
+async fn change_batches(sandbox: &Sandbox) -> Result<(), String> {
+    for batch in BATCHES {
+        let changes = batch.iter().map(|line| parse_change(sandbox, line)).collect::<Result<_, _>>()?;
+        let answer = sandbox.zone.change(changes).await.map_or_else(|error| error.to_string(), |_| "accepted".into());
+        sandbox.note(&format!("{}: {answer}", batch.join(", ")));
+    }
+    Ok(())
+}
+
+async fn routed_sets(sandbox: &Sandbox) -> Result<(), String> {
+    let (apex, manager) = (&sandbox.apex, manager(sandbox)?);
+    let pair =
+        |first, second| vec![format!("app 60 A 192.0.2.1; a {first}"), format!("app 60 A 192.0.2.2; b {second}")];
+    let plain = vec!["app 60 A 192.0.2.1".to_owned()];
+    // A primary without a health check must be an alias.
+    let mut nested = pair("aws/weight=1", "aws/weight=2");
+    nested.push(format!("www 60 A app.{apex}.; a alias=true aws/failover=PRIMARY"));
+    nested.push("www 60 A 192.0.2.3; b aws/failover=SECONDARY".to_owned());
+    let mut steps = vec![("plain", plain.clone())];
+    steps.extend(ROUTING.map(|(step, first, second)| (step, pair(first, second))));
+    steps.extend([("nested", nested), ("plain again", plain), ("deleted", Vec::new())]);
+
+    let mut site = TestSite::new(sandbox.publisher(&manager), manager, apex.clone(), "a", &["a"]);
+    site.run(1).await;
+    for (step, lines) in steps {
+        let records = RoutedRecords::of(apex, &lines.iter().map(String::as_str).collect::<Vec<_>>())?;
+        sandbox.check(publish(&mut site, &records).await.map_err(|error| format!("{step}: {error}")));
+        sandbox.note_sets(step).await;
+    }
+    Ok(())
+}
+
+/// Publishes the records, and checks that nothing is left to do.
+async fn publish(site: &mut TestSite, records: &RoutedRecords) -> Result<(), String> {
+    let error = site.publish(records).await.error.map(|error| error.to_string());
+    if let Some(error) = error.or_else(|| site.zone.quarantine().values().next().map(|name| name.words.clone())) {
+        return Err(error);
+    }
+    let plan = site.zone.preview(records, Timestamp(0)).await.map_err(|error| error.to_string())?;
+    if plan.is_empty() && plan.skipped.is_empty() { Ok(()) } else { Err(to_text(&[plan])) }
+}
+
+fn manager(sandbox: &Sandbox) -> Result<ManagerId, String> {
+    sandbox.manager_id("route53").parse().map_err(|error| format!("{error}"))
+}
+
+/// Parses `ACTION owner ttl type data`.
+fn parse_change(sandbox: &Sandbox, line: &str) -> Result<(ChangeAction, RawSet), String> {
+    let (action, record) = line.split_once(' ').ok_or("a change needs an action")?;
+    let wanted = wish(&sandbox.apex, record)?;
+    Ok((action.into(), RawSet::encode(&wanted.owner, &RecordSet::of_rrset(&wanted.rrsets[0]))?))
+}
