@@ -37,7 +37,8 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_etcd_client::Position;
 use mcdns_plan::{CurrentZone, Group, ManagerId, WantedName};
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, Unpublishable, lease::LeaseStore,
+    ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, SettingError, Unpublishable,
+    lease::LeaseStore,
 };
 use mcdns_skydns::Prefix;
 use names::Names;
@@ -68,17 +69,23 @@ pub struct Etcd {
 }
 
 /// A publisher with the settings of `publish.to[].etcd`. It connects later.
-///
-/// # Errors
-///
-/// What is wrong with the settings, as `KEY: what is wrong; help: what would be right` for each fault.
+pub fn open(
+    name: &str,
+    zones: &[OwnerName],
+    manager: &ManagerId,
+    section: &Value,
+) -> Result<Arc<dyn Publisher>, Vec<SettingError>> {
+    Ok(Arc::new(Etcd::open(name, zones, manager, section)?))
+}
+
+/// Like [`open`], with the errors as text.
 pub fn publisher(
     name: &str,
     zones: &[OwnerName],
     manager: &ManagerId,
     section: &Value,
 ) -> Result<Arc<dyn Publisher>, Vec<String>> {
-    Ok(Arc::new(Etcd::new(name, zones, manager, section)?))
+    open(name, zones, manager, section).map_err(SettingError::texts)
 }
 
 impl Etcd {
@@ -88,6 +95,10 @@ impl Etcd {
     ///
     /// As for [`publisher`].
     pub fn new(name: &str, zones: &[OwnerName], manager: &ManagerId, section: &Value) -> Result<Self, Vec<String>> {
+        Self::open(name, zones, manager, section).map_err(SettingError::texts)
+    }
+
+    fn open(name: &str, zones: &[OwnerName], manager: &ManagerId, section: &Value) -> Result<Self, Vec<SettingError>> {
         let settings = Arc::new(Settings::read(section, zones)?);
         let mut types = vec![
             RecordType::A,

@@ -10,7 +10,7 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{bounded, redact, units::TimeSpan};
-use mcdns_publish::{Overlap, read_section};
+use mcdns_publish::{Overlap, SettingError, parse_section};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -44,7 +44,7 @@ pub const HELP: [(&str, &str); 15] = [
 
 /// How much of what one section leads to is reached by another one too.
 pub fn overlap(one: &Value, other: &Value) -> Overlap {
-    let [one, other] = [one, other].map(|section| read_section::<Section>(section, &HELP).0);
+    let [one, other] = [one, other].map(|section| parse_section::<Section>(section, &HELP).0);
     let prefix = |section: &Section| section.prefix.as_deref().unwrap_or(PREFIX).trim_matches('/').to_owned();
     let endpoints =
         |section: &Section| -> BTreeSet<String> { section.endpoints.iter().flat_map(OneOrMany::endpoints).collect() };
@@ -117,9 +117,9 @@ struct ProviderFile {
 }
 
 impl Settings {
-    /// Reads a section. Errors have the form `KEY: what is wrong; help: what would be right`, one for each fault.
-    pub(crate) fn read(section: &Value, zones: &[OwnerName]) -> Result<Self, Vec<String>> {
-        let (section, mut faults): (Section, _) = read_section(section, &HELP);
+    /// Reads a section.
+    pub(crate) fn read(section: &Value, zones: &[OwnerName]) -> Result<Self, Vec<SettingError>> {
+        let (section, mut faults): (Section, _) = parse_section(section, &HELP);
         let file = match section.config_file.as_deref().map(|path| ProviderFile::open(path, zones)).transpose() {
             Ok(file) => file.unwrap_or_default(),
             Err(fault) => {
@@ -134,11 +134,17 @@ impl Settings {
             (Some(name), Some(file)) => Some((name.text(), file)),
             (None, None) => None,
             (Some(_), None) => {
-                faults.push("passwordFile: is missing; help: name a file with the password of username".to_owned());
+                faults.push(
+                    SettingError::new("passwordFile", "is missing")
+                        .with_help("name a file with the password of username"),
+                );
                 None
             }
             (None, Some(_)) => {
-                faults.push("username: is missing; help: name the user whose password is in passwordFile".to_owned());
+                faults.push(
+                    SettingError::new("username", "is missing")
+                        .with_help("name the user whose password is in passwordFile"),
+                );
                 None
             }
         };
@@ -146,15 +152,21 @@ impl Settings {
             (Some(certificate), Some(key)) => Some((certificate, key)),
             (None, None) => None,
             (Some(_), None) => {
-                faults.push("keyFile: is missing; help: name the file with the private key of certFile".to_owned());
+                faults.push(
+                    SettingError::new("keyFile", "is missing")
+                        .with_help("name the file with the private key of certFile"),
+                );
                 None
             }
             (None, Some(_)) => {
-                faults.push("certFile: is missing; help: name the file with the certificate of keyFile".to_owned());
+                faults.push(
+                    SettingError::new("certFile", "is missing")
+                        .with_help("name the file with the certificate of keyFile"),
+                );
                 None
             }
         };
-        let mut note = |fault: String| faults.push(fault);
+        let mut note = |fault| faults.push(fault);
         let name_servers = if section.name_servers.is_empty() {
             file.name_servers
         } else {
@@ -164,9 +176,10 @@ impl Settings {
         let max_txn_ops = section.max_txn_ops.unwrap_or(MAX_TXN_OPS);
         // A transaction must have room for a name with two targets and an alias.
         if !(8..=10_000).contains(&max_txn_ops) {
-            faults.push(format!(
-                "maxTxnOps: {max_txn_ops} is out of range; help: write the value of etcd's --max-txn-ops, from 8 to 10000"
-            ));
+            faults.push(
+                SettingError::new("maxTxnOps", format!("{max_txn_ops} is out of range"))
+                    .with_help("write the value of etcd's --max-txn-ops, from 8 to 10000"),
+            );
         }
         let settings = Self {
             endpoints,
@@ -181,7 +194,10 @@ impl Settings {
         };
         let has_tls = settings.ca_file.is_some() || settings.identity.is_some() || settings.server_name.is_some();
         if faults.is_empty() && has_tls && !settings.is_secure() {
-            faults.push("endpoints: certificates are given for endpoints without TLS; help: write https://".to_owned());
+            faults.push(
+                SettingError::new("endpoints", "certificates are given for endpoints without TLS")
+                    .with_help("write https://"),
+            );
         }
         if faults.is_empty() { Ok(settings) } else { Err(faults) }
     }
@@ -214,34 +230,35 @@ impl Text {
 }
 
 impl ProviderFile {
-    fn open(path: &Path, zones: &[OwnerName]) -> Result<Self, String> {
+    fn open(path: &Path, zones: &[OwnerName]) -> Result<Self, SettingError> {
+        let shown = path.display();
         let text =
             fs::File::open(path).and_then(|file| bounded::text(file, bounded::SECRET_LIMIT)).map_err(|error| {
-                format!(
-                    "configFile: {} cannot be read: {error}; help: name a file with [Global] etcd-endpoints and zones",
-                    path.display()
-                )
+                SettingError::new("configFile", format!("{shown} cannot be read: {error}"))
+                    .with_help("name a file with [Global] etcd-endpoints and zones")
             })?;
-        let file = Self::parse(&text).map_err(|(line, why)| format!("configFile: {}:{line}: {why}", path.display()))?;
+        let file = Self::parse(&text).map_err(|(line, mut error)| {
+            error.message = format!("{shown}:{line}: {}", error.message);
+            error
+        })?;
         if file.zones.is_empty() {
-            return Err(format!("configFile: {} has no zones; help: zones = example.com", path.display()));
+            return Err(
+                SettingError::new("configFile", format!("{shown} has no zones")).with_help("zones = example.com")
+            );
         }
         if let Some(zone) = zones.iter().find(|zone| !file.zones.contains(zone)) {
-            return Err(format!(
-                "configFile: {} does not name the zone {zone}; help: add it to its `zones`, or take it \
-                                out of `zones` here",
-                path.display()
-            ));
+            return Err(SettingError::new("configFile", format!("{shown} does not name the zone {zone}"))
+                .with_help("add it to its `zones`, or take it out of `zones` here"));
         }
         Ok(file)
     }
 
     /// Parses lines of `key = value` after `[Global]`; `;` and `#` begin comments, and values may be quoted (gcfg).
-    fn parse(text: &str) -> Result<Self, (usize, String)> {
+    fn parse(text: &str) -> Result<Self, (usize, SettingError)> {
         let mut file = Self::default();
         let mut is_global = false;
         for (index, line) in text.lines().enumerate() {
-            let at = |why: String| (index + 1, why);
+            let at = |error| (index + 1, error);
             let line = line.trim();
             if line.is_empty() || line.starts_with([';', '#']) {
                 continue;
@@ -251,7 +268,9 @@ impl ProviderFile {
                 continue;
             }
             let Some((key, value)) = line.split_once('=') else {
-                return Err(at(format!("`{}` is not a setting; help: write key = value", redact::urls(line))));
+                let shown = redact::urls(line);
+                return Err(at(SettingError::new("configFile", format!("`{shown}` is not a setting"))
+                    .with_help("write key = value")));
             };
             if !is_global {
                 continue;
@@ -270,7 +289,9 @@ impl ProviderFile {
                 "zones" => {
                     let zones = list().map(|zone| zone.parse::<OwnerName>().map_err(|error| (zone, error)));
                     let zones: Result<_, _> = zones.collect();
-                    file.zones = zones.map_err(|(zone, error)| at(format!("zone `{zone}`: {error}")))?;
+                    file.zones = zones.map_err(|(zone, error)| {
+                        at(SettingError::new("configFile", format!("zone `{zone}`: {error}")))
+                    })?;
                 }
                 "coredns-endpoints" => {
                     let addresses = list().filter_map(server_address).enumerate();
@@ -278,10 +299,11 @@ impl ProviderFile {
                         addresses.map(|(index, address)| (format!("ns{}", index + 1), [address].into())).collect();
                 }
                 other => {
-                    return Err(at(format!(
-                        "`{other}` is not a known key; help: use etcd-endpoints, etcd-cert-file, etcd-key-file, \
-                         etcd-ca-file, zones or coredns-endpoints"
-                    )));
+                    let help =
+                        "use etcd-endpoints, etcd-cert-file, etcd-key-file, etcd-ca-file, zones or coredns-endpoints";
+                    return Err(at(
+                        SettingError::new("configFile", format!("`{other}` is not a known key")).with_help(help)
+                    ));
                 }
             }
         }
@@ -298,14 +320,16 @@ fn server_address(text: &str) -> Option<IpAddr> {
     text.parse().ok().or_else(|| text.parse::<SocketAddr>().ok().map(|address| address.ip()))
 }
 
-fn check_endpoints(endpoints: &[String]) -> Result<(), String> {
-    let help = "help: write http://host:port or https://host:port";
+fn check_endpoints(endpoints: &[String]) -> Result<(), SettingError> {
+    let help = "write http://host:port or https://host:port";
     if endpoints.is_empty() {
-        return Err(format!("endpoints: is missing; {help}"));
+        return Err(SettingError::new("endpoints", "is missing").with_help(help));
     }
     // A comma in a password splits its URL, so no part is quoted.
     if endpoints.iter().any(|endpoint| endpoint.contains('@')) {
-        return Err("endpoints: a URL contains credentials; help: use username and passwordFile".to_owned());
+        return Err(
+            SettingError::new("endpoints", "a URL contains credentials").with_help("use username and passwordFile")
+        );
     }
     for endpoint in endpoints {
         let rest = endpoint.strip_prefix("http://").or_else(|| endpoint.strip_prefix("https://"));
@@ -313,24 +337,27 @@ fn check_endpoints(endpoints: &[String]) -> Result<(), String> {
         let is_host = |host: &str| !host.is_empty() && !host.starts_with(':') && !host.contains(['/', ' ', '?']);
         if !host.is_some_and(is_host) {
             let shown = redact::urls(endpoint);
-            return Err(format!("endpoints: `{shown}` is not a valid etcd endpoint; {help}"));
+            return Err(
+                SettingError::new("endpoints", format!("`{shown}` is not a valid etcd endpoint")).with_help(help)
+            );
         }
     }
     let secure = endpoints.iter().filter(|endpoint| endpoint.starts_with("https://")).count();
     if secure != 0 && secure != endpoints.len() {
-        return Err(format!("endpoints: http and https cannot be mixed; {help}"));
+        return Err(SettingError::new("endpoints", "http and https cannot be mixed").with_help(help));
     }
     Ok(())
 }
 
-fn read_name_servers(written: &BTreeMap<String, OneOrMany>) -> Result<BTreeMap<String, BTreeSet<IpAddr>>, String> {
+fn read_name_servers(
+    written: &BTreeMap<String, OneOrMany>,
+) -> Result<BTreeMap<String, BTreeSet<IpAddr>>, SettingError> {
     let mut servers = BTreeMap::new();
     for (label, addresses) in written {
         let fits = |octet: u8| octet.is_ascii_lowercase() || octet.is_ascii_digit() || octet == b'-';
         if label.is_empty() || label.len() > 30 || label == "any" || !label.bytes().all(fits) {
-            return Err(format!(
-                "nameServers: `{label}` is not a valid label; help: write ns1, which stands for ns1.ns.dns.<zone>"
-            ));
+            return Err(SettingError::new("nameServers", format!("`{label}` is not a valid label"))
+                .with_help("write ns1, which stands for ns1.ns.dns.<zone>"));
         }
         let addresses = match addresses {
             OneOrMany::One(one) => std::slice::from_ref(one),
@@ -339,18 +366,23 @@ fn read_name_servers(written: &BTreeMap<String, OneOrMany>) -> Result<BTreeMap<S
         let parsed: Result<BTreeSet<IpAddr>, _> =
             addresses.iter().map(|text| text.parse().map_err(|_| text.clone())).collect();
         let parsed = parsed.map_err(|text| {
-            format!("nameServers.{label}: `{text}` is not a valid address; help: write the addresses of a CoreDNS")
+            SettingError::new(format!("nameServers.{label}"), format!("`{text}` is not a valid address"))
+                .with_help("write the addresses of a CoreDNS")
         })?;
         if parsed.is_empty() {
-            return Err(format!("nameServers.{label}: has no address; help: write the addresses of a CoreDNS"));
+            return Err(SettingError::new(format!("nameServers.{label}"), "has no address")
+                .with_help("write the addresses of a CoreDNS"));
         }
         servers.insert(label.clone(), parsed);
     }
     Ok(servers)
 }
 
-fn read_lease(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("lease: `{text}` is not a valid duration; help: write 1m to 168h, such as 5m");
+fn read_lease(text: &str) -> Result<Duration, SettingError> {
+    let wrong = || {
+        SettingError::new("lease", format!("`{text}` is not a valid duration"))
+            .with_help("write 1m to 168h, such as 5m")
+    };
     let TimeSpan(lease) = text.parse().map_err(|_| wrong())?;
     if lease < SHORTEST_LEASE || lease > LONGEST_LEASE { Err(wrong()) } else { Ok(lease) }
 }
@@ -366,7 +398,7 @@ mod tests {
     }
 
     fn read(section: &Value) -> Result<Settings, Vec<String>> {
-        Settings::read(section, &zones())
+        Settings::read(section, &zones()).map_err(SettingError::texts)
     }
 
     #[test]
@@ -431,7 +463,7 @@ mod tests {
         let section = json!({"configFile": folder.to_str()});
         assert_eq!(read(&section).expect("settings").endpoints.len(), 2);
         let others = ["example.org".parse().expect("a name")];
-        assert!(Settings::read(&section, &others).expect_err("another zone")[0].contains("example.org"));
+        assert!(Settings::read(&section, &others).expect_err("another zone")[0].message.contains("example.org"));
         fs::remove_file(&folder).expect("it was there");
     }
 }

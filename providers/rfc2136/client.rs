@@ -204,7 +204,8 @@ impl Client {
         kind: RecordType,
         sections: &Update,
     ) -> Result<(Vec<u8>, Chain), PublishError> {
-        let signer = tsig::signer(&self.keys, &self.key).map_err(|words| PublishError::Denied { words })?;
+        let signer =
+            tsig::signer(&self.keys, &self.key).map_err(|error| PublishError::Denied { words: error.to_string() })?;
         let refused = |error: ProtoError| PublishError::Refused { group: None, words: error.to_string() };
         let mut request =
             sections.encode(Metadata::new(id, MessageType::Query, op_code), name, kind).map_err(refused)?;

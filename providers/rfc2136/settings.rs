@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use mcdns_dns::OwnerName;
 use mcdns_plan::ManagerId;
 use mcdns_publish::{
-    Overlap,
+    Overlap, SettingError,
     ownership::{OwnershipSettings, TxtRegistry},
-    read_section,
+    parse_section,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -36,27 +36,37 @@ struct Section {
 }
 
 impl Section {
-    fn server(&self) -> Result<SocketAddr, String> {
-        let text = self.server.as_ref().ok_or_else(|| format!("server: is missing; help: write {SERVER}"))?;
+    fn server(&self) -> Result<SocketAddr, SettingError> {
+        let text = self
+            .server
+            .as_ref()
+            .ok_or_else(|| SettingError::new("server", "is missing").with_help(format!("write {SERVER}")))?;
         let is_usable = |at: &SocketAddr| at.port() != 0 && !at.ip().is_unspecified() && !at.ip().is_multicast();
         let server = text
             .parse()
             .or_else(|_| text.trim_matches(['[', ']']).parse().map(|address| SocketAddr::new(address, 53)))
             .ok()
             .filter(is_usable);
-        server.ok_or_else(|| format!("server: `{text}` is not the IP address of a server; help: write {SERVER}"))
+        server.ok_or_else(|| {
+            SettingError::new("server", format!("`{text}` is not the IP address of a server"))
+                .with_help(format!("write {SERVER}"))
+        })
     }
 
     /// Errors do not quote the value, which may be a misplaced secret.
-    fn key(&self) -> Result<OwnerName, String> {
-        let text = self.key.as_ref().ok_or_else(|| format!("key: is missing; help: write {KEY}"))?;
-        OwnerName::parse(text).map_err(|_| format!("key: is not a valid name; help: write {KEY}"))
+    fn key(&self) -> Result<OwnerName, SettingError> {
+        let text = self
+            .key
+            .as_ref()
+            .ok_or_else(|| SettingError::new("key", "is missing").with_help(format!("write {KEY}")))?;
+        OwnerName::parse(text)
+            .map_err(|_| SettingError::new("key", "is not a valid name").with_help(format!("write {KEY}")))
     }
 }
 
 /// Whether two sections lead to the same zones. A server may select a view by the key.
 pub fn overlap(one: &Value, other: &Value) -> Overlap {
-    let [one, other] = [one, other].map(|section| read_section::<Section>(section, &HELP).0);
+    let [one, other] = [one, other].map(|section| parse_section::<Section>(section, &HELP).0);
     match (one.server() == other.server(), one.key() == other.key()) {
         (true, true) => Overlap::All,
         (true, false) => Overlap::Perhaps,
@@ -64,10 +74,14 @@ pub fn overlap(one: &Value, other: &Value) -> Overlap {
     }
 }
 
-pub(crate) fn read(section: &Value, manager: &ManagerId, keys: Keys) -> Result<(Client, TxtRegistry), Vec<String>> {
-    let (section, mut errors): (Section, _) = read_section(section, &HELP);
+pub(crate) fn read(
+    section: &Value,
+    manager: &ManagerId,
+    keys: Keys,
+) -> Result<(Client, TxtRegistry), Vec<SettingError>> {
+    let (section, mut errors): (Section, _) = parse_section(section, &HELP);
     let key = section.key().and_then(|key| tsig::signer(&keys, &key).map(|_| key));
-    let registry = section.ownership.registry(manager.clone()).map_err(|why| format!("ownership.{why}"));
+    let registry = section.ownership.to_registry(manager.clone()).map_err(|error| error.within("ownership"));
     match (section.server(), key, registry) {
         (Ok(server), Ok(key), Ok(registry)) if errors.is_empty() => Ok((Client::new(server, key, keys), registry)),
         (server, key, registry) => {
@@ -99,7 +113,9 @@ mod tests {
             let keys: Keys = Arc::new(move |name| {
                 (name.to_string() == KEY_NAME).then(|| Key { algorithm: algorithm.to_owned(), secret: SECRET.to_vec() })
             });
-            let errors = crate::publisher("a", &[], &"prod".parse().unwrap(), &section, keys, None).err().unwrap();
+            let errors = super::SettingError::texts(
+                crate::publisher("a", &[], &"prod".parse().unwrap(), &section, keys, None).err().unwrap(),
+            );
             assert!(
                 matches!(&errors[..], [one] if one.starts_with(expected) && !one.contains(SECRET_BASE64)),
                 "{errors:?}"

@@ -11,6 +11,7 @@ use hickory_proto::{
     serialize::binary::{BinEncodable as _, BinEncoder},
 };
 use mcdns_dns::OwnerName;
+use mcdns_publish::SettingError;
 
 use crate::wire::{Response, length};
 
@@ -40,15 +41,18 @@ pub(crate) struct Chain {
     unsigned: Option<usize>,
 }
 
-pub(crate) fn signer(keys: &Keys, name: &OwnerName) -> Result<TSigner, String> {
-    let Key { algorithm, secret } =
-        keys(name).ok_or("key: serve.keys has no valid key of that name; help: add the server's TSIG key there")?;
+pub(crate) fn signer(keys: &Keys, name: &OwnerName) -> Result<TSigner, SettingError> {
+    let Key { algorithm, secret } = keys(name).ok_or_else(|| {
+        SettingError::new("key", "serve.keys has no valid key of that name")
+            .with_help("add the server's TSIG key there")
+    })?;
     let signer = || {
         let algorithm = TsigAlgorithm::from_name(Name::from_ascii(&algorithm).ok()?);
         TSigner::new(secret, algorithm, Name::from_labels(name.labels()).ok()?, FUDGE).ok()
     };
     signer().ok_or_else(|| {
-        format!("key: {algorithm} is not supported for publishing; help: use hmac-sha256, hmac-sha384 or hmac-sha512")
+        SettingError::new("key", format!("{algorithm} is not supported for publishing"))
+            .with_help("use hmac-sha256, hmac-sha384 or hmac-sha512")
     })
 }
 

@@ -15,7 +15,7 @@ use mcdns_model::{
     check::{causes, said},
     proxy,
 };
-use mcdns_publish::PublishError;
+use mcdns_publish::{PublishError, SettingError};
 use tokio::net::TcpStream;
 
 use crate::wire::MEDIA_TYPE;
@@ -52,26 +52,28 @@ pub(crate) struct Answer {
 
 impl Client {
     /// A peer at this URL.
-    ///
-    /// # Errors
-    ///
-    /// The URL is not valid for a peer: `what is wrong; help: what would be right`.
-    pub(crate) fn new(url: &str, timeout: Duration, max_body: usize) -> Result<Self, String> {
-        const HELP: &str = "help: write http://HOST:PORT, such as http://127.0.0.1:8888";
-        let uri: Uri = url.parse().map_err(|error| format!("is not a valid URL: {error}; {HELP}"))?;
+    pub(crate) fn new(url: &str, timeout: Duration, max_body: usize) -> Result<Self, SettingError> {
+        const HELP: &str = "write http://HOST:PORT, such as http://127.0.0.1:8888";
+        let uri: Uri = url
+            .parse()
+            .map_err(|error| SettingError::new("url", format!("is not a valid URL: {error}")).with_help(HELP))?;
         match uri.scheme_str() {
             Some("http") => {}
             Some("https") => {
-                return Err(format!("the webhook protocol has no TLS; run the peer beside this program; {HELP}"));
+                return Err(SettingError::new(
+                    "url",
+                    "the webhook protocol has no TLS; run the peer beside this program",
+                )
+                .with_help(HELP));
             }
-            _ => return Err(format!("is not an http URL; {HELP}")),
+            _ => return Err(SettingError::new("url", "is not an http URL").with_help(HELP)),
         }
-        let authority = uri.authority().ok_or_else(|| format!("names no host; {HELP}"))?;
+        let authority = uri.authority().ok_or_else(|| SettingError::new("url", "names no host").with_help(HELP))?;
         if authority.as_str().contains('@') {
-            return Err(format!("the webhook protocol has no passwords; {HELP}"));
+            return Err(SettingError::new("url", "the webhook protocol has no passwords").with_help(HELP));
         }
         if uri.query().is_some() {
-            return Err(format!("has a query; {HELP}"));
+            return Err(SettingError::new("url", "has a query").with_help(HELP));
         }
         let port = authority.port_u16().unwrap_or(80);
         let proxy = proxy_for(&uri, |name| std::env::var(name).ok());

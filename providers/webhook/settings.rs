@@ -6,9 +6,9 @@ use mcdns_dns::{RecordType, Ttl};
 use mcdns_model::units::{ByteSize, TimeSpan};
 use mcdns_plan::ManagerId;
 use mcdns_publish::{
-    Overlap,
+    Overlap, SettingError,
     ownership::{KNOWN_TYPES, OwnershipSettings, TxtRegistry, ownable_types},
-    read_section,
+    parse_section,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -53,7 +53,8 @@ struct Section {
 
 /// How much of what one section leads to is reached by another one too.
 pub fn overlap(one: &Value, other: &Value) -> Overlap {
-    let url = |section| read_section::<Section>(section, &help()).0.url.map(|url| url.trim_end_matches('/').to_owned());
+    let url =
+        |section| parse_section::<Section>(section, &help()).0.url.map(|url| url.trim_end_matches('/').to_owned());
     if url(one) == url(other) { Overlap::All } else { Overlap::Nothing }
 }
 
@@ -69,30 +70,36 @@ pub(crate) struct Settings {
 
 impl Settings {
     /// Reads a section.
-    ///
-    /// # Errors
-    ///
-    /// `KEY: what is wrong; help: what would be right`, for each fault.
-    pub(crate) fn read(section: &Value, manager: &ManagerId) -> Result<Self, Vec<String>> {
-        let (section, mut faults): (Section, _) = read_section(section, &help());
+    pub(crate) fn read(section: &Value, manager: &ManagerId) -> Result<Self, Vec<SettingError>> {
+        let (section, mut faults): (Section, _) = parse_section(section, &help());
         let timeout = section.timeout.map_or(Duration::from_secs(TIMEOUT), |span| span.0);
         if !(Duration::from_secs(1)..=Duration::from_secs(LONGEST)).contains(&timeout) {
             let timeout = timeout.as_secs_f64();
-            faults.push(format!("timeout: {timeout} s is out of range; help: write 1 to {LONGEST} seconds"));
+            faults.push(
+                SettingError::new("timeout", format!("{timeout} s is out of range"))
+                    .with_help(format!("write 1 to {LONGEST} seconds")),
+            );
         }
         let max_body = section.max_body.map_or(MAX_BODY, |size| usize::try_from(size.0).unwrap_or(usize::MAX));
         if max_body == 0 {
-            faults.push(format!("maxBody: must be above 0; help: write a number of octets, such as {MAX_BODY}"));
+            faults.push(
+                SettingError::new("maxBody", "must be above 0")
+                    .with_help(format!("write a number of octets, such as {MAX_BODY}")),
+            );
         }
         let min_ttl = section.min_ttl.map_or(0, |span| span.0.as_secs().try_into().unwrap_or(Ttl::MAX));
         if min_ttl > 86_400 {
-            faults.push("minTtl: is longer than a day; help: write the provider's lowest TTL, such as 60".to_owned());
+            faults.push(
+                SettingError::new("minTtl", "is longer than a day")
+                    .with_help("write the provider's lowest TTL, such as 60"),
+            );
         }
         let client = match section.url {
-            Some(url) => Client::new(&url, timeout, max_body).map_err(|why| format!("url: {why}")),
-            None => Err("url: is missing; help: write where the provider listens: http://127.0.0.1:8888".to_owned()),
+            Some(url) => Client::new(&url, timeout, max_body),
+            None => Err(SettingError::new("url", "is missing")
+                .with_help("write where the provider listens: http://127.0.0.1:8888")),
         };
-        let registry = section.ownership.registry(manager.clone()).map_err(|why| format!("ownership.{why}"));
+        let registry = section.ownership.to_registry(manager.clone()).map_err(|error| error.within("ownership"));
         match (client, types(section.types), registry) {
             (Ok(client), Ok(types), Ok(registry)) if faults.is_empty() => {
                 Ok(Self { client, types, registry, flattens: section.flatten_fallbacks, min_ttl })
@@ -105,12 +112,14 @@ impl Settings {
     }
 }
 
-fn types(written: Option<Vec<String>>) -> Result<BTreeSet<RecordType>, String> {
+fn types(written: Option<Vec<String>>) -> Result<BTreeSet<RecordType>, SettingError> {
     let Some(written) = written else { return Ok(KNOWN_TYPES.into()) };
-    let known: Vec<String> = ownable_types().map(|one| one.to_string()).collect();
+    let known = ownable_types().map(|one| one.to_string()).collect::<Vec<_>>().join(", ");
     let one = |text: &String| {
         let parsed = text.parse().ok().filter(|one| ownable_types().any(|ownable| ownable == *one));
-        parsed.ok_or_else(|| format!("types: `{text}` is not supported; help: choose from {}", known.join(", ")))
+        parsed.ok_or_else(|| {
+            SettingError::new("types", format!("`{text}` is not supported")).with_help(format!("choose from {known}"))
+        })
     };
     written.iter().map(one).collect()
 }
@@ -123,7 +132,7 @@ mod tests {
     use super::*;
 
     fn read(section: &Value) -> Result<Settings, Vec<String>> {
-        Settings::read(section, &"prod".parse().expect("a manager"))
+        Settings::read(section, &"prod".parse().expect("a manager")).map_err(SettingError::texts)
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! How a provider reads its settings: each key by itself, so that all that is wrong is told at once, with its key.
 
+use std::fmt;
+
 use mcdns_model::{check::suggestion, units::parse_switch};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -17,28 +19,78 @@ pub enum Overlap {
     All,
 }
 
+/// An error in the settings of a provider. As text, it is `KEY: message; help: advice`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SettingError {
+    /// The path within the provider's section, such as `ownership.suffix`; empty for the whole section.
+    pub key: String,
+    /// What is wrong.
+    pub message: String,
+    /// How to fix it.
+    pub help: Option<String>,
+}
+
+impl SettingError {
+    /// An error without advice.
+    pub fn new(key: impl Into<String>, message: impl Into<String>) -> Self {
+        Self { key: key.into(), message: message.into(), help: None }
+    }
+
+    /// Adds advice.
+    #[must_use]
+    pub fn with_help(self, help: impl Into<String>) -> Self {
+        Self { help: Some(help.into()), ..self }
+    }
+
+    /// Prefixes the key with that of its mapping.
+    #[must_use]
+    pub fn within(self, parent: &str) -> Self {
+        Self { key: format!("{parent}.{}", self.key), ..self }
+    }
+
+    /// Converts errors to text.
+    pub fn texts(errors: Vec<Self>) -> Vec<String> {
+        errors.into_iter().map(|error| error.to_string()).collect()
+    }
+}
+
+impl fmt::Display for SettingError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.key.is_empty() {
+            write!(f, "{}: ", self.key)?;
+        }
+        f.write_str(&self.message)?;
+        self.help.iter().try_for_each(|help| write!(f, "; help: {help}"))
+    }
+}
+
+impl std::error::Error for SettingError {}
+
 /// Reads the section of a provider, in which every key can be missing; `help` has each key with what would be right.
 ///
-/// Beside it are the faults as `KEY: what is wrong; help: what would be right`. A key with a fault is read as if it were
-/// missing, so that what depends on it can be looked at too.
-pub fn read_section<T: DeserializeOwned + Default>(section: &Value, help: &[(&str, &str)]) -> (T, Vec<String>) {
+/// A key with an error is read as if it were missing, so that the keys that depend on it can be checked too.
+pub fn parse_section<T: DeserializeOwned + Default>(section: &Value, help: &[(&str, &str)]) -> (T, Vec<SettingError>) {
     let (mut good, mut faults) = (Map::new(), Vec::new());
     for (key, value) in section.as_object().into_iter().flatten() {
         let Some((_, right)) = help.iter().find(|(known, _)| known == key) else {
             let meant = suggestion(key, help.iter().map(|(known, _)| *known), "settings");
-            faults.push(format!("{key}: is not a known setting; help: {meant}"));
+            faults.push(SettingError::new(key, "is not a known setting").with_help(meant));
             continue;
         };
         match coerce(Map::from_iter([(key.clone(), value.clone())]).into(), &|value| {
             serde_path_to_error::deserialize::<_, T>(value).err()
         }) {
             Ok(mut alone) => _ = good.insert(key.clone(), alone[key].take()),
-            Err(error) => faults.push(format!("{}: {}; help: write {right}", error.path(), error.inner())),
+            Err(error) => faults.push(
+                SettingError::new(error.path().to_string(), error.inner().to_string())
+                    .with_help(format!("write {right}")),
+            ),
         }
     }
     let section = serde_json::from_value(good.into()).unwrap_or_else(|error| {
         // One key may stand there under two names.
-        faults.push(error.to_string());
+        faults.push(SettingError::new("", error.to_string()));
         T::default()
     });
     (section, faults)
@@ -89,7 +141,7 @@ mod tests {
     use serde::Deserialize;
     use serde_json::json;
 
-    use super::*;
+    use crate::read_section;
 
     #[derive(Debug, Default, PartialEq, Eq, Deserialize)]
     #[serde(rename_all = "camelCase", default)]

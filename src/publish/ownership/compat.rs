@@ -45,3 +45,10 @@ impl TxtSettings {
         .registry(manager)
     }
 }
+
+impl OwnershipSettings {
+    /// Like [`OwnershipSettings::to_registry`], with the error as text.
+    pub fn registry(&self, manager: ManagerId) -> Result<TxtRegistry, String> {
+        self.to_registry(manager).map_err(|error| error.to_string())
+    }
+}

@@ -6,6 +6,7 @@ use mcdns_plan::ManagerId;
 use serde::Deserialize;
 
 use super::{Naming, Seal, TxtRegistry};
+use crate::SettingError;
 
 /// `ownership` in the section of a provider.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
@@ -30,16 +31,13 @@ pub struct OwnershipSettings {
 
 impl OwnershipSettings {
     /// The registry that they describe.
-    ///
-    /// # Errors
-    ///
-    /// `KEY: what is wrong; help: what would be right`.
-    pub fn registry(&self, manager: ManagerId) -> Result<TxtRegistry, String> {
+    pub fn to_registry(&self, manager: ManagerId) -> Result<TxtRegistry, SettingError> {
         let mut registry = TxtRegistry::new(manager);
         let prefixes = self.prefix.iter().map(String::as_str).chain(self.prefix.is_empty().then_some(""));
         for (index, prefix) in prefixes.enumerate() {
-            let naming = Naming::new(prefix, &self.suffix, Some(&self.wildcard_replacement))
-                .map_err(|error| format!("suffix: {error}; help: set either prefix or suffix"))?;
+            let naming = Naming::new(prefix, &self.suffix, Some(&self.wildcard_replacement)).map_err(|error| {
+                SettingError::new("suffix", error.to_string()).with_help("set either prefix or suffix")
+            })?;
             if self.write && index == 0 {
                 registry = registry.writing(naming);
             } else if Naming::new("", "", None).as_ref() != Ok(&naming) {
@@ -51,13 +49,15 @@ impl OwnershipSettings {
         }
         match &self.key_file {
             Some(file) => {
-                let refused =
-                    |why: String| format!("keyFile: {}: {why}; help: name a file with the key", file.display());
+                let refused = |why: String| {
+                    SettingError::new("keyFile", format!("{}: {why}", file.display()))
+                        .with_help("name a file with the key")
+                };
                 let text = std::fs::read_to_string(file).map_err(|error| refused(error.to_string()))?;
                 let seal = Seal::parse(text.trim_end()).map_err(|error| refused(error.to_string()))?;
                 Ok(registry.sealed(seal, self.encrypt))
             }
-            None if self.encrypt => Err("encrypt: there is no key; help: add keyFile".to_owned()),
+            None if self.encrypt => Err(SettingError::new("encrypt", "there is no key").with_help("add keyFile")),
             None => Ok(registry),
         }
     }
