@@ -115,8 +115,8 @@ impl Quarantine {
     ) {
         let recovered = applied.done.keys().filter_map(|owner| self.refused.remove(owner)).count();
         // The obstacle may be gone for all names, so each success earns two more retries.
-        let delayed = self.refused.values_mut().filter(|entry| entry.earliest <= now && now < entry.until);
-        delayed.take(2 * recovered).for_each(|entry| entry.until = now);
+        let delayed = self.refused.values_mut().filter(|entry| entry.until > entry.earliest.max(now));
+        delayed.take(2 * recovered).for_each(|entry| entry.until = entry.earliest.max(now));
         self.attempts.retain(|owner, _| !changes.contains_key(owner) || applied.unknown.contains_key(owner));
         if is_complete {
             self.refuse_ignored_changes(changes, applied);

@@ -27,8 +27,10 @@ use crate::{
 const TOKEN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Without a rate limit, one in this many batches starts with a lower urgency, so that no urgency starves.
 const FAIRNESS_INTERVAL: usize = 8;
-/// How long a batch runs undisturbed. The time grows while batches are interrupted without any result.
-pub(crate) const TIME_SLICE: Backoff = Backoff { first: Duration::from_millis(200), max: Duration::from_mins(1) };
+/// The most routine changes that go ahead of urgent ones for that reason.
+const MAX_ROUTINE_AHEAD: usize = 16;
+/// How long a batch runs undisturbed after batches were interrupted without any result.
+const TIME_SLICE: Backoff = Backoff { first: Duration::from_millis(200), max: Duration::from_mins(1) };
 
 pub(crate) struct Scheduler {
     queue: Queue,
@@ -38,8 +40,8 @@ pub(crate) struct Scheduler {
     partial_batches: usize,
     /// Batches in a row that were interrupted before they had a result.
     fruitless_batches: u32,
-    /// The last batch had routine changes, and failed or was interrupted. Urgent changes then get their own batch.
-    has_failing_routine: bool,
+    /// Urgent batches in a row that went ahead of routine changes.
+    overtaking_batches: usize,
     /// The average in the last batch, for estimating the backlog.
     time_per_change: Duration,
 }
@@ -82,7 +84,7 @@ impl Scheduler {
             next_claim: None,
             partial_batches: 0,
             fruitless_batches: 0,
-            has_failing_routine: false,
+            overtaking_batches: 0,
             time_per_change: Duration::from_millis(1),
         }
     }
@@ -165,21 +167,31 @@ impl Scheduler {
         if has_work && state.can_send() { self.queue.names().len() } else { 0 }
     }
 
+    /// The urgencies and the size of the next batch, for a provider without a rate limit. Urgent changes never share a
+    /// batch with routine ones, whose refusal would delay them.
+    fn next_turn(&mut self, max_changes: usize) -> (Vec<Urgency>, usize) {
+        if !self.queue.has_ready_urgent() {
+            return (vec![Urgency::Routine], max_changes);
+        }
+        if self.overtaking_batches >= FAIRNESS_INTERVAL && self.queue.first(Urgency::Routine).is_some() {
+            return (vec![Urgency::Routine], max_changes.min(MAX_ROUTINE_AHEAD));
+        }
+        let mut order = vec![Urgency::Global, Urgency::Region, Urgency::AvailabilityZone];
+        if self.queue.names().len() > max_changes {
+            self.partial_batches += 1;
+            if self.partial_batches.is_multiple_of(FAIRNESS_INTERVAL) {
+                order.rotate_left(1 + self.partial_batches / FAIRNESS_INTERVAL % 2);
+            }
+        }
+        (order, max_changes)
+    }
+
     /// Picks the most urgent changes that are not blocked. A blocked change may contribute an interim change.
     pub(crate) fn pick_batch(&mut self, state: ZoneState<'_>, grant: Option<&Grant<'_>>) -> Vec<Arc<Change>> {
         let Some(current) = state.cache.current() else { return Vec::new() };
-        let mut order = grant.map_or(Urgency::ALL.to_vec(), |grant| vec![grant.urgency]);
         let max_changes = state.zone.publisher.capabilities().max_groups.max(1);
-        if grant.is_none() && self.has_failing_routine && self.queue.has_ready_urgent() {
-            order.retain(|urgency| *urgency != Urgency::Routine);
-        } else if grant.is_none() && self.queue.names().len() > max_changes {
-            self.partial_batches += 1;
-            order.rotate_left(if self.partial_batches.is_multiple_of(FAIRNESS_INTERVAL) {
-                1 + self.partial_batches / FAIRNESS_INTERVAL % 3
-            } else {
-                0
-            });
-        }
+        let (order, max_changes) =
+            grant.map_or_else(|| self.next_turn(max_changes), |grant| (vec![grant.urgency], max_changes));
         let held = state.last_plan.held_names().cloned().collect();
         let (mut batch, mut tokens) = (Vec::new(), grant.map_or(u64::MAX, |grant| grant.tokens));
         while let Some(entry) = order.iter().find_map(|urgency| self.queue.first(*urgency)) {
@@ -238,8 +250,10 @@ impl Scheduler {
 
     /// How long a batch runs before a failover may interrupt it; `None` if it has no routine changes.
     pub(crate) fn time_slice(&self, batch: &[Arc<Change>]) -> Option<Duration> {
+        let length =
+            if self.fruitless_batches == 0 { Duration::ZERO } else { TIME_SLICE.delay(self.fruitless_batches) };
         let mut entries = batch.iter().filter_map(|change| self.queue.get(change.owner()));
-        entries.any(|one| one.urgency == Urgency::Routine).then(|| TIME_SLICE.delay(self.fruitless_batches))
+        entries.any(|one| one.urgency == Urgency::Routine).then_some(length)
     }
 
     /// Records how long a batch took, and whether it made progress.
@@ -255,7 +269,8 @@ impl Scheduler {
             let is_fruitless = is_preempted && applied.done.is_empty() && applied.refused.is_empty();
             self.fruitless_batches = if is_fruitless { self.fruitless_batches.saturating_add(1) } else { 0 };
         }
-        self.has_failing_routine = is_preempted || has_routine && applied.error.is_some();
+        let has_overtaken = !has_routine && self.queue.first(Urgency::Routine).is_some();
+        self.overtaking_batches = if has_overtaken { self.overtaking_batches + 1 } else { 0 };
         if !applied.done.is_empty() {
             self.time_per_change = elapsed / u32::try_from(batch.len()).unwrap_or(u32::MAX);
         }
@@ -317,12 +332,19 @@ impl Scheduler {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{Parts, create, delete, failover, name};
+    use crate::fixtures::{Parts, create, failover, name, plan};
 
     #[test]
-    fn a_failover_goes_before_older_routine_changes() {
-        let (parts, mut scheduler) = Parts::with_queue([delete("a"), failover("b")]);
-        assert_eq!(*scheduler.pick_batch(parts.state(), None)[0], failover("b"));
+    fn failovers_have_their_own_batches_and_starve_no_routine_change() {
+        let (parts, mut scheduler) = Parts::with_queue((0..120).map(|index| create(&format!("n{index}"))));
+        let scope = Scope::Names([name("www")].into());
+        let sizes = [(); 10].map(|()| {
+            scheduler.enqueue(&parts.zone, &Quarantine::default(), &plan([failover("www")]), &scope);
+            let batch = scheduler.pick_batch(parts.state(), None);
+            scheduler.note_progress(&batch, &Applied::default(), false, Duration::ZERO);
+            batch.len()
+        });
+        assert_eq!(sizes, [1, 1, 1, 1, 1, 1, 1, 1, MAX_ROUTINE_AHEAD, 1]);
     }
 
     #[test]

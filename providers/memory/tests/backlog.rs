@@ -224,6 +224,25 @@ async fn ignored_changes_do_not_hold_up_a_failover() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn retries_of_refused_names_have_a_budget_that_successes_extend() {
+    let (world, refused) = (World::new(RateLimit { capacity: 0, per_second: 1 }), many(120, "new"));
+    let refuse = |words| refused.iter().for_each(|label| world.store.poison(&name(&format!("{label}.test")), words));
+    let zone = world.start("test");
+    refuse(Some("rejected"));
+    zone.want(&refused, ONE);
+    seconds(30).await;
+    // This includes a comparison of the whole zone.
+    for _ in 0..12 {
+        let before = world.store.calls();
+        seconds(60).await;
+        assert!((1..=20).contains(&(world.store.calls() - before)), "{}", world.store.calls() - before);
+    }
+    refuse(None);
+    seconds(180).await;
+    assert_eq!(zone.count(&refused, ONE), 120);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_thousand_global_names_overtake_levels_and_first_publications() {
     let world = World::new(AWS);
     let (zone, other) = (world.start("test"), world.start("other"));

@@ -2,11 +2,11 @@
 
 use std::sync::{
     Arc,
-    atomic::{AtomicBool, Ordering},
+    atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 
 use futures::future::BoxFuture;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use super::Fence;
 
@@ -53,11 +53,21 @@ impl Leadership for watch::Receiver<bool> {
 pub(crate) struct Revocable {
     leadership: Arc<dyn Leadership>,
     is_revoked: AtomicBool,
+    checks: AtomicUsize,
+    progress: Notify,
 }
 
 impl Revocable {
+    /// A batch without refused names rarely needs this many checks.
+    const CHECKS_PER_WAKE: usize = 8;
+
     pub(crate) fn new(leadership: Arc<dyn Leadership>) -> Self {
-        Self { leadership, is_revoked: false.into() }
+        Self { leadership, is_revoked: false.into(), checks: 0.into(), progress: Notify::new() }
+    }
+
+    /// Waits until the publisher has made several more calls.
+    pub(crate) async fn progress(&self) {
+        self.progress.notified().await;
     }
 
     pub(crate) fn revoke(&self) {
@@ -67,6 +77,9 @@ impl Revocable {
 
 impl Leadership for Revocable {
     fn holds(&self) -> bool {
+        if (self.checks.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(Self::CHECKS_PER_WAKE) {
+            self.progress.notify_one();
+        }
         !self.is_revoked.load(Ordering::Relaxed) && self.leadership.holds()
     }
 

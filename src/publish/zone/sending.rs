@@ -7,12 +7,13 @@
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
+    time::Duration,
 };
 
 use mcdns_dns::OwnerName;
 use mcdns_model::Timestamp;
 use mcdns_plan::{Change, Ownership, Urgency, urgencies};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::PublishedZone;
 use crate::{
@@ -20,11 +21,13 @@ use crate::{
     budget::Grant,
     config::ZoneConfig,
     lease::Revocable,
-    scheduler::{Deferral, TIME_SLICE, ZoneState},
+    scheduler::{Deferral, ZoneState},
 };
 
 /// This many throttled batches in a row are reported as an error.
 const MAX_THROTTLED: u32 = 5;
+/// The longest time between two checks for a failover while a routine batch runs.
+const FAILOVER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 impl PublishedZone {
     /// When to call [`PublishedZone::send`]; `None` if nothing can be sent until the next plan.
@@ -212,7 +215,13 @@ impl PublishedZone {
         }
         let is_complete = applied.error.is_none() && !is_preempted;
         // The backoff starts at the end of the call, however long that took.
-        self.quarantine.note_results(&changes, &mut applied, is_complete, current_time(now, started));
+        self.quarantine.note_results(
+            &self.config.apex,
+            &changes,
+            &mut applied,
+            is_complete,
+            current_time(now, started),
+        );
         let state = ZoneState::new(&self.config, &self.cache, &self.quarantine, self.guard.last_plan());
         let (completed, again) = self.scheduler.note_results(state, &batch, &applied, deferral, Instant::now());
         done.extend(completed);
@@ -229,8 +238,11 @@ impl PublishedZone {
         let leadership: Arc<dyn Leadership> = revocable.clone();
         let revoke = async {
             sleep(time_slice.unwrap_or_default()).await;
-            while !self.has_unplanned_failover(source).await {
-                sleep(TIME_SLICE.first).await;
+            loop {
+                _ = timeout(FAILOVER_POLL_INTERVAL, revocable.progress()).await;
+                if self.has_unplanned_failover(source).await {
+                    break;
+                }
             }
             revocable.revoke();
             std::future::pending().await

@@ -100,7 +100,12 @@ impl Proxy {
 
     /// Schedules a fault after this many more calls.
     pub fn fail(&self, calls: usize, fault: CallFault) {
-        lock(&self.state.scheduled).insert(self.state.calls.load(Ordering::SeqCst) + calls, fault);
+        lock(&self.state.scheduled).insert(self.calls() + calls, fault);
+    }
+
+    /// The number of gRPC calls or DNS exchanges so far.
+    pub fn calls(&self) -> usize {
+        self.state.calls.load(Ordering::SeqCst)
     }
 
     /// Cancels the scheduled faults.

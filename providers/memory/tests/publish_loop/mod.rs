@@ -440,7 +440,7 @@ async fn a_name_that_changes_while_the_zone_is_read_does_not_wait_for_it() {
     assert_eq!((began.elapsed().as_secs(), report.comparisons), (1, 1));
     // What was listed before is not taken for what stands there.
     let report = setup.until("compared", |report| report.in_sync && report.comparisons == 2).await;
-    assert_eq!((began.elapsed().as_secs(), report.changes, report.calls), (17, 5, 2));
+    assert_eq!((began.elapsed().as_secs(), report.changes, report.calls), (17, 5, 3));
     let told = setup.addresses();
     assert_eq!(told.into_values().flatten().collect::<Vec<_>>(), ["192.0.2.3", "192.0.2.9"]);
 }
