@@ -41,6 +41,10 @@ impl DeletionGuard {
         &self.last_plan
     }
 
+    pub(crate) fn cause(&self, owner: &OwnerName) -> &Cause {
+        self.causes.get(owner).unwrap_or(&Cause::Comparison)
+    }
+
     pub(crate) fn release(&mut self, checksum: &str) {
         self.rule.release(checksum);
     }

@@ -19,6 +19,7 @@ use super::PublishedZone;
 use crate::{
     Applied, Leadership, PublishError, Scope, Step, WantedSource, apply_changes,
     budget::Grant,
+    change_log::log_change,
     config::ZoneConfig,
     lease::Revocable,
     scheduler::{Deferral, ZoneState},
@@ -203,10 +204,8 @@ impl PublishedZone {
         let deferral = grant
             .and_then(|grant| handle_throttling(grant, &mut applied))
             .or(is_preempted.then_some(Deferral::NextBatch));
+        self.note_done(changes.values().copied(), &mut applied);
         self.guard.note_results(&applied, batch.len());
-        for (owner, existing) in &mut applied.done {
-            self.cache.update(owner, existing.take());
-        }
         if applied.error.is_none() {
             self.apply_by_type(&changes, &mut applied).await;
         }
@@ -226,6 +225,16 @@ impl PublishedZone {
         let (completed, again) = self.scheduler.note_results(state, &batch, &applied, deferral, Instant::now());
         done.extend(completed);
         Step { done: applied.done.len(), again, error: applied.error, receipts: applied.receipts, calls: applied.calls }
+    }
+
+    /// Logs the confirmed changes, and moves their results to the cache.
+    fn note_done<'a>(&mut self, changes: impl IntoIterator<Item = &'a Change>, applied: &mut Applied) {
+        for change in changes {
+            if let Some(existing) = applied.done.get_mut(change.owner()) {
+                log_change(&self.config, change, self.guard.cause(change.owner()));
+                self.cache.update(change.owner(), existing.take());
+            }
+        }
     }
 
     /// Applies a batch, which can take hundreds of calls while the publisher looks for refused names. Also returns
@@ -282,19 +291,13 @@ impl PublishedZone {
             let parts = remaining.iter_mut().filter_map(|(change, families)| {
                 change.part(families.pop_first()?, current.names.get(change.owner()), self.config.options)
             });
-            let parts = parts.collect();
-            let result = apply_changes(
-                &*self.config.publisher,
-                &self.config.apex,
-                &self.config.manager,
-                &self.leadership,
-                parts,
-            )
-            .await;
+            let parts: Vec<_> = parts.collect();
+            let ZoneConfig { publisher, apex, manager, .. } = &self.config;
+            let mut result = apply_changes(&**publisher, apex, manager, &self.leadership, parts.clone()).await;
+            self.note_done(&parts, &mut result);
             remaining.retain(|(change, families)| !families.is_empty() && !result.unknown.contains_key(change.owner()));
             applied.calls += result.calls;
             applied.receipts.extend(result.receipts);
-            result.done.into_iter().for_each(|(owner, existing)| self.cache.update(&owner, existing));
             result.unknown.into_keys().for_each(|owner| self.doubt(owner));
             // Some providers report a refusal as an outage, so only the next call can tell whether the error persists.
             if result.error.is_some_and(|error| !matches!(error, PublishError::Unavailable { .. })) {
