@@ -70,7 +70,12 @@ impl Account {
         process
             .wait_until("a write", |_| matches!(self.proxy.hold_state(), Hold::Holding(_)).then_some(()).ok_or("none"));
         let name = process.wait_until("the announcement", |process| {
-            process.stdout().split_whitespace().find(|word| word.ends_with(".com")).map(str::to_owned).ok_or("none")
+            process
+                .stdout()
+                .split_whitespace()
+                .find(|word| word.starts_with("mcdns-test-"))
+                .map(str::to_owned)
+                .ok_or("none")
         });
         (process, name)
     }
