@@ -131,11 +131,11 @@ pub async fn unjoin(
         left.push(format!("Secret {}/{secret} in the host, because join did not create it", request.namespace));
     }
     if let Some((secret, true)) = &traces.secret {
-        say(format!("Secret {}/{secret} in the host", request.namespace));
+        say(format!("deleting Secret {}/{secret} in the host", request.namespace));
         let secrets = namespaced(host, "v1", "Secret", &request.namespace);
         delete(&secrets, Place::Host, "Secret", secret).await?;
     }
-    say(format!("KubeFedCluster {}/{name} in the host", request.namespace));
+    say(format!("deleting KubeFedCluster {}/{name} in the host", request.namespace));
     delete(&clusters, Place::Host, "KubeFedCluster", name).await?;
     Ok(Unjoined { left, was_member })
 }
@@ -301,7 +301,7 @@ async fn clean_member(
         if is_of_another_host(&found, &own) {
             left.push(format!("{kind} {name} in the member, which another host uses"));
         } else if is_ours(&found) {
-            say(format!("{kind} {name} in the member"));
+            say(format!("deleting {kind} {name} in the member"));
             delete(&objects, Place::Member, kind, name).await?;
         } else {
             left.push(format!("{kind} {name} in the member, which mcdns join did not create"));
@@ -336,7 +336,7 @@ async fn clean_namespace(
     if let Some(other) = others {
         return Ok(Some(format!("Namespace {name} in the member, because it contains {other}")));
     }
-    say(format!("Namespace {name} in the member"));
+    say(format!("deleting Namespace {name} in the member"));
     delete(&namespaces(member), Place::Member, "Namespace", name).await?;
     Ok(None)
 }

@@ -77,14 +77,14 @@ pub async fn join_with_access(
     let token = if access.is_iam() {
         Token { secret: String::new(), expires: NEVER_EXPIRES.to_owned() }
     } else {
-        say("a token of the ServiceAccount".to_owned());
+        say("getting a token for the ServiceAccount".to_owned());
         match in_member.iter().find(|object| object.kind() == "Secret") {
             Some(secret) => token::of_secret(&clients.member, secret, options.timeout).await?,
             None => token::request(&clients.member, request).await?,
         }
     };
     for object in access.host_objects(request, &token) {
-        say(format!("{object} in the host"));
+        say(format!("applying {object} in the host"));
         if let Some(found) = found.as_ref().filter(|_| object.kind() == "KubeFedCluster") {
             update_cluster(&clients.host, object, found, options.existing, say).await?;
         } else {
@@ -122,7 +122,7 @@ async fn apply_in_member(
 ) -> Result<(), ControlError> {
     let mut account = None;
     for object in objects {
-        say(format!("{object} in the member"));
+        say(format!("applying {object} in the member"));
         let object = match object.kind() {
             "Namespace" => {
                 create_namespace(member, &object).await?;
