@@ -35,7 +35,7 @@ pub(crate) struct Quotas {
     changes: Override,
     create_health_check: Override,
     delete_health_check: Override,
-    record_sets: Option<usize>,
+    record_sets: Option<Value>,
 }
 
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
@@ -51,6 +51,11 @@ fn rate<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<f64>, D::Er
     let Some(value) = Option::<Value>::deserialize(deserializer)? else { return Ok(None) };
     let rate = value.as_f64().or_else(|| value.as_str()?.parse().ok());
     rate.map(Some).ok_or_else(|| D::Error::custom(format!("perSecond: {value} is not a number")))
+}
+
+/// A positive whole number, with or without quotes.
+fn count(value: &Value) -> Option<usize> {
+    usize::deserialize(value).ok().or_else(|| value.as_str()?.parse().ok()).filter(|count| *count > 0)
 }
 
 impl Quotas {
@@ -70,7 +75,7 @@ impl Quotas {
 
     /// The most record sets in a hosted zone. Asking AWS for it would need another permission.
     pub(crate) fn record_sets(&self) -> usize {
-        self.record_sets.unwrap_or(10_000)
+        self.record_sets.as_ref().and_then(count).unwrap_or(10_000)
     }
 
     /// The part of the bucket of changes that batches may use.
@@ -83,9 +88,10 @@ impl Quotas {
     /// An error for each figure that is out of range.
     pub(crate) fn faults(&self) -> Vec<SettingError> {
         let mut faults = Vec::new();
-        if self.record_sets() == 0 {
+        if let Some(value) = self.record_sets.as_ref().filter(|value| count(value).is_none()) {
+            let problem = if value.is_i64() { "is out of range" } else { "is not a positive whole number" };
             faults.push(
-                SettingError::new("quotas.recordSets", "0 is out of range")
+                SettingError::new("quotas.recordSets", format!("{value} {problem}"))
                     .with_help("write the hosted zone's quota, such as 10000"),
             );
         }

@@ -368,6 +368,8 @@ mod tests {
     #[case(json!({"quotas": {"changes": {"burst": 0}}}), "quotas.changes.burst: 0 is out of range; help: write a number from 1 to 1000000")]
     #[case(json!({"quotas": {"createHealthCheck": {"perSecond": -1}}}), "quotas.createHealthCheck.perSecond: -1 is out of range; help: write a number from 0.01 to 1000000")]
     #[case(json!({"quotas": {"recordSets": 0}}), "quotas.recordSets: 0 is out of range; help: write the hosted zone's quota, such as 10000")]
+    #[case(json!({"quotas": {"recordSets": -1}}), "quotas.recordSets: -1 is out of range; help: write the hosted zone's quota, such as 10000")]
+    #[case(json!({"quotas": {"recordSets": "10k"}}), "quotas.recordSets: \"10k\" is not a positive whole number; help: write the hosted zone's quota, such as 10000")]
     #[case(json!({"zonesCache": "soon"}), "zonesCache: `soon` is not a valid duration; help: write a duration, such as 1h")]
     #[case(json!({"externalId": "x"}), "externalId: there is no role to assume; help: add assumeRole")]
     #[case(json!({"region": []}), "region: is not text; help: write a region, such as us-east-1 or cn-northwest-1")]

@@ -4,6 +4,7 @@
 //! unread, with its place for error messages.
 
 use std::{
+    cell::Cell,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -216,8 +217,10 @@ fn read_destination(
 }
 
 fn read_levels(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) -> Vec<&'static str> {
-    let Some(levels) = layers.parse_list(&entry.levels, NameLevel::parse) else { return LEVELS.to_vec() };
-    if !levels.contains(&"global") {
+    let is_valid = Cell::new(true);
+    let parse = |text: &str| NameLevel::parse(text).inspect_err(|_| is_valid.set(false));
+    let Some(levels) = layers.parse_list(&entry.levels, parse) else { return LEVELS.to_vec() };
+    if is_valid.get() && !levels.contains(&"global") {
         let help = "the other levels fall back to the global name; write for example: levels: [global, region]";
         layers.refuse(&entry.levels, "must include `global`", help);
     }

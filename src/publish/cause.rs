@@ -21,6 +21,8 @@ pub enum Cause {
     Drift,
     /// The previous step of a delegation is complete.
     Delegation,
+    /// The setting `levels` omits the name.
+    Levels,
 }
 
 impl Cause {
@@ -39,6 +41,7 @@ impl fmt::Display for Cause {
             Self::Comparison => f.write_str("found when the zone was compared"),
             Self::Retry => f.write_str("a refused change is tried again"),
             Self::Drift => f.write_str("somebody else changed it"),
+            Self::Levels => f.write_str("omitted by `levels`"),
             Self::Delegation => f.write_str("the delegation has changed"),
         }
     }

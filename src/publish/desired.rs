@@ -8,6 +8,7 @@ mod delegations;
 mod fallbacks;
 mod handover;
 mod name_servers;
+mod omitted;
 mod other_writers;
 mod outdated;
 mod partial;
@@ -20,13 +21,14 @@ use std::{
 use mcdns_dns::{OwnerName, RecordType, Rrset, display_rdata};
 use mcdns_model::steering::Target;
 use mcdns_plan::{
-    CurrentZone, Desired, Group, HeldWhy, Infrastructure, Omission, Plan, SkipReason, Skipped, WantedName,
-    plan_with_omissions, type_family,
+    CurrentZone, Desired, Group, HeldChanges, HeldWhy, Infrastructure, Omission, Plan, Policy, SkipReason, Skipped,
+    WantedName, plan_with_omissions, type_family,
 };
 
 use self::{
     fallbacks::{flatten_blocked_fallbacks, skipped_levels},
     name_servers::spare_name_servers,
+    omitted::{explain_deletions, keep_omitted},
     other_writers::{check_other_writers, hold_last_addresses},
     outdated::Restrictions,
     partial::keep_unread_addresses,
@@ -57,6 +59,8 @@ pub(crate) struct Inputs<'a> {
     pub(crate) lease: Option<&'a ZoneLease>,
     /// The skipped names of the last plan.
     pub(crate) last_skipped: &'a [Skipped],
+    /// The holds in force; empty if the deletion guard will check the plan.
+    pub(crate) held: &'a [HeldChanges],
     /// Whether the provider is asked to run health checks.
     pub(crate) with_health_checks: bool,
 }
@@ -75,6 +79,8 @@ pub(crate) struct DesiredRecords {
     pub(crate) causes: BTreeMap<OwnerName, Cause>,
     /// Names that are deleted because of a health check, a drain or a delegation.
     pub(crate) withdrawn: BTreeSet<OwnerName>,
+    /// Names that are deleted because `levels` omits them.
+    pub(crate) omitted_levels: BTreeSet<OwnerName>,
     /// Further names that must be part of the same plan.
     pub(crate) related: BTreeSet<OwnerName>,
     pub(crate) limitations: BTreeMap<OwnerName, Vec<Limitation>>,
@@ -94,7 +100,7 @@ pub(crate) struct Draft<'a> {
 impl<'a> Draft<'a> {
     /// Fetches the desired names with `wanted`.
     pub(crate) fn new(inputs: Inputs<'a>, wanted: impl FnOnce() -> Option<Vec<RoutedName>>) -> Self {
-        let Inputs { zone, source, names, current, lease, last_skipped, with_health_checks } = inputs;
+        let Inputs { zone, source, names, current, lease, last_skipped, with_health_checks, .. } = inputs;
         // Checked first, because the source may become complete just after it has returned incomplete names.
         let (incomplete, mut restrictions) = (source.incomplete(), lease.and_then(Restrictions::of));
         let wanted = wanted();
@@ -104,6 +110,8 @@ impl<'a> Draft<'a> {
             ..DesiredRecords::default()
         };
         let mut wanted = wanted.unwrap_or_default();
+        let may_delete = zone.options.policy == Policy::Sync && incomplete.is_none() && restrictions.is_none();
+        desired.omitted_levels = keep_omitted(inputs, may_delete, &mut wanted);
         flatten_blocked_fallbacks(zone, source, &mut wanted, current, &mut desired);
         desired.related.extend(names.into_iter().flat_map(|names| skipped_levels(zone, last_skipped, names)));
         let known =
@@ -178,7 +186,8 @@ impl<'a> Draft<'a> {
         };
         let publisher = zone.publisher.name();
         let plan = plan_with_omissions(publisher, &zone.apex, current, records, omissions, names, zone.options);
-        let plan = spare_name_servers(zone, plan, source, current);
+        let mut plan = spare_name_servers(zone, plan, source, current);
+        explain_deletions(&mut plan.changes, &desired.omitted_levels);
         hold_last_addresses(&plan, current, &mut desired);
         let deleted = plan.changes.iter().filter(|change| change.after().is_none());
         let deleted: BTreeSet<OwnerName> = deleted.map(|change| change.owner().clone()).collect();
@@ -288,8 +297,16 @@ mod tests {
         let (zone, current) = (&config(), &listing(&["old"]));
         let source =
             &Wishes::of(&zone.apex, &["new 60 A 192.0.2.1", "a.child 60 A 192.0.2.1", "v6 60 AAAA ::1"]).unwrap();
-        let inputs =
-            Inputs { zone, source, names: None, current, lease: None, last_skipped: &[], with_health_checks: true };
+        let inputs = Inputs {
+            zone,
+            source,
+            names: None,
+            current,
+            lease: None,
+            last_skipped: &[],
+            held: &[],
+            with_health_checks: true,
+        };
         let mut draft = Draft::new(inputs, || source.routed_names(&zone.apex, None));
         draft.exclude(&[&name("child")]);
         draft.fit(BTreeMap::new());

@@ -353,6 +353,10 @@ impl Driver {
         for name in done.iter().filter(|name| skipped.binary_search_by(|one| one.owner.cmp(name)).is_ok()) {
             self.inbox.fill(|pending| _ = pending.again.insert(name.clone(), Cause::Retry));
         }
+        // The checksum of a hold covers the published records.
+        if let Some(name) = self.zone.last_plan().held_names().find(|name| done.contains(name)) {
+            self.inbox.fill(|pending| _ = pending.again.insert(name.clone(), Cause::Retry));
+        }
         self.advance_reviews(&step, &done);
         step
     }
@@ -641,9 +645,10 @@ async fn follow(
         inbox.fill(|pending| pending.zone |= verified.is_err());
         // A change that is merely slow may still take effect, so barriers keep asking about it.
         if !matches!(verified, Err(PublishError::Unavailable { .. })) {
-            unverified.send_if_modified(|newest| {
-                if *newest == receipt {
-                    newest.clear();
+            unverified.send_if_modified(|receipt| {
+                // A later change may have an equal receipt.
+                if matches!(newest.has_changed(), Ok(false)) {
+                    receipt.clear();
                 }
                 false
             });
@@ -683,5 +688,28 @@ async fn next(
     match stream {
         Some(stream) => stream.next().await,
         None => std::future::pending().await,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use futures::FutureExt;
+
+    use super::{Arc, Inbox, follow, watch};
+    use crate::fixtures::config;
+
+    #[test]
+    fn a_repeated_receipt_is_verified_again() {
+        let (zone, inbox, (newest, receipts)) = (config(), Arc::new(Inbox::default()), watch::channel(String::new()));
+        let mut follower = pin!(follow(zone.publisher, zone.apex, (newest.clone(), receipts), inbox));
+        for _ in 0..2 {
+            newest.send_replace("C1".to_owned());
+            follower.as_mut().now_or_never();
+            assert_eq!(*newest.borrow(), "C1");
+        }
+        follower.now_or_never();
+        assert_eq!(*newest.borrow(), "");
     }
 }

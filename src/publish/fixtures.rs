@@ -42,6 +42,14 @@ impl Publisher for Offline {
         unavailable()
     }
 
+    /// Succeeds at the second poll.
+    fn verify<'a>(&'a self, _: &'a OwnerName, _: &'a str) -> BoxFuture<'a, Result<(), PublishError>> {
+        Box::pin(async {
+            tokio::task::yield_now().await;
+            Ok(())
+        })
+    }
+
     fn apply<'a>(&'a self, _: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
         unavailable()
     }

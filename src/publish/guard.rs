@@ -91,6 +91,9 @@ impl DeletionGuard {
     ) -> Verdict {
         let held: BTreeSet<&OwnerName> = self.last_plan.held_names().collect();
         let cause = |owner: &OwnerName| {
+            if desired.omitted_levels.contains(owner) {
+                return &Cause::Levels;
+            }
             let (from_source, recorded) = (desired.causes.get(owner), self.causes.get(owner));
             let cause = if held.contains(owner) { recorded.or(from_source) } else { from_source.or(recorded) };
             cause.unwrap_or(&Cause::Comparison)

@@ -213,6 +213,10 @@ impl WantedSource for Informed {
         self.source.routed_names(apex, owners)
     }
 
+    fn omitted_names(&self, owners: Vec<OwnerName>) -> Vec<RoutedName> {
+        self.source.omitted_names(owners)
+    }
+
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         self.source.withdrawn_names(owners)
     }

@@ -41,36 +41,70 @@ impl OmittedLevels {
         names
     }
 
-    /// Removes the addresses of an omitted level, and redirects a CNAME to one. Returns false if nothing is left.
+    /// Removes the addresses of an omitted level, and redirects references to one. Returns false if nothing is left.
     pub(crate) fn apply(&self, view: &ServedView<'_>, wanted: &mut WantedName) -> bool {
-        if self.substitute(view, &wanted.owner).is_some() {
+        let is_omitted = self.substitute(view, &wanted.owner).is_some();
+        if is_omitted {
             // Other types at the name do not come from the service.
             wanted.rrsets.retain(|rrset| type_family(rrset.record_type) != RecordType::A);
             (wanted.targets, wanted.record, wanted.unsettled) = (Vec::new(), None, None);
-            return !wanted.rrsets.is_empty();
         }
-        if wanted.rrsets.iter_mut().any(|rrset| self.redirect(view, &wanted.apex, rrset)) {
-            wanted.reason += "; `levels` omits its target";
-        }
-        true
+        self.redirect_all(view, wanted);
+        !is_omitted || !wanted.rrsets.is_empty()
     }
 
-    /// Points a CNAME or alias in the zone `apex` past the omitted levels. Returns whether that changed it.
-    pub(crate) fn redirect(&self, view: &ServedView<'_>, apex: &OwnerName, rrset: &mut Rrset) -> bool {
-        if rrset.record_type == RecordType::CNAME
-            && let Some(target) = rrset.data().first().and_then(|data| rdata_target(RecordType::CNAME, data))
-            && let Some((zone, wider)) = self.substitute(view, &target)
-            && (zone == apex || self.zones.contains(zone))
-        {
-            *rrset = Rrset::new(RecordType::CNAME, rrset.ttl, vec![wider.as_wire().into()]);
-            return true;
+    /// If a name is an omitted level, returns the records that it needs for as long as it exists.
+    pub(crate) fn omitted_name(&self, view: &ServedView<'_>, owner: &OwnerName) -> Option<WantedName> {
+        let mut wanted = view.wanted_name(self.substitute(view, owner)?.0, owner)?;
+        if !view.is_empty_level(&wanted) {
+            self.redirect_all(view, &mut wanted);
         }
-        false
+        wanted.reason += "; `levels` omits it, but it is not deleted yet";
+        Some(wanted)
+    }
+
+    fn redirect_all(&self, view: &ServedView<'_>, wanted: &mut WantedName) {
+        let mut is_changed = false;
+        for rrset in &mut wanted.rrsets {
+            is_changed |= self.redirect(view, &wanted.apex, rrset);
+        }
+        if is_changed {
+            wanted.reason += "; `levels` omits its target";
+        }
+    }
+
+    /// Points a CNAME, alias, MX or SRV set in the zone `apex` past the omitted levels. Returns whether it changed.
+    pub(crate) fn redirect(&self, view: &ServedView<'_>, apex: &OwnerName, rrset: &mut Rrset) -> bool {
+        let record_type = rrset.record_type;
+        let redirected = |data: &[u8]| -> Option<Box<[u8]>> {
+            let target = rdata_target(record_type, data)?;
+            let (zone, wider) = self.substitute(view, &target)?;
+            let numbers = &data[..data.len() - target.as_wire().len()];
+            (zone == apex || self.zones.contains(zone)).then(|| [numbers, wider.as_wire()].concat().into())
+        };
+        let is_changed = matches!(record_type, RecordType::CNAME | RecordType::MX | RecordType::SRV)
+            && rrset.data().iter().any(|data| redirected(data).is_some());
+        if is_changed {
+            let data = rrset.data().iter().map(|data| redirected(data).unwrap_or_else(|| data.clone()));
+            *rrset = Rrset::new(record_type, rrset.ttl, data.collect());
+        }
+        is_changed
     }
 
     /// If a name is an omitted level of a service, returns its zone and the name to use instead.
     fn substitute<'v>(&self, view: &'v ServedView<'_>, name: &OwnerName) -> Option<(&'v OwnerName, OwnerName)> {
         let apex = (self.region || self.availability_zone).then(|| view.level_zone(name))??;
         Some((apex, self.wider_name(apex, name)?))
+    }
+}
+
+/// Points an empty level at the global name, unless the level that it falls back to `exists`.
+pub(crate) fn repair_fallback(wanted: &mut WantedName, exists: impl Fn(&OwnerName) -> bool) {
+    if let [rrset] = &mut wanted.rrsets[..]
+        && rrset.record_type == RecordType::CNAME
+        && let Some(target) = rrset.data().first().and_then(|data| rdata_target(RecordType::CNAME, data))
+        && let Some((_, global)) = level(&wanted.apex, &target).filter(|_| !exists(&target))
+    {
+        *rrset = Rrset::new(RecordType::CNAME, rrset.ttl, vec![global.as_wire().into()]);
     }
 }

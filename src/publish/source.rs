@@ -33,6 +33,13 @@ pub trait WantedSource: Send + Sync + 'static {
         Some(names.into_iter().map(RoutedName::from).collect())
     }
 
+    /// The names among `owners` that `levels` omits, with the records that they need until they are deleted.
+    #[doc(hidden)]
+    fn omitted_names(&self, owners: Vec<OwnerName>) -> Vec<RoutedName> {
+        let _ = owners;
+        Vec::new()
+    }
+
     /// The names among `owners` that a health check or a drain has emptied. The deletion guard does not count them.
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let _ = owners;

@@ -20,7 +20,7 @@ use crate::{
     PublisherViews, Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
     delegation::{Delegation, written_zones},
     lease::{LeaseStatus, SiteView},
-    levels::OmittedLevels,
+    levels::{OmittedLevels, repair_fallback},
     start,
     usage::ZoneUsage,
 };
@@ -118,18 +118,30 @@ impl NamesToPublish<'_> {
 
     /// The given names, or all, with their routed sets; `None` if there is no such zone.
     pub fn routed(self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        let names = owners.map_or_else(|| self.all(apex), |owners| self.some(apex, owners))?;
+        Some(self.with_routing(owners.map_or_else(|| self.all(apex), |owners| self.some(apex, owners))?))
+    }
+
+    /// The omitted levels among `owners`. Empty ones always fall back, because these records replace a deletion.
+    pub fn omitted(self, owners: &[OwnerName]) -> Vec<RoutedName> {
+        let mut names: Vec<_> = owners.iter().filter_map(|owner| self.2.omitted_name(self.0, owner)).collect();
+        for wanted in &mut names {
+            repair_fallback(wanted, |_| self.1 == EmptyLevels::Climb);
+        }
+        self.with_routing(names)
+    }
+
+    fn with_routing(self, names: Vec<WantedName>) -> Vec<RoutedName> {
         let mut policies = self.0.name_policies(&names);
         let with_routing = |wanted: WantedName| {
             // The routed sets at a delegation or its glue belong to the zone below.
             let is_delegation = wanted.infrastructure == Some(Infrastructure::Delegation);
             let mut routed = if is_delegation { Vec::new() } else { self.0.routed_sets(&wanted.owner) };
             for set in &mut routed {
-                self.2.redirect(self.0, apex, &mut set.rrset);
+                self.2.redirect(self.0, &wanted.apex, &mut set.rrset);
             }
             RoutedName { routed, policy: policies.remove(&wanted.owner).map(Arc::new), wanted }
         };
-        Some(names.into_iter().map(with_routing).collect())
+        names.into_iter().map(with_routing).collect()
     }
 
     fn select(self, apex: &OwnerName, names: impl FnOnce() -> Vec<WantedName>) -> Option<Vec<WantedName>> {
@@ -167,6 +179,10 @@ impl WantedSource for EngineSource {
 
     fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         self.ask(|view| owners.into_iter().filter(|name| view.allows_no_endpoints(name)).collect()).unwrap_or_default()
+    }
+
+    fn omitted_names(&self, owners: Vec<OwnerName>) -> Vec<RoutedName> {
+        self.ask(|view| NamesToPublish(view, self.empty_levels, &self.omitted).omitted(&owners)).unwrap_or_default()
     }
 
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {

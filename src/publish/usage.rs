@@ -75,8 +75,8 @@ impl ZoneUsage {
         let RecordSets { current, planned, quota } = self.record_sets?;
         // A percentage keeps the warning from changing with every name.
         let percent = (planned * 100).checked_div(quota).filter(|percent| *percent >= WARNING_PERCENT)?;
-        let help = "omit levels, as with `levels: [global]` on the publisher; or have AWS raise the quota, and set \
-                    quotas.recordSets";
+        let help = "have AWS raise the quota, and set quotas.recordSets; or, if the publisher has other `levels` than \
+                    global, remove those";
         let (severity, problem, help) = if current > quota {
             let help = "set quotas.recordSets to the quota that AWS has granted";
             (Severity::Warning, "already has more than the configured quota".to_owned(), help)

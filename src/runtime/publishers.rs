@@ -314,6 +314,10 @@ impl WantedSource for DesiredNames {
         self.select(move |names| names.routed(&apex, owners.as_ref()))?
     }
 
+    fn omitted_names(&self, owners: Vec<OwnerName>) -> Vec<RoutedName> {
+        self.select(move |names| names.omitted(&owners)).unwrap_or_default()
+    }
+
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let owners = owners.clone();
         self.select(move |NamesToPublish(view, _, omitted)| omitted.withdrawn_names(view, &owners)).unwrap_or_default()

@@ -45,6 +45,8 @@ fn references_lead_to_the_next_published_level(#[case] levels: &[&str], #[case] 
         routed,
         entry("plain.example.com", "CNAME", AVAILABILITY_ZONE),
         entry("early.example.com", "CNAME", &AVAILABILITY_ZONE.replace("s0", "later")),
+        entry("mail.example.com", "MX", &format!("10 {AVAILABILITY_ZONE}")),
+        entry("_s._tcp.example.com", "SRV", &format!("1 2 443 {AVAILABILITY_ZONE}")),
         entry(&lookalike, "A", "52.0.9.9"),
         entry(REGION, "TXT", "kept"),
     ];
@@ -63,6 +65,8 @@ fn references_lead_to_the_next_published_level(#[case] levels: &[&str], #[case] 
         ("plain.example.com", target),
         ("routed.example.com", target),
         ("early.example.com", &target.replace("s0", "later")),
+        ("mail.example.com", &format!("10 {target}")),
+        ("_s._tcp.example.com", &format!("1 2 443 {target}")),
         (&lookalike, "52.0.9.9"),
         (REGION, "kept"),
     ] {
@@ -94,6 +98,19 @@ fn removed_levels_are_held_until_they_are_released() {
     assert_eq!(levels(), before);
 
     let admin = program.admin.to_string();
+    run(&["cordon", "ohio-1", "--admin", &admin]).expect_code(0);
+    until_equal("the held names fail over", &false, || {
+        fixture.service.records(&fixture.zone).iter().flat_map(|set| &set.values).any(|value| value == "52.0.1.0")
+    });
+    until_equal("the finding has the new checksum", &true, || {
+        let plan = parsed(&run(&["plan", "--admin", &admin, "-o", "json"]));
+        plan["plans"][0]["held"][0]["checksum"].as_str().is_some_and(|new| program.page("/findings").1.contains(new))
+    });
+    run(&["uncordon", "ohio-1", "--admin", &admin]).expect_code(0);
+    until_equal("they fail back", &true, || {
+        let plan = program.page("/plan").1;
+        plan.contains(checksum) && plan.contains(", 0 to replace")
+    });
     run(&["plan", "--admin", &admin, "--apply", "--force", "--checksum", checksum]).expect_code(0);
     assert_eq!(levels(), 0);
     assert_eq!(program.data(&format!("{REGION} A")), ["52.0.1.0"]);
@@ -106,9 +123,11 @@ fn removed_levels_are_held_until_they_are_released() {
 #[case(&[], "must include `global`")]
 #[case(&["region"], "must include `global`")]
 #[case(&["global", "regions"], "`regions` is not a known value")]
+#[case(&["Global"], "`Global` is not a known value")]
 fn invalid_levels_are_refused(#[case] levels: &[&str], #[case] expected: &str) {
     let fixture = Fixture::new(0, Targets::Ipv4, None);
     publish(&fixture, levels);
     let error = finish(&mut fixture.command(&["plan"])).stderr;
     assert!(error.contains("publish.to[0].levels") && error.contains(expected), "{error}");
+    assert_eq!(error.contains("must include"), expected.contains("must include"), "{error}");
 }

@@ -54,7 +54,7 @@ fn names_beyond_the_quota_are_an_error(#[values("dry-run", "sync")] policy: &str
     let quota = planned_record_sets(&fixture) - 4;
     fixture.service.set_quota(quota);
     publish(&fixture, policy, quota);
-    let expected = ["needs 4 more than its quota", "`levels: [global]`"];
+    let expected = ["needs 4 more than its quota", "other `levels` than global"];
     let plan = finish(&mut fixture.command(&["plan"])).expect_code(1).stdout;
     assert!(expected.iter().all(|part| plan.contains(part)), "{plan}");
     until_printed(&fixture.start(), "status", &expected).expect_code(1);

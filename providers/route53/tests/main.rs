@@ -8,6 +8,7 @@ mod common;
 mod delegation;
 mod health_checks;
 mod lease;
+mod levels;
 mod partial;
 mod policies;
 mod quotas;

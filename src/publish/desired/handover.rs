@@ -43,6 +43,7 @@ pub(super) fn handover_changes(
     plan.changes.retain(|change| is_included(change.owner()));
     plan.skipped.retain(|one| is_included(&one.owner));
     desired.withdrawn.extend(child.withdrawn.into_iter().filter(is_included));
+    desired.omitted_levels.extend(child.omitted_levels);
     desired.causes.extend(child.causes);
     desired.omissions.extend(child.omissions);
     (plan.changes, plan.skipped)

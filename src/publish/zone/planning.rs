@@ -14,6 +14,7 @@ use crate::{
     PublishError, Scope, Step, WantedSource,
     desired::{Delegations, DesiredRecords, Draft, Inputs, handover_names, is_in_handover, subscribe_to_handovers},
     guard::Verdict,
+    records::is_removal,
 };
 
 type Drafted = Result<(Plan, DesiredRecords), PublishError>;
@@ -59,7 +60,7 @@ impl PublishedZone {
         source: &dyn WantedSource,
         now: Timestamp,
     ) -> Result<Verdict, PublishError> {
-        let (mut plan, desired) = self.draft(source, None, current).await?;
+        let (mut plan, desired) = self.draft_from(Inputs { held: &[], ..self.inputs(source, None, current) }).await?;
         if !desired.zone_known {
             let why = SkipReason::Unpublishable("no Domain defines this zone; add one, or correct `zones`".to_owned());
             plan.skipped.push(Skipped { owner: self.config.apex.clone(), why });
@@ -161,7 +162,8 @@ impl PublishedZone {
         let already_held: BTreeSet<OwnerName> = self.last_plan().held_names().cloned().collect();
         let mut names = scope.names().map(|names| names | &already_held);
         while let Some(current) = self.cache.current() {
-            let (plan, desired) = self.draft(source, names.as_ref(), current).await?;
+            let inputs = Inputs { held: &[], ..self.inputs(source, names.as_ref(), current) };
+            let (plan, desired) = self.draft_from(inputs).await?;
             self.cache.index_referrers(&plan.changes);
             if let Some(names) = &mut names {
                 let related = &self.cache.dependencies(&plan.changes, &self.config.apex) | &desired.related;
@@ -171,13 +173,41 @@ impl PublishedZone {
                 }
             }
             let Some(current) = self.cache.current() else { break };
-            let verdict = self.check(plan, current, &desired, now);
+            let mut verdict = self.check(plan, current, &desired, now);
             if names.is_none() || verdict.plan.held_names().all(|owner| already_held.contains(owner)) {
+                Box::pin(self.update_held_levels(source, &mut verdict.plan, &desired, now)).await?;
                 return Ok(Some((verdict, names.map_or(Scope::Zone, Scope::Names))));
             }
             names = None;
         }
         Ok(None)
+    }
+
+    /// Adds the changes that keep omitted levels up to date while their deletion is held.
+    async fn update_held_levels(
+        &mut self,
+        source: &dyn WantedSource,
+        plan: &mut Plan,
+        desired: &DesiredRecords,
+        now: Timestamp,
+    ) -> Result<(), PublishError> {
+        let names: BTreeSet<_> =
+            plan.held_names().filter(|name| desired.omitted_levels.contains(*name)).cloned().collect();
+        let Some(current) = self.cache.current().filter(|_| !names.is_empty()) else { return Ok(()) };
+        let inputs = Inputs { held: &plan.held, ..self.inputs(source, Some(&names), current) };
+        let (mut updates, kept) = self.draft_from(inputs).await?;
+        // These changes bypass the guard, so they may neither remove a name nor take one over.
+        updates.changes.retain(|change| {
+            !is_removal(change)
+                && !kept.held.contains_key(change.owner())
+                && change.before().is_some_and(|before| before.former.is_none())
+        });
+        let Plan { publisher, zone, mut changes, mut skipped, .. } = self.quarantine.filter(updates, now);
+        self.cache.index_referrers(&changes);
+        changes.append(&mut plan.changes);
+        skipped.append(&mut plan.skipped);
+        *plan = Plan { held: std::mem::take(&mut plan.held), ..Plan::new(&publisher, zone, changes, skipped) };
+        Ok(())
     }
 
     fn check(&self, plan: Plan, current: &CurrentZone, desired: &DesiredRecords, now: Timestamp) -> Verdict {
@@ -274,8 +304,8 @@ impl PublishedZone {
         names: Option<&'a BTreeSet<OwnerName>>,
         current: &'a CurrentZone,
     ) -> Inputs<'a> {
-        let (zone, lease, last_skipped) = (&self.config, self.lease(), &self.last_plan().skipped);
-        Inputs { zone, source, names, current, lease, last_skipped, with_health_checks: true }
+        let (zone, lease, Plan { skipped, held, .. }) = (&self.config, self.lease(), self.last_plan());
+        Inputs { zone, source, names, current, lease, last_skipped: skipped, held, with_health_checks: true }
     }
 
     /// Plans these names, or the whole zone. The quarantine and the deletion guard are not applied yet.
@@ -285,7 +315,10 @@ impl PublishedZone {
         names: Option<&BTreeSet<OwnerName>>,
         current: &CurrentZone,
     ) -> Drafted {
-        let inputs = self.inputs(source, names, current);
+        self.draft_from(self.inputs(source, names, current)).await
+    }
+
+    async fn draft_from(&self, inputs: Inputs<'_>) -> Drafted {
         if self.config.cuts.zones.is_empty() {
             self.draft_records(inputs, None).await
         } else {

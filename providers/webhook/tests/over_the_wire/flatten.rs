@@ -52,7 +52,8 @@ fn answers(peer: &Peer) -> [String; 3] {
     LEVELS.map(|level| {
         let (name, store) = (format!("{level}.example.com"), peer.store());
         let here = store.iter().filter(|one| one["dnsName"] == *name && one["recordType"] != "TXT");
-        here.filter_map(|one| one["targets"][0].as_str()).collect::<Vec<_>>().join(" ")
+        let targets = here.filter_map(|one| one["targets"].as_array()).flatten();
+        targets.filter_map(serde_json::Value::as_str).collect::<Vec<_>>().join(" ")
     })
 }
 
@@ -87,8 +88,12 @@ async fn a_copy_catches_up_after_any_failed_call(#[values(Fault::Fails, Fault::C
         let mut zone = start(&peer, true);
         change(&mut zone, from, from).await;
         peer.fail(call, fault);
-        let step = change(&mut zone, from, to).await;
-        zone.converge(&wishes(to), Scope::Names(step.again), Timestamp(0)).await;
+        let mut step = change(&mut zone, from, to).await;
+        // A 429 does not invalidate the cache, so the first retry only finds out that a part was written.
+        for _ in 0..=usize::from(fault == Fault::Throttled) {
+            step = zone.converge(&wishes(to), Scope::Names(step.again), Timestamp(0)).await;
+            assert_eq!(step.error, None, "call {call}");
+        }
         assert_eq!(answers(&peer), [ONE; 3], "call {call}");
     }
 }
