@@ -100,6 +100,7 @@ probes:
   certificate: /etc/mcdns/peer.pem
   key: /etc/mcdns/peer.key
   ca: /etc/mcdns/peer-ca.pem
+selfCheck: {interval: 3m, resolver: 127.0.0.1, service: kube-federation-system/mcdns}
 deletionGuard: {minObjects: 10, percent: 80, settle: 1s, window: 10s}
 dnsEndpoints: {groups: [multiclusterdns.kubefed.io], read: [externaldns.k8s.io], view: public}
 webhook: {listen: 127.0.0.1:8889, zones: [example.net], emptying: hold}
@@ -113,6 +114,8 @@ admin:
   clientTokenFile: /etc/mcdns/client-token
   clientCa: /etc/mcdns/admin-ca.pem
 history: {changes: 10000, memory: 8MiB, disk: 16MiB}
+findings:
+  accept: [{code: scaled-to-zero, subject: Service preview/*}]
 log: {format: text, level: info}
 tracing: {endpoint: "http://127.0.0.1:4317", sample: 1}
 site: {name: ohio, role: server, join: false, copies: newest}

@@ -4,6 +4,15 @@ use mcdns_model::check::{Diagnostic, Finding, FindingCode, Place, Reason, Severi
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{Admin, error::Result};
+
+/// Returns all findings, sorted. This visits all records.
+pub(crate) async fn all(admin: &Admin) -> Result<Vec<Diagnostic>> {
+    let mut all: Vec<_> = admin.problems(true).await?.iter().map(|one| one.diagnostic.clone()).collect();
+    all.sort();
+    Ok(all)
+}
+
 /// One thing to report to a person. Sorted by place, then object, code and message.
 // The fields of `Finding` are repeated, because flattening would turn the released schema into an `allOf`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -13,7 +13,10 @@ use mcdns_model::{
     check::{Diagnostic, Severity},
     view::View,
 };
-use mcdns_runtime::{SourceId, State, internal::Commit};
+use mcdns_runtime::{
+    State,
+    internal::{Commit, ProblemList},
+};
 use tokio::sync::MutexGuard;
 
 use crate::{
@@ -151,16 +154,18 @@ impl Admin {
             self.fetch_other_names(index, pending).await?;
         }
         if !index.pending.keeps_findings {
-            let all = |state: &State| {
-                let all = state.source_diagnostics().chain(state.diagnostics_of(SourceId::ENGINE));
-                all.cloned().collect::<Vec<_>>()
-            };
-            let mut findings = self.view(all).await?;
+            let mut findings: Vec<_> = self.problems(false).await?.iter().map(|one| one.diagnostic.clone()).collect();
             findings.sort_by(|one, other| (one.severity, one).cmp(&(other.severity, other)));
             index.findings = findings;
         }
         index.pending = Changed::NOTHING;
         Ok(index)
+    }
+
+    /// Returns the current list of problems; see [`mcdns_runtime::RuntimeHandle::current_problems`].
+    pub(crate) async fn problems(&self, is_exact: bool) -> Result<ProblemList> {
+        let runtime = self.runtime.clone();
+        self.view(move |state| runtime.current_problems(state, is_exact)).await
     }
 
     /// Runs `read` with the engine and the index's view.
@@ -227,10 +232,6 @@ impl Index {
         })
     }
 
-    pub(crate) fn count_findings(&self, severity: Severity) -> usize {
-        self.findings.iter().filter(|finding| finding.severity == severity).count()
-    }
-
     pub(crate) fn findings_page<T>(
         &self,
         severity: Option<Severity>,
@@ -246,6 +247,11 @@ impl Index {
 impl ViewIndex {
     pub(crate) fn name(&self) -> Option<&str> {
         self.view.as_ref().map(|view| &*view.name)
+    }
+
+    pub(crate) fn count_names_in(&self, namespace: &str) -> usize {
+        let records = self.records.iter().filter(|(key, _)| *key.name.namespace == *namespace);
+        records.map(|(_, record)| record.summary.names.len()).sum()
     }
 
     fn set(&mut self, key: RecordId, summary: Option<RecordSummary>) {

@@ -14,6 +14,7 @@
 mod access;
 pub mod answer;
 mod api;
+mod attention;
 pub mod authority_metrics;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
@@ -37,6 +38,7 @@ mod paging;
 mod parameters;
 pub mod plan;
 pub mod probe_metrics;
+mod problem_metrics;
 pub mod publish_metrics;
 pub mod publishers;
 mod readiness;
@@ -177,10 +179,7 @@ impl Admin {
             families
                 .counter("mcdns_faults_total", "Faults of the program outside of queries")
                 .value(&[], faults::all().count);
-            let mut family = families.gauge("mcdns_verdict", "The verdict of each check: 0 ok, 1 warning, 2 error");
-            for (check, verdict) in runtime.verdicts() {
-                family.value(&[("check", &check)], verdict as u64);
-            }
+            problem_metrics::collect(&runtime.problems(), families);
             if let Some(publishing) = runtime.publishing() {
                 publish_metrics::collect_publishers(&publishing.reports(), families);
                 publish_metrics::collect_backlogs(publishing.backlogs(), families);

@@ -5,9 +5,8 @@
 //! zone, RCODE, severity. Never owner names or error texts.
 
 use mcdns_answer::Snapshot;
-use mcdns_model::check::Severity;
 use mcdns_runtime::Status;
-use prometheus::{Histogram, HistogramOpts, IntCounter, IntGauge, IntGaugeVec, Opts, Registry, Result, TextEncoder};
+use prometheus::{Histogram, HistogramOpts, IntCounter, IntGauge, Registry, Result, TextEncoder};
 
 use crate::Families;
 
@@ -26,7 +25,6 @@ pub struct Metrics {
     generation: IntGauge,
     zones: IntGauge,
     records: IntGauge,
-    findings: IntGaugeVec,
     stale_sources: IntGauge,
     state_problems: IntGauge,
     state_waiting: IntGauge,
@@ -54,8 +52,6 @@ impl Metrics {
         let generation = gauge("mcdns_generation", "Generation of the snapshot that is served")?;
         let zones = gauge("mcdns_zones", "Zones that are served")?;
         let records = gauge("mcdns_records", "Record objects and discovered records that are known")?;
-        let findings = IntGaugeVec::new(Opts::new("mcdns_findings", "Current findings, by severity"), &["severity"])?;
-        registry.register(Box::new(findings.clone()))?;
         let stale_sources = gauge("mcdns_stale_sources", "Sources whose last known state is used")?;
         let state_problems = gauge("mcdns_state_problems", "Problems of the state directory")?;
         let state_waiting = gauge("mcdns_state_waiting", "Changes that are not on disk yet")?;
@@ -67,7 +63,6 @@ impl Metrics {
             generation,
             zones,
             records,
-            findings,
             stale_sources,
             state_problems,
             state_waiting,
@@ -91,10 +86,6 @@ impl Metrics {
         let number = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
         self.generation.set(i64::try_from(snapshot.generation().0).unwrap_or(i64::MAX));
         self.zones.set(number(snapshot.zones().count()));
-        for severity in [Severity::Error, Severity::Warning, Severity::Info] {
-            let count = status.findings.get(&severity).copied().unwrap_or_default();
-            self.findings.with_label_values(&[&severity.to_string()]).set(number(count));
-        }
         self.stale_sources.set(number(status.stale.len()));
         self.records.set(number(status.records));
         if let Some(state) = status.state.as_ref().map(|state| state.status()) {

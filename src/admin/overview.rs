@@ -4,33 +4,22 @@ use std::collections::BTreeMap;
 
 use mcdns_engine::{ClusterState, NameState};
 use mcdns_model::{
-    check::{
-        Severity,
-        checklist::{Check, Verdict},
-    },
+    check::checklist::{Check, ScopeVerdicts, Verdict},
     health::{Health, Standing},
 };
 use mcdns_runtime::{
     State,
-    internal::{ServerReadiness, describe_name_state},
+    internal::{Audience, Topic},
     now, plural,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+pub use crate::attention::Attention;
 use crate::{
-    Admin,
-    console::link,
-    drain::DrainSummary,
-    error::Result,
-    index::{Index, PoolTotal, ViewIndex},
-    publishers, readiness, release,
-    sites::SiteSummary,
+    Admin, attention, drain::DrainSummary, error::Result, index::PoolTotal, readiness, sites::SiteSummary,
     views::ViewSummary,
 };
-
-/// Most items of one kind that need attention; the rest are counted.
-const MAX_OF_A_KIND: usize = 5;
 
 /// What is down, and where traffic goes, as one replica sees it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -40,6 +29,9 @@ pub struct Overview {
     /// That of the worst check.
     #[serde(default)]
     pub verdict: Verdict,
+    /// The verdicts by owner, whichever scope is asked for. Older servers omit them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verdicts: Option<ScopeVerdicts>,
     /// The checklist of this replica. `mcdns status` adds the checks of the host cluster.
     #[serde(default)]
     pub checks: Vec<Check>,
@@ -72,18 +64,6 @@ pub struct Overview {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub views: Vec<ViewSummary>,
-}
-
-/// Something that an operator should look at.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
-pub struct Attention {
-    /// How serious it is.
-    pub severity: Severity,
-    /// What has happened.
-    pub message: String,
-    /// The path of the console's page with the details.
-    pub link: String,
 }
 
 /// One cluster.
@@ -154,9 +134,13 @@ impl ClusterStatus {
 }
 
 pub(crate) async fn overview(admin: &Admin, view: Option<&str>) -> Result<Overview> {
+    overview_for(admin, view, &Audience::All).await
+}
+
+pub(crate) async fn overview_for(admin: &Admin, view: Option<&str>, audience: &Audience) -> Result<Overview> {
     let index = admin.index().await?;
-    let ((mut clusters, drains, leader), sites, copies) =
-        admin.view(|state| (read_clusters(state), SiteSummary::all(state.sites()), of_copies(state))).await?;
+    let ((mut clusters, drains, leader), sites) =
+        admin.view(|state| (read_clusters(state), SiteSummary::all(state.sites()))).await?;
     let shown = index.in_view(view)?;
     let (mut pools, view) = (shown.totals.pools.clone(), shown.name().map(str::to_owned));
     // Like a cluster, an external target is also listed where it has no share.
@@ -181,16 +165,21 @@ pub(crate) async fn overview(admin: &Admin, view: Option<&str>) -> Result<Overvi
         };
     }
     let readiness = readiness::of(admin);
-    let mut attention = of_server(admin, &readiness);
-    attention.extend(of_sites(&sites).into_iter().chain(copies));
-    attention.extend(index.views.iter().flat_map(of_names));
-    attention.extend(of_clusters(&clusters, &drains).into_iter().chain(of_findings(&index)));
-    attention.sort_by_key(|one| one.severity);
+    let problems = admin.problems(false).await?;
+    let mut attention = attention::of_problems(&problems, audience);
+    attention
+        .extend(attention::of_operations(&clusters.iter().map(|one| (&*one.name, one.cordoned)).collect(), &drains));
     let views = index.views.iter().filter_map(|one| one.view.as_ref());
-    let runtime = admin.runtime.clone();
-    let checks = admin.view(move |state| runtime.checklist(state)).await?;
+    let mut checks = problems.checklist(audience);
+    // The count shows that a namespace is misspelt, or is not that of any workload.
+    if let Audience::Namespaces(Some(namespace)) = audience
+        && let Some(names) = checks.iter_mut().find(|check| check.name == Topic::Names.name())
+    {
+        names.summary = format!("{} in namespace {namespace}", plural(shown.count_names_in(namespace), "name"));
+    }
     Ok(Overview {
         verdict: Verdict::of(&checks),
+        verdicts: Some(problems.verdicts()),
         checks,
         ready: readiness.is_ready && !admin.runtime.is_shutting_down(),
         leader,
@@ -237,96 +226,4 @@ fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>, bool
     };
     let clusters = state.engine().facts().cluster_states().map(|(name, cluster)| summary(name, cluster)).collect();
     (clusters, DrainSummary::all(state.engine(), Some(now())), state.role().leads)
-}
-
-fn attention(severity: Severity, message: String, link: &str) -> Attention {
-    Attention { severity, message, link: link.to_owned() }
-}
-
-/// Keeps the first few items, and adds one that counts the rest.
-fn shortened(items: impl Iterator<Item = Attention>, what: &str, link: &str) -> Vec<Attention> {
-    let mut items: Vec<_> = items.collect();
-    items.sort_by_key(|one| one.severity);
-    if items.len() > MAX_OF_A_KIND + 1 {
-        let rest = items.split_off(MAX_OF_A_KIND);
-        items.push(attention(rest[0].severity, format!("{} more {what}", rest.len()), link));
-    }
-    items
-}
-
-fn of_server(admin: &Admin, readiness: &ServerReadiness) -> Vec<Attention> {
-    let (status, findings) = (admin.runtime.status(), "/ui/findings");
-    let errors = (!readiness.is_ready).then_some(&readiness.summary).into_iter().chain(&readiness.problems);
-    let errors = errors.map(|line| attention(Severity::Error, line.clone(), findings));
-    let holds = release::summaries(admin, &status).into_iter();
-    let holds = holds.map(|hold| attention(Severity::Error, format!("held: {}", hold.message), findings));
-    let stale = status.stale.iter().map(|line| attention(Severity::Warning, format!("stale: {line}"), findings));
-    let failing = publishers::list(admin).into_iter().filter_map(|one| {
-        let message = format!("publisher {} cannot update {}: {}", one.publisher, one.zone, one.last_error?);
-        Some(attention(Severity::Error, message, "/ui/publishers"))
-    });
-    let mut all: Vec<_> = errors.chain(shortened(holds, "holds", findings)).collect();
-    all.extend(shortened(failing, "zones cannot be published", "/ui/publishers"));
-    let dry_runs = publishers::list(admin).into_iter().filter(|one| one.state == "DryRun").map(|one| {
-        let message = format!("{} at {}: {}; see `mcdns plan`", one.zone, one.publisher, one.message);
-        attention(Severity::Info, message, "/ui/publishers")
-    });
-    all.extend(shortened(dry_runs, "zones are in a dry run", "/ui/publishers"));
-    all.extend(shortened(stale, "sources are stale", findings));
-    all
-}
-
-fn of_sites(sites: &[SiteSummary]) -> Vec<Attention> {
-    let problems = sites.iter().filter_map(SiteSummary::problem);
-    let problems = problems.map(|(_, message)| attention(Severity::Warning, message, "/#sites"));
-    shortened(problems, "sites have no current report", "/#sites")
-}
-
-fn of_copies(state: &State) -> Vec<Attention> {
-    let findings = state.sites().config.findings().into_iter().filter_map(|finding| {
-        let key = finding.key()?;
-        let message = format!("{} {}: {}", key.kind.as_str(), key.namespaced_name(), finding.summary());
-        Some(attention(finding.severity, message, "/ui/findings"))
-    });
-    shortened(findings, "copies of objects need attention", "/ui/findings")
-}
-
-fn of_names(index: &ViewIndex) -> impl Iterator<Item = Attention> {
-    index.totals.states.iter().filter(|(_, count)| **count > 0).filter_map(|(state, count)| {
-        let (severity, what) = describe_name_state(*state)?;
-        let link = link("/ui/names", &[("state", &format!("{state:?}")), ("view", index.name().unwrap_or_default())]);
-        let view = index.name().map(|name| format!(" (view {name})")).unwrap_or_default();
-        Some(attention(severity, format!("{} {what}{view}", plural(*count, "name")), &link))
-    })
-}
-
-fn of_clusters(clusters: &[ClusterSummary], drains: &[DrainSummary]) -> Vec<Attention> {
-    let page = |cluster: &str| link("/ui/cluster", &[("name", cluster)]);
-    let troubled = clusters.iter().filter_map(|cluster| {
-        let reason = cluster.reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
-        let (severity, what) = match cluster.status {
-            ClusterStatus::Down => (Severity::Error, format!("is down{reason}")),
-            ClusterStatus::InGrace => (Severity::Warning, format!("is not ready{reason}, and still in answers")),
-            ClusterStatus::Cordoned => (Severity::Info, "is cordoned".to_owned()),
-            _ => return None,
-        };
-        Some(attention(severity, format!("cluster {} {what}", cluster.name), &page(&cluster.name)))
-    });
-    let drains = drains.iter().map(|drain| {
-        let severity = if drain.is_stuck() { Severity::Warning } else { Severity::Info };
-        let is_cluster = clusters.iter().any(|cluster| cluster.name == *drain.cluster);
-        let link = if is_cluster { page(&drain.cluster) } else { link("/ui/names", &[("cluster", &drain.cluster)]) };
-        let result = if drain.is_drained() { format!("; {}", drain.message) } else { String::new() };
-        attention(severity, format!("{drain}: {}, {} % moved{result}", drain.phase, drain.percent), &link)
-    });
-    [shortened(troubled, "clusters are not ready or cordoned", "/#traffic"), shortened(drains, "drains", "/#traffic")]
-        .concat()
-}
-
-fn of_findings(index: &Index) -> impl Iterator<Item = Attention> {
-    [(Severity::Error, "error"), (Severity::Warning, "warning")].into_iter().filter_map(|(severity, word)| {
-        let count = Some(index.count_findings(severity)).filter(|count| *count > 0)?;
-        let link = link("/ui/findings", &[("severity", word)]);
-        Some(attention(severity, format!("{} among the findings", plural(count, word)), &link))
-    })
 }

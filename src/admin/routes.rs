@@ -48,10 +48,7 @@ pub(crate) fn router(admin: Arc<Admin>) -> Router {
         .route("/metrics", get(exposition))
         .route("/explain", get(explain))
         .route("/history", get(history))
-        .route(
-            "/findings",
-            get(|State(admin): Shared| async move { json(admin.view(mcdns_runtime::State::diagnostics).await) }),
-        )
+        .route("/findings", get(|State(admin): Shared| async move { json(crate::findings::all(&admin).await) }))
         .route("/drains", get(|State(admin): Shared| async move { json(drain::list(&admin).await) }))
         .route("/holds", get(|State(admin): Shared| async move { json(release::list(&admin).await) }))
         .route("/plan", get(plan).post(apply_plan))

@@ -160,9 +160,7 @@ impl Output {
     /// Writes findings to standard error, followed by their counts.
     pub fn findings(&self, findings: &[Finding]) {
         if self.stderr == Stderr::Log {
-            for finding in findings {
-                tracing::warn!(finding = finding.to_string(), "finding");
-            }
+            mcdns_runtime::log_findings(findings);
             return;
         }
         for finding in findings {

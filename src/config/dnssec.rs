@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use mcdns_dns::Ttl;
-use mcdns_model::check::{Finding, FindingCode};
+use mcdns_model::check::{Finding, FindingCode, Severity};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -90,7 +90,7 @@ pub(super) fn check(layers: &mut Layers<'_>, serve: &schema::Serve, settings: &S
             let message = format!("{apex} is signed here, but published to {} without signatures", destination.name);
             let finding = Finding::new(FindingCode::UnsignedCopy, message).field(layers.path(&entry.dnssec.enabled));
             let finding = finding.help("do not list the servers of that publisher in the delegation of the zone");
-            warnings.push(layers.origin(&entry.dnssec.enabled).place(finding));
+            warnings.push(layers.origin(&entry.dnssec.enabled).place(Finding { severity: Severity::Info, ..finding }));
         }
     }
     warnings

@@ -8,6 +8,7 @@
 //! remedy. Unknown keys are refused with the nearest known one: a setting that nothing acts on is worse than none.
 //! Relative paths are below the working directory, like those of flags.
 
+mod accept;
 mod admin;
 mod clients;
 mod deletion_guard;
@@ -28,6 +29,7 @@ mod publish;
 mod schema;
 mod secret_files;
 mod selector;
+mod self_check;
 mod server;
 mod site;
 mod skydns;
@@ -88,6 +90,8 @@ use schema::Document;
 use thiserror::Error;
 use tree::Node;
 
+#[doc(hidden)]
+pub use accept::AcceptedWarning;
 pub use admin::AdminSettings;
 pub use clients::ClientSettings;
 pub use deletion_guard::DeletionGuardSettings;
@@ -102,6 +106,7 @@ pub use nacos::{NacosServer, NacosSettings};
 pub use probes::{ProbeSettings, is_vantage_point};
 pub use publish::{DestinationSettings, PROVIDERS, ProviderSection, PublishSettings};
 pub use schema::{schema, schema_with};
+pub use self_check::SelfCheckSettings;
 pub use server::{DnstapSettings, ServerSettings, UserSettings};
 pub use site::SiteSettings;
 pub use skydns::zones_of as skydns_zones_of;
@@ -176,6 +181,8 @@ pub struct Settings {
     pub clients: ClientSettings,
     /// `probes`: limits of health checks, and peers.
     pub probes: ProbeSettings,
+    /// `selfCheck`.
+    pub self_check: SelfCheckSettings,
     /// `deletionGuard`.
     pub deletion_guard: DeletionGuardSettings,
     /// `dnsEndpoints.groups`: API groups that DNSEndpoints are written in.
@@ -202,6 +209,7 @@ pub struct Settings {
     pub site: SiteSettings,
     /// What is doubtful about the settings but not refused.
     pub warnings: Vec<Finding>,
+    accepted_warnings: Vec<AcceptedWarning>,
     views: views::ViewSettings,
     annotation_prefix: Setting<Option<String>>,
     publish_scopes: publish::DestinationScopes,
@@ -489,6 +497,7 @@ impl Settings {
         let (new, old) = (&mut self.admin_access, &running.admin_access);
         keep!(new, old, document.admin => protects_reads = authenticate, trust_loopback, token_file, certificate, key);
         keep!(self, running, document => history);
+        keep!(self.self_check, running.self_check, document.self_check => interval, resolver, service);
         keep!(self, running, document.log => log_format = format);
         keep!(self.tracing, running.tracing, document.tracing => endpoint, ca, sample);
         keep!(self.site, running.site, document.site => name, role, join, copies);
@@ -562,6 +571,7 @@ impl Settings {
             allow_loopback_targets: layers.value(&document.allow_loopback_targets, false),
             clients: clients::read(layers, &document.clients),
             probes: probes::read(layers, &document.probes),
+            self_check: self_check::read(layers, &document.self_check),
             deletion_guard: deletion_guard::read(layers, &document.deletion_guard),
             dns_endpoint_groups: read_groups(layers, &document.dns_endpoints).map(to_strings),
             dns_endpoint_reads: layers.values(&document.dns_endpoints.read, Vec::new(), None).map(to_strings),
@@ -574,6 +584,7 @@ impl Settings {
             ),
             admin_access: admin::read(layers, &document.admin),
             history: read_history(layers, &document.history),
+            accepted_warnings: accept::read(layers, &document.findings),
             log_format: layers.value_or_flag(&log.format, LineFormat::Text, flag("--log-format", flags.log_format)),
             log_level: layers.value(&log.level, "info").map(str::to_owned),
             tracing: traces::read(layers, &document.tracing),

@@ -53,15 +53,29 @@ sections! {
         allow_loopback_targets: Switch, "Whether loopback addresses may be published and probed, for demos and tests.";
         clients: Clients, "Where clients are, for proximity.";
         probes: Probes, "Health checks of addresses.";
+        self_check: SelfCheck, "The leader's checks of delegations, the DNS Service and the tiers of linked sites.";
         deletion_guard: DeletionGuard, "When mass deletions are held.";
         dns_endpoints: DnsEndpoints, "API groups of DNSEndpoints.";
         publish: Publish, "Publishing to other DNS systems.";
         webhook: Webhook, "The webhook that external-dns writes to.";
         admin: Admin, "The admin API and the console.";
         history: History, "Limits of the change history.";
+        findings: Findings, "How findings count.";
         log: Log, "Logging.";
         tracing: Tracing, "Trace export.";
         site: Site, "This installation among linked sites.";
+    }
+    Findings {
+        accept: List<Accept>, "Warnings that count as information.";
+    }
+    Accept {
+        code: Text, "The code or the reason of the warning.";
+        subject: Text, "Its object, or else its file, as `mcdns findings` shows it; a final * stands for any text. By default all.";
+    }
+    SelfCheck {
+        interval: Time, "Time between checks; 0s turns them off.";
+        resolver: ParentServer, "Resolver that finds the servers of parent zones, instead of the first in /etc/resolv.conf.";
+        service: ServiceName, "The DNS Service in the host cluster, as namespace/name. The chart sets it.";
     }
     Site {
         name: SiteName, "Name under which other sites know this one.";

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures::future::join_all;
 use kube::Client;
 use mcdns_api::crd;
 use mcdns_model::check::checklist::{Check, HEALTHY_CONDITION, Verdict};
 use serde_json::Value;
 
-use crate::replicas::{ReplicaError, get, is_ready, items, list_own};
+use crate::replicas::{Replica, ReplicaError, get, is_ready, items, list_own};
 
 const START_TIME: jiff::SignedDuration = jiff::SignedDuration::from_mins(5);
 
@@ -43,7 +44,13 @@ pub async fn check_crds(client: &Client) -> Check {
 }
 
 /// Compares the ready Pods with the desired ones. Returns `None` if the cluster has no workload of mcdns.
-pub async fn check_pods(client: &Client, namespace: &str) -> Result<Option<Check>, ReplicaError> {
+///
+/// `ask` returns a running replica's own reason for being unready.
+pub async fn check_pods(
+    client: &Client,
+    namespace: &str,
+    ask: impl AsyncFn(Replica) -> Option<String>,
+) -> Result<Option<Check>, ReplicaError> {
     let mut pods = list_own(client, namespace, "api/v1", "pods", is_server_or_agent).await?;
     pods.retain(|pod| pod["metadata"]["deletionTimestamp"].is_null());
     let namespace = pods.first().map_or(namespace, |pod| text(&pod["metadata"]["namespace"]));
@@ -54,7 +61,14 @@ pub async fn check_pods(client: &Client, namespace: &str) -> Result<Option<Check
     workloads.retain(|one| {
         pods.is_empty() || pods.iter().any(|pod| pod["metadata"]["namespace"] == one["metadata"]["namespace"])
     });
-    Ok((!pods.is_empty() || !workloads.is_empty()).then(|| compare(&pods, &workloads)))
+    let is_running = |container: &Value| container["state"]["running"].is_object();
+    let starting =
+        pods.iter().filter(|pod| !is_ready(pod) && items(&pod["status"]["containerStatuses"]).all(is_running));
+    let replicas =
+        starting.filter(|pod| pod["status"]["phase"] == "Running").filter_map(|pod| Replica::of(client, pod));
+    let reasons = join_all(replicas.map(async |replica| Some((replica.name.clone(), ask(replica).await?)))).await;
+    let reasons = reasons.into_iter().flatten().collect();
+    Ok((!pods.is_empty() || !workloads.is_empty()).then(|| compare(&pods, &workloads, &reasons)))
 }
 
 /// Leaves out the Pod of `helm test`, and evicted Pods.
@@ -62,7 +76,7 @@ fn is_server_or_agent(pod: &Value) -> bool {
     pod["spec"]["restartPolicy"] != "Never" && !["Succeeded", "Failed"].contains(&text(&pod["status"]["phase"]))
 }
 
-fn compare(pods: &[Value], workloads: &[Value]) -> Check {
+fn compare(pods: &[Value], workloads: &[Value], reasons: &BTreeMap<String, String>) -> Check {
     let desired = workloads.iter().filter_map(|one| one["spec"]["replicas"].as_u64()).reduce(u64::saturating_add);
     let (desired, ready) =
         (desired.unwrap_or(pods.len() as u64), pods.iter().filter(|pod| is_ready(pod)).count() as u64);
@@ -80,8 +94,9 @@ fn compare(pods: &[Value], workloads: &[Value]) -> Check {
         format!("run `kubectl -n {namespace} describe {kind} {name}`")
     };
     for pod in pods.iter().filter(|pod| !is_ready(pod)) {
-        let (verdict, why) = why_unready(pod);
-        check.add(verdict, format!("Pod {} {why}", text(&pod["metadata"]["name"])), describe(pod));
+        let name = text(&pod["metadata"]["name"]);
+        let (verdict, why) = why_unready(pod, reasons.get(name).map(String::as_str));
+        check.add(verdict, format!("Pod {name} {why}"), describe(pod));
     }
     let help = workloads.iter().chain(pods).next().map(describe).unwrap_or_default();
     if ready == 0 {
@@ -95,36 +110,51 @@ fn compare(pods: &[Value], workloads: &[Value]) -> Check {
 }
 
 /// A Pod that is only starting is no error, until [`START_TIME`] has passed.
-fn why_unready(pod: &Value) -> (Verdict, String) {
+fn why_unready(pod: &Value, own_reason: Option<&str>) -> (Verdict, String) {
     let containers =
         ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|key| items(&pod["status"][key]));
     for container in containers.filter(|one| one["ready"] != true) {
         let mut ends = ["state", "lastState"].into_iter().map(|key| &container[key]["terminated"]);
         if let Some(end) = ends.find(|end| end["exitCode"].as_i64().is_some_and(|code| code != 0)) {
-            let cause = text(&end["message"]).lines().last().unwrap_or_else(|| text(&end["reason"]));
-            return (Verdict::Error, format!("has crashed: {cause}"));
+            return (Verdict::Error, format!("has crashed: {}", crash_cause(end)));
         }
         let reason = text(&container["state"]["waiting"]["reason"]);
         if !["", "ContainerCreating", "PodInitializing"].contains(&reason) {
             return (Verdict::Error, format!("cannot start: {reason}"));
         }
     }
-    let unscheduled = items(&pod["status"]["conditions"]).find(|one| one["reason"] == "Unschedulable");
+    let unmet = || items(&pod["status"]["conditions"]).filter(|one| one["status"] != "True");
+    let why = match own_reason.or_else(|| unmet().find_map(|one| one["message"].as_str())) {
+        Some(reason) if unmet().any(|one| one["reason"] == "Unschedulable") => format!("is not scheduled: {reason}"),
+        Some(reason) => format!("is not ready: {reason}"),
+        None => "is not ready".to_owned(),
+    };
     let created = text(&pod["metadata"]["creationTimestamp"]).parse();
     let is_overdue = created.is_ok_and(|time| jiff::Timestamp::now().duration_since(time) > START_TIME);
-    (
-        if is_overdue { Verdict::Error } else { Verdict::Warning },
-        unscheduled
-            .map_or_else(|| "is not ready".to_owned(), |one| format!("is not scheduled: {}", text(&one["message"]))),
-    )
+    (if is_overdue { Verdict::Error } else { Verdict::Warning }, why)
 }
 
-/// Returns the verdict that the leader has last written to a Domain, for a caller who cannot ask the leader.
-pub async fn check_leader(client: &Client, namespace: &str) -> Option<Check> {
+/// Finds the last error in the message of a terminated container, which is the end of its log in text or JSON.
+fn crash_cause(end: &Value) -> String {
+    // The log does not say why a process was killed.
+    let is_killed = end["exitCode"].as_i64() > Some(128);
+    let mut lines = text(&end["message"]).lines().rev().filter(|line| !is_killed && !line.is_empty());
+    let error = |line: &str| match serde_json::from_str::<Value>(line) {
+        Ok(entry) => text(&entry["fields"]["error"]).lines().next().map(str::to_owned),
+        Err(_) => line.strip_prefix("error: ").or(line.contains("error[").then_some(line)).map(str::to_owned),
+    };
+    let logged = lines.clone().find_map(error).or_else(|| lines.next().map(str::to_owned));
+    logged.unwrap_or_else(|| format!("{} (exit code {})", text(&end["reason"]), end["exitCode"]))
+}
+
+/// Returns the verdict that the leader has last written to a Domain, for a caller who cannot ask the leader. `kind` is
+/// the type of the condition; an older leader writes only [`HEALTHY_CONDITION`].
+pub async fn check_leader(client: &Client, namespace: &str, kind: &str) -> Option<Check> {
     let path = format!("/apis/{}/namespaces/{namespace}/domains", mcdns_api::dns::API_VERSION);
     let domains = get(client, "list the Domains", &path).await.ok()?;
-    let mut conditions = items(&domains["items"]).flat_map(|domain| items(&domain["status"]["conditions"]));
-    let condition = conditions.find(|one| one["type"] == HEALTHY_CONDITION)?;
+    let conditions = || items(&domains["items"]).flat_map(|domain| items(&domain["status"]["conditions"]));
+    let condition =
+        [kind, HEALTHY_CONDITION].into_iter().find_map(|kind| conditions().find(|one| one["type"] == kind))?;
     let verdict = [Verdict::Ok, Verdict::Warning].into_iter().find(|one| condition["reason"] == one.reason());
     let mut check = Check::new("leader", "as last written to the Domain");
     let help = format!("run `kubectl -n {namespace} describe domains.multiclusterdns.kubefed.io`");
@@ -152,8 +182,31 @@ mod tests {
             (json!({"state": {"running": {}}, "lastState": {"terminated": {"exitCode": 2}}}), Verdict::Error),
         ] {
             let new = json!({"status": {"containerStatuses": [container]}});
-            assert_eq!(compare(&[ready.clone(), new], &workloads).verdict, expected);
+            assert_eq!(compare(&[ready.clone(), new], &workloads, &BTreeMap::new()).verdict, expected);
         }
-        assert_eq!([&[ready][..], &[]].map(|pods| compare(pods, &workloads).verdict), [Verdict::Ok, Verdict::Error]);
+        assert_eq!(
+            [&[ready][..], &[]].map(|pods| compare(pods, &workloads, &BTreeMap::new()).verdict),
+            [Verdict::Ok, Verdict::Error]
+        );
+    }
+
+    #[test]
+    fn a_crash_is_reported_with_its_cause() {
+        for (code, log, expected) in [
+            (2, "a.yaml:3: error[syntax]: bad\n  help: fix it\n1 error, 0 warnings\n", "a.yaml:3: error[syntax]: bad"),
+            (2, "error[no-targets]: earlier\nerror: cannot listen\n  help: choose a port\n", "cannot listen"),
+            (2, r#"{"fields":{"error":"cannot listen\n  help: choose a port"}}"#, "cannot listen"),
+            (1, "starting\nexec format error\n", "exec format error"),
+            (137, "error[no-targets]: earlier\n", "OOMKilled (exit code 137)"),
+        ] {
+            assert_eq!(crash_cause(&json!({"exitCode": code, "reason": "OOMKilled", "message": log})), expected);
+        }
+    }
+
+    #[test]
+    fn an_unready_pod_has_its_own_reason_or_else_that_of_the_kubelet() {
+        let pod = json!({"status": {"conditions": [{"type": "Ready", "status": "False", "message": "a sidecar"}]}});
+        assert_eq!(why_unready(&pod, Some("no zones")).1, "is not ready: no zones");
+        assert_eq!(why_unready(&pod, None).1, "is not ready: a sidecar");
     }
 }

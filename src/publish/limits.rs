@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use mcdns_dns::{OwnerName, Rrset, Ttl, rdata_address};
 use mcdns_model::{
-    check::{Diagnostic, FindingCode},
+    check::{Diagnostic, Reason},
     view::is_private,
 };
 
@@ -42,7 +42,7 @@ impl ZoneLimits {
 pub fn zone_without_domain(publisher: &str, apex: &OwnerName) -> Diagnostic {
     let message =
         format!("publisher {publisher} has the zone {apex}, but no Domain does, so nothing is published there");
-    Diagnostic::new(FindingCode::DomainMissing, message)
+    Diagnostic::new(Reason::ZoneWithoutDomain, message)
         .help("create a Domain for that zone, or correct `zones` of the publisher")
 }
 

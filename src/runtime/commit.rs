@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use mcdns_engine::{TrafficChanges, Update};
 use mcdns_model::{RecordId, check::Diagnostic, site::StatementKey};
 
-use crate::{Published, SourceId, State};
+use crate::{Published, SourceId, State, problems::Problem};
 
 /// The result of one step. Its changes are already served.
 #[derive(Debug, Default)]
@@ -26,6 +26,10 @@ pub struct Commit {
     pub statuses: BTreeSet<RecordId>,
     /// Findings that were not reported before.
     pub new_findings: Vec<(SourceId, Diagnostic)>,
+    /// Problems that have begun or changed. The event loop sets this when it rebuilds the list.
+    pub new_problems: Vec<Problem>,
+    /// Likewise, those that have ended.
+    pub ended_problems: Vec<Problem>,
     /// True at most every two seconds after changes: the time for work whose cost grows with the number of records.
     pub review: bool,
     /// Generations that the leader must write to Domains, by Domain name.

@@ -97,6 +97,7 @@ impl Runtime {
         inbox.store.transfers().set_limits(settings.transfer_limits);
         let mut reload = Reload::new(settings, inbox.store.transfers(), set_log_level);
         inbox.handle.policy.get_or_init(|| reload.policy().clone());
+        inbox.handle.accepted_warnings.send_replace(settings.accepted_warnings().to_vec());
         subscribers.push(Box::new(LimitationReporter::new(inbox.handle.clone())));
         setup.views = settings.views().to_vec();
         setup.provider_zones = settings.provider_zones();
@@ -146,8 +147,8 @@ impl Runtime {
     ///
     /// Run this with `block_on`, not as a task: worker threads may block on views.
     pub async fn run(mut self, announce: impl FnOnce(&State, &DnsServer)) {
-        if let Some(commit) = self.initial.take() {
-            self.fan_out(&commit);
+        if let Some(mut commit) = self.initial.take() {
+            self.fan_out(&mut commit);
         }
         announce(&self.state, &self.server);
         self.save_copies();
@@ -250,7 +251,7 @@ impl Runtime {
         if let Some(on_applied) = on_applied {
             on_applied(!commit.failed);
         }
-        self.fan_out(&commit);
+        self.fan_out(&mut commit);
         if has_copies {
             self.save_copies();
         }
@@ -270,17 +271,17 @@ impl Runtime {
         }
     }
 
-    /// Returns whether the verdict of any check has changed.
-    fn update_verdicts(&self) -> bool {
+    /// Rebuilds the list of problems, and adds its changes to `commit`.
+    fn update_problems(&self, commit: &mut Commit) {
         let handle = &self.inbox.handle;
-        let Some(checks) = faults::survive(|| handle.checklist(&self.state)) else { return false };
-        let verdicts: Vec<_> = checks.into_iter().map(|check| (check.name, check.verdict)).collect();
-        handle.verdicts.send_replace(verdicts.clone()) != verdicts
+        let Some(list) = faults::survive(|| handle.build_problems(&self.state, None)) else { return };
+        (commit.new_problems, commit.ended_problems) = list.changes_since(&handle.problems());
+        handle.problems.send_replace(list.into());
     }
 
-    fn fan_out(&mut self, commit: &Commit) {
+    fn fan_out(&mut self, commit: &mut Commit) {
         if commit.review || commit.initial {
-            self.update_verdicts();
+            self.update_problems(commit);
         }
         for subscriber in &mut self.subscribers {
             faults::survive(|| subscriber.commit(commit, &self.state));
@@ -297,7 +298,10 @@ impl Runtime {
         self.poll_at = Instant::now() + POLL_PERIOD;
         self.server.check_certificates();
         // Some problems, such as a full disk, cause no review.
-        if self.update_verdicts() {
+        let mut commit = Commit::default();
+        self.update_problems(&mut commit);
+        self.fan_out(&mut commit);
+        if !commit.new_problems.is_empty() || !commit.ended_problems.is_empty() {
             self.step(Input::Refresh([].into()));
         }
         if self.reload.reread_secrets() {
@@ -306,6 +310,8 @@ impl Runtime {
     }
 
     fn distribute_settings(&mut self) {
+        self.inbox.handle.accepted_warnings.send_replace(self.reload.settings().accepted_warnings().to_vec());
+        self.step(Input::Refresh([].into()));
         self.step(Input::Source(settings_event(&self.reload)));
         let events: Vec<_> =
             self.sources.iter_mut().filter_map(|source| source.reload(self.reload.settings())).collect();
@@ -379,7 +385,11 @@ fn publish_status(state: &State, reload: &mut Reload, inbox: &Inbox) {
     // A released directory refuses writes, whereas none at all would let them be acknowledged.
     status.state = status.state.or_else(|| inbox.status.borrow().state.clone());
     reload.set_condition(status.condition);
-    inbox.handle.unready_reason.send_replace(state.unready_reason());
+    let reason = state.unready_reason();
+    // The next review updates the list of problems.
+    if inbox.handle.unready_reason.send_replace(reason) != reason || inbox.status.borrow().stale != status.stale {
+        inbox.handle.submit(Input::Refresh([].into()));
+    }
     inbox.status.send_replace(status);
 }
 

@@ -5,14 +5,14 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use mcdns_model::check::checklist::Verdict;
+use mcdns_config::AcceptedWarning;
 use mcdns_publish::Publishing;
 use mcdns_serve::{PolicyStore, SnapshotStore};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::{
     SourceId, State, Status,
-    internal::{Commit, Input, SourceEvent, SourceStatus},
+    internal::{Commit, Input, ProblemList, SourceEvent, SourceStatus},
 };
 
 /// Sends commands to the runtime and reads its state. Commands and views return `None` once it has stopped.
@@ -22,7 +22,8 @@ pub struct RuntimeHandle {
     status: watch::Receiver<Status>,
     store: Arc<SnapshotStore>,
     pub(crate) unready_reason: watch::Sender<Option<&'static str>>,
-    pub(crate) verdicts: watch::Sender<Vec<(String, Verdict)>>,
+    pub(crate) problems: watch::Sender<Arc<ProblemList>>,
+    pub(crate) accepted_warnings: watch::Sender<Vec<AcceptedWarning>>,
     pub(crate) has_publishers: Arc<AtomicBool>,
     pub(crate) is_shutting_down: Arc<AtomicBool>,
     pub(crate) publishing: Arc<OnceLock<Publishing>>,
@@ -56,7 +57,8 @@ impl RuntimeHandle {
             status: status.1,
             store: Arc::default(),
             unready_reason: watch::Sender::default(),
-            verdicts: watch::Sender::default(),
+            problems: watch::Sender::default(),
+            accepted_warnings: watch::Sender::default(),
             has_publishers: Arc::default(),
             is_shutting_down: Arc::default(),
             publishing: Arc::default(),
@@ -82,10 +84,10 @@ impl RuntimeHandle {
         *self.unready_reason.borrow()
     }
 
-    /// The verdict of each check, at most ten seconds old. This never waits for the engine.
+    /// The list of problems, at most ten seconds old. This never waits for the engine.
     #[doc(hidden)]
-    pub fn verdicts(&self) -> Vec<(String, Verdict)> {
-        self.verdicts.borrow().clone()
+    pub fn problems(&self) -> Arc<ProblemList> {
+        self.problems.borrow().clone()
     }
 
     /// True from the start of the lame-duck period, in which the server still answers.

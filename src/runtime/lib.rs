@@ -11,7 +11,6 @@
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 
 mod agent;
-mod checklist;
 mod clock;
 mod commit;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
@@ -24,6 +23,8 @@ mod handover;
 mod journal;
 mod log;
 mod overlay;
+mod problem_log;
+mod problems;
 mod publishers;
 mod readiness;
 mod reload;
@@ -46,9 +47,10 @@ pub use compat::{
 pub use event_loop::Runtime;
 pub use handle::{Inbox, RuntimeHandle};
 
-pub use log::{ChangeLog, log_findings};
+pub use log::ChangeLog;
 pub use mcdns_catalog::{Note, Published};
 pub use overlay::Overlay;
+pub use problem_log::log_findings;
 pub use publishers::{Publishers, policy_limitations};
 pub use server::{DnsServer, Sockets, StartError};
 pub use source::{InitialSync, SourceId, changed, receive};
@@ -60,11 +62,12 @@ pub use status::Status;
 pub mod internal {
     pub use crate::{
         agent::run_agent,
-        checklist::describe_name_state,
         commit::{Commit, Subscriber},
         event_loop::Components,
         gaps::{Action, Gap},
         journal::{OpenState, open_state, saved_report, saved_sites},
+        problem_log::ProblemLog,
+        problems::{Audience, Problem, ProblemList, Topic},
         publishers::{lease_check::check_leases, site_view},
         readiness::ServerReadiness,
         site_rounds::load_sites,

@@ -26,18 +26,6 @@ pub struct ChangeLog {
     updates: usize,
 }
 
-/// Logs each finding as a warning, unless it only informs.
-pub fn log_findings(findings: &[Finding]) {
-    for finding in findings {
-        let headline = Finding { help: None, ..finding.clone() };
-        if finding.severity == mcdns_model::check::Severity::Info {
-            tracing::info!(finding = %headline, help = finding.help, "new finding");
-        } else {
-            tracing::warn!(finding = %headline, help = finding.help, "new finding");
-        }
-    }
-}
-
 /// The number of changed names; with views, in the view that has the most.
 pub(crate) fn changed_names(update: &Update) -> usize {
     update.views.iter().map(|view| view.changes.len()).max().unwrap_or(update.changes.len())
@@ -108,7 +96,7 @@ mod tests {
 
     #[test]
     fn each_second_has_ten_lines() {
-        let (mut log, now) = (ChangeLog::new(log_findings), Instant::now());
+        let (mut log, now) = (ChangeLog::new(|_| {}), Instant::now());
         let mut lines = |after| (0..25).filter(|_| log.has_line(now + Duration::from_millis(after))).count();
         assert_eq!([0, 999, 1000, 1500, 2500].map(&mut lines), [10, 0, 10, 0, 10]);
     }

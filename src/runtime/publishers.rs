@@ -1,4 +1,4 @@
-//! Starts the publishers once the sources are read, passes commits on to them, and reports their problems.
+//! Starts the publishers once the sources are read, passes commits on to them, and reports problems of their leases.
 
 mod delegations;
 mod drains;
@@ -15,12 +15,8 @@ use std::{
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine, ServedView};
-use mcdns_model::{
-    NamespacedName, ObjectRef, Resource, ResourceKind,
-    check::{Diagnostic, FindingCode},
-    steering::Target,
-};
-use mcdns_plan::{GuardOptions, ManagerId, SkipReason, WantedName};
+use mcdns_model::{NamespacedName, ObjectRef, Resource, ResourceKind, check::Diagnostic, steering::Target};
+use mcdns_plan::{GuardOptions, ManagerId, WantedName};
 use mcdns_publish::{
     Destination, Leadership, NamesToPublish, PublishedZone, PublisherViews, Publishing, ReportChanges, RoutedName,
     Timing, WantedSource, ZoneReport,
@@ -35,7 +31,7 @@ pub use self::{lease::site_view, limitations::policy_limitations};
 use crate::{
     RuntimeHandle, SourceId, State,
     internal::{Action, Commit, Input, SourceStatus, Subscriber},
-    plural, sleep_until,
+    sleep_until,
 };
 
 /// How long the start waits for host names to resolve. Names that depend on an unresolved host name are left unchanged
@@ -187,10 +183,10 @@ impl Publishers {
         }
     }
 
-    fn report(&mut self, mut reports: Vec<ZoneReport>, state: &State) {
+    fn report(&mut self, reports: &[ZoneReport], state: &State) {
         let engine = state.engine();
         let mut records = BTreeSet::new();
-        for report in &reports {
+        for report in reports {
             let now: BTreeSet<OwnerName> = report.troubled().into_iter().cloned().collect();
             let before = self.skipped.entry((report.publisher.clone(), report.zone.clone())).or_default();
             let view = self.views.engine(engine, &report.publisher);
@@ -198,17 +194,8 @@ impl Publishers {
             records.extend(before.union(&now).filter_map(|name| view.as_ref()?.owner_of(name)));
             *before = now;
         }
-        let blocked = self.runtime.publishing().map(|all| delegations::take_findings(&mut reports, all, engine));
-        let mut findings = findings(&reports, engine);
-        findings.extend(blocked.into_iter().flatten());
-        for ZoneReport { publisher, zone, .. } in reports.iter().filter(|report| report.leading) {
-            let notices = self.runtime.publishing().into_iter().flat_map(|all| all.notices(publisher, zone));
-            let quota = self.runtime.publishing().and_then(|all| all.usage(publisher, zone)?.finding());
-            findings.extend(notices.chain(quota).map(|notice| about_domain(engine, zone, notice)));
-        }
         self.lease_findings = self.lease_findings(state);
-        findings.extend(self.lease_findings.iter().cloned());
-        self.runtime.report_status(SourceId::PUBLISHERS, SourceStatus::with_findings(findings));
+        self.runtime.report_status(SourceId::PUBLISHERS, SourceStatus::with_findings(self.lease_findings.clone()));
         self.runtime.submit(Input::Refresh(records));
     }
 
@@ -251,7 +238,7 @@ impl Subscriber for Publishers {
         if self.deadline.take_if(|at| *at <= Instant::now()).is_some()
             || commit.sites && self.lease_findings(state) != self.lease_findings
         {
-            self.report(publishing.reports(), state);
+            self.report(&publishing.reports(), state);
         }
     }
 
@@ -355,49 +342,9 @@ impl WantedSource for DesiredNames {
     }
 }
 
-fn about_domain(engine: &Engine, zone: &OwnerName, finding: Diagnostic) -> Diagnostic {
+pub(crate) fn about_domain(engine: &Engine, zone: &OwnerName, finding: Diagnostic) -> Diagnostic {
     match engine.inspect().domain_of(zone) {
         Some(domain) => finding.with_subject(ObjectRef::domain(&engine.facts().options().system_namespace, domain)),
         None => finding,
     }
-}
-
-/// Findings about the published zones, each about the zone's Domain.
-fn findings(reports: &[ZoneReport], engine: &Engine) -> Vec<Diagnostic> {
-    let about = |report: &ZoneReport, finding| about_domain(engine, &report.zone, finding);
-    let mut findings = Vec::new();
-    for report in reports {
-        let to = format!("{} at {}", report.zone, report.publisher);
-        findings.extend(report.failure().map(|failure| about(report, failure)));
-        for held in &report.held {
-            let message = format!("{to}: {} held: {}", plural(held.changes.len(), "change"), held.why);
-            let help = format!(
-                "if that is intended: mcdns plan --apply --checksum {} --force, or annotate the Domain with \
-                 mcdns.io/release: {0}",
-                held.checksum
-            );
-            findings.push(about(report, Diagnostic::new(FindingCode::PublishHeld, message).help(help)));
-        }
-        let quarantined = report.quarantined.iter().map(|one| (&one.owner, one.words.clone()));
-        let skipped = |is_occluded| {
-            let matching = report.skipped.iter().filter(move |one| {
-                one.why.is_occluded() == is_occluded && !matches!(one.why, SkipReason::Quarantined(_))
-            });
-            matching.map(|one| (&one.owner, one.why.to_string()))
-        };
-        for (code, left_out) in [
-            (FindingCode::NotPublished, quarantined.chain(skipped(false)).collect::<Vec<_>>()),
-            (FindingCode::ZoneOccluded, skipped(true).collect()),
-        ] {
-            let Some((name, why)) = left_out.first() else { continue };
-            let more = match left_out.len() - 1 {
-                0 => String::new(),
-                more => format!(" (and {more} more)"),
-            };
-            let message = format!("{to}: {name} is skipped{more}: {why}");
-            let help = "`mcdns plan` lists all of them; the conditions of their records say why";
-            findings.push(about(report, Diagnostic::new(code, message).help(help)));
-        }
-    }
-    findings
 }

@@ -1,6 +1,7 @@
 //! Whether a server is ready, for `/readyz` and the checklist.
 
 use mcdns_answer::Snapshot;
+use mcdns_model::check::{Diagnostic, Reason};
 use mcdns_serve::Condition;
 
 use crate::{Status, faults, plural};
@@ -16,8 +17,8 @@ pub struct ServerReadiness {
     pub generation: u64,
     /// Why it is ready or not.
     pub summary: String,
-    /// One line for each problem of the state directory, and each fault.
-    pub problems: Vec<String>,
+    /// The problems of the state directory, and the faults.
+    pub problems: Vec<Diagnostic>,
 }
 
 impl ServerReadiness {
@@ -40,9 +41,15 @@ impl ServerReadiness {
             _ => format!("ready: {} at generation {generation}", plural(zones, "zone")),
         };
         let state = status.state.iter().flat_map(|state| state.status().problems);
-        let mut problems: Vec<_> = state.map(|one| format!("state: {}: {}", one.path.display(), one.reason)).collect();
+        let state = state.map(|one| {
+            Diagnostic::new(Reason::StateUnwritable, format!("state: {}: {}", one.path.display(), one.reason))
+                .help("make the state directory writable, and check its free space")
+        });
+        let mut problems: Vec<_> = state.collect();
         problems.extend(faults::all().different.iter().map(|fault| {
-            format!("fault: {fault}; data may be stale until a restart; see the log and please report it")
+            let message =
+                format!("fault: {fault}; data may be stale until a restart; see the log and please report it");
+            Diagnostic::new(Reason::InternalError, message).help("restart the server")
         }));
         let is_ready =
             (zones > 0 || status.knows_zones) && !status.waits_for_addresses && keyless.is_none() && starting.is_none();

@@ -125,9 +125,7 @@ impl Reload {
         }
         self.findings = settings.warnings.clone();
         self.secret_findings.clear();
-        for finding in &self.findings {
-            tracing::warn!(finding = finding.to_string(), "finding");
-        }
+        crate::log_findings(&self.findings);
         self.report_waiting(waiting);
         tracing::info!("settings reloaded");
         self.settings = settings;

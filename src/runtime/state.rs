@@ -239,15 +239,19 @@ impl State {
         others.flat_map(|(_, status)| &status.findings)
     }
 
-    /// All current findings, sorted. This visits all records.
+    /// All current findings about the input, sorted; an outage of a workload is no error here. This visits all records.
     pub fn diagnostics(&self) -> Vec<Diagnostic> {
-        let mut all: Vec<_> = self.source_diagnostics().cloned().chain(self.engine_findings()).collect();
+        let mut all = self.with_own_findings(self.engine.inspect().diagnose());
+        all.extend(self.source_diagnostics().cloned());
         all.sort();
         all
     }
 
-    fn engine_findings(&self) -> Vec<Diagnostic> {
-        let mut findings = self.engine.inspect().diagnose();
+    pub(crate) fn engine_findings(&self) -> Vec<Diagnostic> {
+        self.with_own_findings(self.engine.inspect().problems())
+    }
+
+    fn with_own_findings(&self, mut findings: Vec<Diagnostic>) -> Vec<Diagnostic> {
         findings.retain(|finding| self.expects_objects || finding.code != FindingCode::EmptyFederation);
         findings.extend(self.engine.inspect().diagnose_clients(&self.clients.options));
         findings.extend(self.catalog.serial_findings(&self.engine));
@@ -396,7 +400,10 @@ impl State {
         self.reports.is_dirty |= update.accepted.iter().any(|one| one.key.kind == ResourceKind::Cluster);
         report(self.catalog.commit_update(&mut self.engine, &mut update, lag, now), commit);
         self.journal.record(&self.engine, &update, now);
-        if update.all_changes().next().is_some() || update.all_records || holds != self.engine.guard().holds_revision()
+        if update.all_changes().next().is_some()
+            || update.all_records
+            || !update.records.is_empty()
+            || holds != self.engine.guard().holds_revision()
         {
             self.schedule_review(now);
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Cause, Diagnostic, Reason, Severity},
     site::Contact,
 };
 
@@ -23,7 +23,9 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
     let mut add = |site: &str, reason: Reason, severity, text: &str, help: &str| {
         let finding = Diagnostic::new(reason, format!("site {site} {text}")).about(format!("Site {site}"));
-        findings.push(finding.with_severity(severity).help(help));
+        let is_outage = matches!(reason, Reason::SiteSilent | Reason::SiteTokenRejected | Reason::SiteReportMissing);
+        let cause = is_outage.then(|| Cause::Site(site.into()));
+        findings.push(Diagnostic { cause, ..finding.with_severity(severity).help(help) });
     };
     let (own, coordinator) = (roster.name(), roster.coordinator());
     if roster.is_known() && roster.awaits_link() {

@@ -110,7 +110,11 @@ fn the_overview_and_a_name_show_what_is_down_and_where_traffic_goes() {
         json!(["ohio-1"])
     );
     let status = run(&["status", "--admin", &admin]).expect_code(1).stdout;
-    assert!(status.contains("1 name without an address") && status.contains("cluster ohio-1 is cordoned"), "{status}");
+    assert!(
+        status.contains("shop/checkout: every cluster with a usable target is cordoned")
+            && status.contains("cluster ohio-1 is cordoned"),
+        "{status}"
+    );
     run(&["simulate", "--fail-cluster", "ohio-2", "--admin", &admin]).expect_code(1);
     assert_eq!(
         run(&["dashboard", "--admin", &admin, "--no-browser"]).expect_code(0).stdout,

@@ -280,6 +280,8 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
         &format!("{{apex: signed.example, file: {}}}", top().join("tests/cli/signed.example.zone").display()),
     ]);
     let exposition = exposition + &site.start().page("/metrics").1;
+    // Those of problems need a federation that has some.
+    let exposition = exposition + &crate::program::Program::run_with(&["tests/federations/broken"]).page("/metrics").1;
     assert_generated("metrics.md", &[("metrics", &reference::metrics(&exposition))]);
 }
 

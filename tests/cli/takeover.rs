@@ -89,6 +89,23 @@ fn no_name_is_missing_during_a_takeover_or_its_reversal() {
 }
 
 #[test]
+fn a_name_of_another_writer_is_a_problem_of_its_namespace() {
+    let records = "checkout.shop.galactic.svc A 203.0.113.3\n\
+                   a-checkout.shop.galactic.svc TXT \"heritage=external-dns,external-dns/owner=old\"";
+    let (bind, scratch) = (Primary::start(Kind::Bind, &[(APEX, records)]), Scratch::new());
+    let to = json!([{"name": "bind", "zones": [APEX], "rfc2136": bind.section()}]);
+    let [_, flag, file] = configure(&scratch, "192.0.2.2", &to);
+    let program = Program::run_with(&["deploy/demo/two-regions", &flag, &file]);
+    crate::program::eventually("the namespace is told", || {
+        let shown = run(&["status", "-n", "shop", "--admin", &program.admin.to_string()]).stdout;
+        let expected = ["shop/checkout", "formerOwners", "warning for namespace shop (installation: ok)"];
+        expected.iter().all(|part| shown.contains(part)).then_some(()).ok_or(shown)
+    });
+    let series = r#"workload="checkout",reason="name-owned-elsewhere""#;
+    until_equal("the metric", &true, || program.page("/metrics").1.contains(series));
+}
+
+#[test]
 fn check_reports_the_limits_of_providers() {
     let (scratch, url) = (Scratch::new(), "http://127.0.0.1:1");
     let to = json!([

@@ -46,7 +46,73 @@ fn a_publisher_is_ok_only_if_it_does_what_was_asked(
 ) {
     let scratch = Scratch::new();
     publisher["name"] = json!("one");
-    until_verdict(&start(&scratch, Path::new(DEMO), &json!([publisher])), verdict, cause);
+    let program = start(&scratch, Path::new(DEMO), &json!([publisher]));
+    let shown = until_verdict(&program, verdict, cause);
+    assert!(!shown.contains("cannot be published") || !shown.contains("names published"), "{shown}");
+    eventually("`mcdns findings` agrees", || {
+        let errors = run(&["findings", "--severity", "error", "--admin", &program.admin.to_string()]).stdout;
+        if verdict == "error" { errors.contains(cause) } else { errors.is_empty() }.then_some(()).ok_or(errors)
+    });
+}
+
+fn start_with(scratch: &Scratch, federation: &Path, settings: &str) -> Program {
+    let file = scratch.path("settings.yaml");
+    fs::write(&file, format!("version: 1\nlog: {{format: json}}\n{settings}")).expect("a file");
+    Program::run_with(&[text(federation), "--settings", text(&file), "--state-dir", text(&scratch.path("state"))])
+}
+
+#[test]
+fn a_signed_zone_with_a_publisher_is_ok_and_logs_no_warning() {
+    let scratch = Scratch::new();
+    let settings = "serve: {zones: [{apex: example.com, dnssec: {enabled: true}}]}\n\
+                    publish: {manager: test, to: [{name: one, zones: [example.com], memory: {}}]}";
+    let program = start_with(&scratch, Path::new(DEMO), settings);
+    until_verdict(&program, "ok", "1 zone signed online");
+    assert!(program.log().contains("unsigned-copy") && !program.log().contains("WARN"), "{}", program.log());
+}
+
+#[test]
+fn the_outage_of_a_workload_concerns_only_its_namespace() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    let settings = "findings: {accept: [{code: pool-down, subject: ServiceDNSRecord shop/w*}, {code: no-targets}]}";
+    let program = start_with(&scratch, &federation, settings);
+    for file in ["members/tokyo-1/web.yaml", "members/ohio-1/checkout.yaml"] {
+        edit(&federation.join(file), "ready: true", "ready: false");
+    }
+    until_verdict(&program, "error", "(installation: ok, namespaces: error)");
+    for (flag, code, expected) in [
+        ("--scope=installation", 0, "Verdict: ok for the installation (namespaces: error)"),
+        ("--scope=namespaces", 1, "shop/checkout"),
+        ("-nshop", 1, "shop/checkout"),
+        ("-nsohp", 0, "0 names in namespace sohp"),
+    ] {
+        let shown = run(&["status", flag, "--admin", &program.admin.to_string()]).expect_code(code).stdout;
+        assert!(shown.contains(expected), "{shown}");
+    }
+    let metrics = program.page("/metrics").1;
+    let has_series = |name: &str| metrics.contains(&format!("workload=\"{name}\""));
+    assert!(has_series("checkout") && !has_series("web") && !metrics.contains("mcdns_problem{"), "{metrics}");
+
+    edit(&federation.join("members/ohio-1/checkout.yaml"), "ready: false", "ready: true");
+    eventually("the end is logged", || {
+        let (log, parts) =
+            (program.log(), ["finding ended", r#""reason":"no-ready-endpoints""#, r#""namespace":"shop""#]);
+        let is_logged = log.lines().any(|line| parts.iter().all(|part| line.contains(part)));
+        is_logged.then_some(()).ok_or(log)
+    });
+}
+
+#[rstest]
+#[case("{code: no-stanby}", "did you mean `no-standby`?")]
+#[case("{subject: Service a/b}", "code: is missing")]
+#[case("{code: no-standby, subject: 'Service */b'}", "has a * before its end")]
+fn an_acceptance_that_cannot_match_is_refused(#[case] entry: &str, #[case] error: &str) {
+    let scratch = Scratch::new();
+    let file = scratch.path("settings.yaml");
+    fs::write(&file, format!("version: 1\nfindings: {{accept: [{entry}]}}")).expect("a file");
+    let told = run(&["settings", "--settings", text(&file)]).told();
+    assert!(told.contains(error), "{told}");
 }
 
 #[test]
@@ -88,7 +154,7 @@ fn only_an_error_blocks_a_wait_and_its_commands_work_as_printed() {
     for command in shown.split('`').filter_map(|text| text.strip_prefix("mcdns ")) {
         run(&command.split(' ').collect::<Vec<_>>()).expect_code(0);
     }
-    assert!(wait("1s").expect_code(1).told().contains("1 name without an address"));
+    assert!(wait("1s").expect_code(1).told().contains("shop/checkout: no cluster has a usable target"));
     edit(&federation.join("members/ohio-1/checkout.yaml"), "ready: false", "ready: true");
     assert!(wait("2m").expect_code(0).stdout.contains("Verdict: warning"));
 }
@@ -117,6 +183,19 @@ fn a_near_miss_is_named_for_the_object_and_for_its_name(#[case] metadata: &str, 
     assert!(clusters[0]["reason"].to_string().contains(why), "{clusters}");
     let hints = &explain(&["api.shop.galactic.svc.example.com"])["hints"];
     assert!(hints[0].to_string().contains(why) && hints[1].is_null(), "{hints}");
+}
+
+#[test]
+fn the_loser_of_a_conflict_is_not_explained_with_the_clusters_of_the_winner() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(LABELS);
+    let ingress = "{apiVersion: networking.k8s.io/v1, kind: Ingress, spec: {rules: [{host: blog.example.com}]},
+        metadata: {name: copy, namespace: zoo, labels: {mcdns.io/publish: 'true'}},
+        status: {loadBalancer: {ingress: [{ip: 192.0.2.99}]}}}";
+    fs::write(federation.join("members/ohio/copy.yaml"), ingress).expect("a file");
+    let settings = federation.join("settings.yaml");
+    let shown = run(&["explain", "ingress/copy", "-n", "zoo", text(&federation), "--settings", text(&settings)]).stdout;
+    assert!(shown.contains("ohio\tyes\tyes\tsee its names and findings"), "{shown}");
 }
 
 #[test]

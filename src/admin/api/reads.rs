@@ -6,6 +6,7 @@ use axum::{Json, extract::State, response::IntoResponse};
 use mcdns_dns::RecordType;
 use mcdns_engine::Simulation;
 use mcdns_model::check::Severity;
+use mcdns_runtime::internal::Audience;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -13,7 +14,7 @@ use super::Segment;
 use crate::{
     Admin,
     drain::{self, DrainSummary},
-    error::{NoParams, Params, Result},
+    error::{ApiError, NoParams, Params, Result},
     events,
     explain::{self, Changed, ExplainedName},
     findings::ReportedFinding,
@@ -30,6 +31,18 @@ use crate::{
 };
 
 type Shared = State<Arc<Admin>>;
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct OverviewQuery {
+    /// The view whose names and shares are counted; by default the last.
+    view: Option<String>,
+    /// Only the problems of the `installation`, or of the `namespaces`.
+    scope: Option<String>,
+    /// Only the problems of this namespace.
+    namespace: Option<String>,
+}
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -104,10 +117,17 @@ pub(super) struct PreviewQuery {
 }
 
 /// What needs attention, and where traffic goes.
-#[utoipa::path(get, path = "/overview", params(ViewQuery),
+#[utoipa::path(get, path = "/overview", params(OverviewQuery),
     responses((status = OK, description = "The overview.", body = Overview)))]
-pub(super) async fn overview(State(admin): Shared, Params(query): Params<ViewQuery>) -> Result<Json<Overview>> {
-    overview::overview(&admin, query.view.as_deref()).await.map(Json)
+pub(super) async fn overview(State(admin): Shared, Params(query): Params<OverviewQuery>) -> Result<Json<Overview>> {
+    let audience = match (query.scope.as_deref(), query.namespace) {
+        (_, Some(namespace)) if namespace.is_empty() => return Err(ApiError::invalid("namespace", "is empty")),
+        (None, None) => Audience::All,
+        (Some("installation"), None) => Audience::Installation,
+        (None | Some("namespaces"), namespace) => Audience::Namespaces(namespace),
+        _ => return Err(ApiError::invalid("scope", "must be `namespaces`, or `installation` without a namespace")),
+    };
+    overview::overview_for(&admin, query.view.as_deref(), &audience).await.map(Json)
 }
 
 /// All clusters.

@@ -13,6 +13,12 @@ use super::{Host, Output, socket_address};
 #[command(after_help = STATUS_EXAMPLES)]
 #[non_exhaustive]
 pub struct Status {
+    /// Show and count only the problems of this owner [default: both]
+    #[arg(long, value_name = "SCOPE", value_parser = ["installation", "namespaces"])]
+    pub scope: Option<String>,
+    /// Show and count only the problems of the workloads in this namespace
+    #[arg(short, long, value_name = "NAMESPACE", value_parser = mcdns_control::join::object_name, conflicts_with = "scope")]
+    pub namespace: Option<String>,
     /// Wait until no error remains
     #[arg(long)]
     pub wait: bool,

@@ -8,7 +8,11 @@ use mcdns_engine::DeletionGuard;
 use mcdns_model::ResourceKind;
 use mcdns_probe::Prober;
 use mcdns_publish::{Destination, Leadership, delegation::delegated_by};
-use mcdns_runtime::{ChangeLog, DnsServer, Overlay, Publishers, State, internal::check_leases, log_findings, plural};
+use mcdns_runtime::{
+    ChangeLog, DnsServer, Overlay, Publishers, State,
+    internal::{ProblemLog, check_leases},
+    plural,
+};
 use mcdns_sources::{
     inputs::{
         ClientSource, DirectorySource, HostsSource, NacosSource, ResolverSource, SkyDnsSource, StaticRecords,
@@ -60,13 +64,16 @@ pub(super) fn run(
                 .with_dry_runs(names.filter(|name| settings.is_dry_run(name)).collect());
             builder.components.subscribers.push(Box::new(publishers.with_views(publisher_views(settings))));
         }
-        builder.components.subscribers.push(Box::new(ChangeLog::new(log_findings)));
+        builder.components.subscribers.push(Box::new(ChangeLog::new(|_| {})));
+        builder.components.subscribers.push(Box::new(ProblemLog::new(builder.runtime.clone(), output.is_log())));
         progress.set_message("computing names");
         let store = builder.runtime.store().clone();
         let (runtime, admin) = Box::pin(builder.start(settings)).await?;
         progress.finish_and_clear();
         let announce = |state: &State, server: &DnsServer| {
-            output.findings(&initial_findings(state, settings));
+            if !output.is_log() {
+                output.findings(&initial_findings(state, settings));
+            }
             report_ignored(output, &ignored);
             let mut zones: Vec<String> = store.load().zones().map(|zone| zone.apex().to_string()).collect();
             zones.sort();

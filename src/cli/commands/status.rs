@@ -8,11 +8,11 @@ use anyhow::Result;
 use mcdns_admin::overview::{ClusterStatus, ClusterSummary, Overview};
 use mcdns_model::check::{
     OneLine, Severity,
-    checklist::{Check, Verdict},
+    checklist::{Check, ScopeVerdicts, Verdict},
 };
 use serde_json::json;
 
-use self::gather::{Report, gather};
+use self::gather::{Filter, Report, gather};
 use super::{Outcome, admin_port::is_unavailable, server_choice::ServerChoice};
 use crate::{
     args,
@@ -33,8 +33,9 @@ pub(super) fn status(
     output: Output,
 ) -> Result<Outcome> {
     let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
+    let filter = Filter { view, scope: arguments.scope.as_deref(), namespace: arguments.namespace.as_deref() };
     let Report { checks, server, skipped, .. } =
-        if arguments.wait { wait(choice, view, arguments.timeout)? } else { gather(choice, view)? };
+        if arguments.wait { wait(choice, filter, arguments.timeout)? } else { gather(choice, filter)? };
     let verdict = Verdict::of(&checks);
     if let Some(error) = &skipped {
         choice.note_skipped(error);
@@ -47,7 +48,8 @@ pub(super) fn status(
         (json["verdict"], json["checks"]) = (json!(verdict), json!(checks));
         output.print(&format!("{json:#}\n"))?;
     } else {
-        output.print(&render_checklist(&checks, output))?;
+        let verdicts = server.as_ref().ok().and_then(|(_, overview)| overview.verdicts);
+        output.print(&render_checklist(&checks, verdicts, filter, output))?;
     }
     match server {
         // If the Pods are fine, the fault may be the caller's, so this is no verdict.
@@ -71,10 +73,10 @@ pub(super) fn status(
 }
 
 /// Repeats the checks until none has an error, or the time is up. A server that does not answer yet is waited for.
-fn wait(choice: ServerChoice<'_>, view: Option<&str>, timeout: Option<Duration>) -> Result<Report> {
+fn wait(choice: ServerChoice<'_>, filter: Filter<'_>, timeout: Option<Duration>) -> Result<Report> {
     let (started, mut shown) = (Instant::now(), String::new());
     loop {
-        let report = gather(choice, view);
+        let report = gather(choice, filter);
         let cause = match &report {
             Ok(Report { checks, .. }) => checks
                 .iter()
@@ -94,7 +96,7 @@ fn wait(choice: ServerChoice<'_>, view: Option<&str>, timeout: Option<Duration>)
     }
 }
 
-fn render_checklist(checks: &[Check], output: Output) -> String {
+fn render_checklist(checks: &[Check], verdicts: Option<ScopeVerdicts>, filter: Filter<'_>, output: Output) -> String {
     let paint = |verdict: Verdict, width: usize| {
         let paint = match verdict {
             Verdict::Ok => Paint::Good,
@@ -114,10 +116,20 @@ fn render_checklist(checks: &[Check], output: Output) -> String {
         ));
         for problem in &check.problems {
             lines.push(format!("{:10}{}\n{:12}help: {}", "", OneLine(&problem.message), "", OneLine(&problem.help)));
+            lines.extend(problem.consequences.iter().map(|line| format!("{:12}- {}", "", OneLine(line))));
         }
         lines.extend((check.more > 0).then(|| format!("{:10}and {} more", "", check.more)));
     }
-    format!("{}\n\nVerdict: {}\n", lines.join("\n"), paint(Verdict::of(checks), 0))
+    let detail = verdicts.map_or_else(String::new, |verdicts| {
+        let [installation, namespaces] = [verdicts.installation, verdicts.namespaces].map(|one| paint(one, 0));
+        match (filter.namespace, filter.scope) {
+            (Some(namespace), _) => format!(" for namespace {namespace} (installation: {installation})"),
+            (_, Some("installation")) => format!(" for the installation (namespaces: {namespaces})"),
+            (_, Some(_)) => format!(" for the namespaces (installation: {installation})"),
+            _ => format!(" (installation: {installation}, namespaces: {namespaces})"),
+        }
+    });
+    format!("{}\n\nVerdict: {}{detail}\n", lines.join("\n"), paint(Verdict::of(checks), 0))
 }
 
 fn render(overview: &Overview, server: &str, output: Output) -> String {

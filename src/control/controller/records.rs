@@ -11,12 +11,12 @@ use mcdns_model::{
     NamespacedName, RecordId, ResourceKind, Scope,
     check::{
         Diagnostic,
-        checklist::{HEALTHY_CONDITION, Verdict},
+        checklist::{HEALTHY_CONDITION, INSTALLATION_CONDITION, Verdict},
     },
     report::{DISCOVERY_CONDITION, TRAFFIC_CONDITION},
 };
 use mcdns_publish::PublishedCondition;
-use mcdns_runtime::{RuntimeHandle, SourceId, State, internal::Action, policy_limitations};
+use mcdns_runtime::{RuntimeHandle, SourceId, State, internal::Action, internal::Audience, policy_limitations};
 use tokio::sync::watch;
 
 use super::superseded;
@@ -58,10 +58,14 @@ impl DesiredRecords {
             )),
             state.engine().facts().host_manages_traffic().then_some((TRAFFIC_CONDITION, "InUse", traffic)),
         ];
-        let healthy = healthy_condition(&self.runtime.verdicts());
+        let problems = self.runtime.problems();
+        let healthy = [(HEALTHY_CONDITION, Audience::All), (INSTALLATION_CONDITION, Audience::Installation)]
+            .map(|(kind, audience)| healthy_condition(kind, &problems.check_verdicts(&audience)));
         for (name, conditions) in &mut domains {
             let generation = conditions.first().and_then(|one| one.observed_generation);
-            conditions.extend(healthy.clone().map(|one| Condition { observed_generation: generation, ..one }));
+            conditions.extend(
+                healthy.iter().flatten().cloned().map(|one| Condition { observed_generation: generation, ..one }),
+            );
             conditions.extend(markers.into_iter().flatten().map(|(kind, reason, message)| Condition {
                 kind: kind.to_owned(),
                 status: "True".to_owned(),
@@ -206,17 +210,14 @@ impl DesiredState for DesiredRecords {
 }
 
 /// The verdict as a condition. It names only the checks, so that changing counts cause no writes.
-fn healthy_condition(checks: &[(String, Verdict)]) -> Option<Condition> {
+fn healthy_condition(kind: &str, checks: &[(String, Verdict)]) -> Option<Condition> {
     let verdict = checks.iter().map(|(_, verdict)| *verdict).max()?;
     let failing: Vec<_> = checks.iter().filter(|(_, one)| *one != Verdict::Ok).map(|(name, _)| name.as_str()).collect();
     let (status, message) = match verdict {
         Verdict::Ok => ("True", "all checks pass".to_owned()),
         _ => ("False", format!("these checks of `mcdns status` fail: {}", failing.join(", "))),
     };
-    Some(published_condition((
-        HEALTHY_CONDITION.to_owned(),
-        PublishedCondition { status, reason: verdict.reason(), message },
-    )))
+    Some(published_condition((kind.to_owned(), PublishedCondition { status, reason: verdict.reason(), message })))
 }
 
 /// Whether a DNSEndpoint in the system namespace is that of a record object that the host now has.

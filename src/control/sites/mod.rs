@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use kube::Client;
 use mcdns_api::site::{Role, SiteSpec, SiteStatus};
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Cause, Diagnostic, Reason, Severity},
     site::SiteName,
 };
 use mcdns_publish::Leadership;
@@ -73,15 +73,18 @@ pub async fn keep_linked(
         let current = objects.borrow_and_update().clone();
         deliveries = reconcile(deliveries, &current, &context);
         let by_name: BTreeMap<_, _> = deliveries.iter().map(|(key, (one, _))| (key.0.clone(), one.clone())).collect();
-        let of_servers = by_name.iter().filter_map(|(name, one)| Some(format!("site {name}: {}", one.problem()?)));
-        let problems: Vec<String> = of_servers.chain(status_problem.clone().filter(|_| !by_name.is_empty())).collect();
+        let warning = |message: String| {
+            Diagnostic::new(Reason::SiteUnreachable, message)
+                .with_severity(Severity::Warning)
+                .help("check the site's API server; `mcdns link CONTEXT...` restores the token and the permissions")
+        };
+        let of_servers = by_name.iter().filter_map(|(name, one)| {
+            Some(warning(format!("site {name}: {}", one.problem()?)).caused_by(Cause::Site(name.clone())))
+        });
+        let problems: Vec<_> =
+            of_servers.chain(status_problem.clone().filter(|_| !by_name.is_empty()).map(warning)).collect();
         if problems != reported {
-            let findings = problems.iter().map(|problem| {
-                let finding = Diagnostic::new(Reason::SiteUnreachable, problem).with_severity(Severity::Warning);
-                finding
-                    .help("check the site's API server; `mcdns link CONTEXT...` restores the token and the permissions")
-            });
-            context.runtime.report_status(SourceId("site-writer"), SourceStatus::with_findings(findings));
+            context.runtime.report_status(SourceId("site-writer"), SourceStatus::with_findings(problems.clone()));
             reported = problems;
         }
         tokio::select! {

@@ -10,6 +10,8 @@ const MAX_PROBLEMS: usize = 5;
 
 /// The condition of each Domain that has the leader's verdict as its reason.
 pub const HEALTHY_CONDITION: &str = "Healthy";
+/// Like [`HEALTHY_CONDITION`], without the problems of namespaces.
+pub const INSTALLATION_CONDITION: &str = "InstallationHealthy";
 
 /// Whether every wanted name is served and published as asked.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -50,6 +52,22 @@ pub struct Problem {
     pub message: String,
     /// What to do next.
     pub help: String,
+    /// The reason of its finding, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// The first few problems that follow from it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub consequences: Vec<String>,
+}
+
+/// The verdicts by who has to act.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ScopeVerdicts {
+    /// That of the problems for the operators of mcdns.
+    pub installation: Verdict,
+    /// That of the problems for application teams.
+    pub namespaces: Verdict,
 }
 
 impl Verdict {
@@ -79,6 +97,13 @@ impl From<Severity> for Verdict {
     }
 }
 
+impl Problem {
+    /// A problem without a reason or consequences.
+    pub fn new(verdict: Verdict, message: impl Into<String>, help: impl Into<String>) -> Self {
+        Self { verdict, message: message.into(), help: help.into(), reason: None, consequences: Vec::new() }
+    }
+}
+
 impl Check {
     /// A check that passes.
     pub fn new(name: impl Into<String>, summary: impl Into<String>) -> Self {
@@ -87,22 +112,29 @@ impl Check {
 
     /// Adds a problem, unless its verdict is ok.
     pub fn add(&mut self, verdict: Verdict, message: impl Into<String>, help: impl Into<String>) {
+        self.push(Problem::new(verdict, message, help));
+    }
+
+    /// Like [`Check::add`].
+    pub fn push(&mut self, problem: Problem) {
+        let verdict = problem.verdict;
         if verdict == Verdict::Ok {
             return;
         }
         self.verdict = self.verdict.max(verdict);
         let index = self.problems.partition_point(|other| other.verdict >= verdict);
-        self.problems.insert(index, Problem { verdict, message: message.into(), help: help.into() });
+        self.problems.insert(index, problem);
         self.more += self.problems.len().saturating_sub(MAX_PROBLEMS);
         self.problems.truncate(MAX_PROBLEMS);
     }
 
     /// Adds a finding as a problem.
     pub fn add_finding(&mut self, finding: &Finding) {
-        let file = finding.place.as_ref().map(|place| &*place.file);
-        let parts = [file, finding.object.as_deref(), finding.field.as_deref(), Some(&finding.message)];
-        let message = parts.into_iter().flatten().collect::<Vec<_>>().join(": ");
-        self.add(finding.severity.into(), message, finding.help.as_deref().unwrap_or("run `mcdns findings`"));
+        self.add(
+            finding.severity.into(),
+            finding.headline(),
+            finding.help.as_deref().unwrap_or("run `mcdns findings`"),
+        );
     }
 }
 

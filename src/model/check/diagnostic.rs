@@ -25,6 +25,17 @@ pub struct Diagnostic {
     pub dns_name: Option<Arc<str>>,
     /// The kind of objects concerned, if its subject is the cluster that holds them.
     pub watched: Option<Arc<str>>,
+    /// The outage that would explain it.
+    pub cause: Option<Cause>,
+}
+
+/// Something whose outage causes further problems.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Cause {
+    /// A member cluster.
+    Cluster(crate::ClusterName),
+    /// A linked site.
+    Site(Arc<str>),
 }
 
 /// What stays in effect although input is invalid.
@@ -43,6 +54,14 @@ impl Finding {
     pub fn reason(&self) -> String {
         let words = self.code.as_str().split('-').filter_map(|word| word.split_at_checked(1));
         words.map(|(first, rest)| first.to_ascii_uppercase() + rest).collect()
+    }
+
+    /// Returns the file, object, field and message on one line.
+    #[doc(hidden)]
+    pub fn headline(&self) -> String {
+        let file = self.place.as_ref().map(|place| &*place.file);
+        let parts = [file, self.object.as_deref(), self.field.as_deref(), Some(&self.message)];
+        parts.into_iter().flatten().collect::<Vec<_>>().join(": ")
     }
 
     /// Returns the field, message and help as the message of a condition or an Event.
@@ -84,6 +103,12 @@ impl Diagnostic {
     #[must_use]
     pub fn with_watched(self, kind: impl Into<Arc<str>>) -> Self {
         Self { watched: Some(kind.into()), ..self }
+    }
+
+    /// Lists it below the outage of `cause`, while there is one.
+    #[must_use]
+    pub fn caused_by(self, cause: Cause) -> Self {
+        Self { cause: Some(cause), ..self }
     }
 
     /// Says what stays in effect. Only the source knows that, and not the parser that found the mistake.
@@ -159,7 +184,7 @@ impl Diagnostic {
 
 impl From<Finding> for Diagnostic {
     fn from(finding: Finding) -> Self {
-        Self { reason: finding.code.into(), finding, subject: None, dns_name: None, watched: None }
+        Self { reason: finding.code.into(), finding, subject: None, dns_name: None, watched: None, cause: None }
     }
 }
 

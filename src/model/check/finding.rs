@@ -12,9 +12,9 @@ use crate::Origin;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
-    /// Something wanted is not published; commands that report findings exit with 1.
+    /// Someone has to act; commands that report findings exit with 1.
     Error,
-    /// Published, but probably not as intended.
+    /// Something is probably not as intended.
     Warning,
     /// Worth knowing.
     Info,

@@ -10,7 +10,7 @@ pub mod checklist;
 pub mod delegation;
 pub mod mistakes;
 
-pub use diagnostic::{Diagnostic, Retained, hints};
+pub use diagnostic::{Cause, Diagnostic, Retained, hints};
 pub use finding::{Finding, FindingCode, Place, Severity};
 pub use limit::LimitedFindings;
 pub use reason::Reason;

@@ -117,6 +117,14 @@ reasons! {
         NacosLoginFailed = "nacos-login-failed",
         /// The instances of one service in Nacos cannot be read.
         NacosServiceUnreadable = "nacos-service-unreadable",
+        /// The server fails its readiness check.
+        ServerNotReady = "server-not-ready",
+        /// Some data of the server is out of date, or cannot be written to the host.
+        SourceStale = "source-stale",
+        /// The state directory cannot be written.
+        StateUnwritable = "state-unwritable",
+        /// A bug in mcdns may have left data out of date.
+        InternalError = "internal-error",
     }
     WrongObject {
         /// An edit of a policy drops a cluster or region and adds an unknown one, so the previous version stays in force.
@@ -184,6 +192,16 @@ reasons! {
         /// The federation directory defines an object twice.
         DuplicateDefinition = "duplicate-definition",
     }
+    EmptyFederation {
+        /// There is a Domain, but no member and no other source of names.
+        NoMembers = "no-members",
+        /// The server has no zone.
+        NoZones = "no-zones",
+    }
+    DomainMissing {
+        /// A publisher lists a zone that mcdns does not have.
+        ZoneWithoutDomain = "zone-without-domain",
+    }
     Misplaced {
         /// An agent's Site excludes some of its objects, or lists a cluster or a namespace that its report lacks.
         OutsideSite = "outside-site",
@@ -215,6 +233,8 @@ reasons! {
         ImportsUnread = "imports-unread",
         /// The ServiceExports of an ErieCanal or FSM cluster are not read.
         ExportsUnread = "exports-unread",
+        /// Some objects of a ready member can no longer be read.
+        MemberOutdated = "member-outdated",
     }
     ClusterUnready {
         /// The cluster's Ready condition is not True.
@@ -259,12 +279,20 @@ reasons! {
         WildcardHidden = "wildcard-hidden",
     }
     TargetLeftOut {
+        /// Two linked sites have served different failover tiers of a name for a minute.
+        SiteTiersDiffer = "site-tiers-differ",
         /// A target is neither a host name nor an address that clients can reach.
         UnusableTarget = "unusable-target",
         /// The annotated names of a `NodePort` Service get its nodes, although it has an external address.
         LoadBalancerIgnored = "load-balancer-ignored",
         /// An external target has the name of a cluster.
         ExternalTargetShadowed = "external-target-shadowed",
+        /// A less preferred tier gets the traffic, because a preferred pool is down or missing.
+        FailedOver = "failed-over",
+        /// Every standby of a workload is down or missing.
+        NoStandby = "no-standby",
+        /// A pool is down, or lacks a workload whose policy names it. Other pools answer.
+        PoolDown = "pool-down",
         /// An address fails its health check.
         CheckFailing = "check-failing",
         /// An address cannot be probed.
@@ -279,6 +307,8 @@ reasons! {
         AllChecksFailing = "all-checks-failing",
         /// A service has reached its protection threshold, so Nacos reports all instances as healthy.
         ProtectionThreshold = "protection-threshold",
+        /// More than half of all workloads are down, in several namespaces.
+        MostNamesFailing = "most-names-failing",
     }
     OutsideZones {
         /// A name is in no zone of this server.
@@ -291,6 +321,12 @@ reasons! {
     NoTargets {
         /// No cluster has a usable target.
         NoUsableTarget = "no-usable-target",
+        /// A workload has Pods, but none is ready.
+        NoReadyEndpoints = "no-ready-endpoints",
+        /// A workload has no Pod in any cluster.
+        ScaledToZero = "scaled-to-zero",
+        /// A load balancer has no address yet.
+        AddressPending = "address-pending",
         /// No view has an address of a record or a DNSEndpoint.
         NotInAnyView = "not-in-any-view",
         /// A record object, an Ingress or a route has no host.
@@ -392,6 +428,20 @@ reasons! {
         /// A site has signed a zone, and its settings now omit `dnssec` for that zone.
         SigningOmitted = "signing-omitted",
     }
+    NameServer {
+        /// The Service in front of the DNS server does not exist.
+        DnsServiceMissing = "dns-service-missing",
+        /// The load balancer of the DNS Service has none of this site's name server addresses.
+        DnsServiceAddress = "dns-service-address",
+        /// The DNS Service cannot be read, or the host name of its load balancer does not resolve.
+        DnsServiceNotChecked = "dns-service-not-checked",
+    }
+    DelegationParent {
+        /// The leader cannot query the parent of a zone.
+        DelegationNotChecked = "delegation-not-checked",
+        /// The parent of a zone does not delegate it to mcdns.
+        NotDelegated = "not-delegated",
+    }
     PublisherFailing {
         /// A destination has a lease of linked sites that this site may not hold, so this site publishes nothing there.
         LeaseExcluded = "lease-excluded",
@@ -401,6 +451,10 @@ reasons! {
         LeaseNotStored = "lease-not-stored",
         /// Only the coordinator may publish to a provider, and the coordinator does not have that publisher.
         PublisherNotAtCoordinator = "publisher-not-at-coordinator",
+        /// The publishers wait until the sources are read.
+        PublishersNotStarted = "publishers-not-started",
+        /// A publisher has not read its zone yet.
+        ZoneNotCompared = "zone-not-compared",
     }
     NotPublished {
         /// A destination may have newer facts of a site than its last report here, so none of its addresses is added.
@@ -421,6 +475,10 @@ reasons! {
         DryRun = "dry-run",
         /// A hosted zone needs 80% or more of its quota of record sets.
         RecordSetQuota = "record-set-quota",
+        /// Another writer, such as external-dns, has the name at the provider.
+        NameOwnedElsewhere = "name-owned-elsewhere",
+        /// The queued changes of a zone take more than ten seconds.
+        PublishBacklog = "publish-backlog",
     }
 }
 

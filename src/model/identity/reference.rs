@@ -38,6 +38,11 @@ impl ObjectRef {
         }
     }
 
+    /// Returns the record, if this refers to a record object or to a record of a workload.
+    pub fn record(&self) -> Option<RecordId> {
+        if let Self::Record(record) = self { Some(record.clone()) } else { RecordId::of(self.key()?) }
+    }
+
     /// Returns the namespace and name, if this refers to one object.
     pub fn name(&self) -> Option<(&str, &str)> {
         match self {

@@ -5,7 +5,10 @@ use std::{collections::BTreeSet, mem::take, sync::Arc};
 use futures::future::{BoxFuture, OptionFuture};
 use mcdns_api::StandingKind;
 use mcdns_config::Settings;
-use mcdns_model::{ClusterName, ResourceKind};
+use mcdns_model::{
+    ClusterName, ResourceKind,
+    check::{Cause, Diagnostic, Reason, Severity},
+};
 use mcdns_runtime::{
     InitialSync, Published, SourceId, changed,
     internal::{Change, Gap, Source, SourceEvent, SourceStatus},
@@ -216,16 +219,25 @@ impl KubernetesSource {
     }
 
     fn status(&self, report: &Report) -> SourceStatus {
-        let mut stale = Vec::new();
-        let members = report.members.iter().map(|(name, cluster)| (format!("member {name}"), cluster));
+        let (mut stale, mut findings) = (Vec::new(), self.handle.findings());
+        let members = report.members.iter().map(|(name, cluster)| (format!("member {name}"), cluster, Some(name)));
         let mut host = report.host.clone();
         let karmada = host.split_off(&self.in_karmada);
-        let servers = [("the host cluster".to_owned(), &host), ("the Karmada API server".to_owned(), &karmada)];
-        for (name, cluster) in servers.into_iter().chain(members) {
+        let servers =
+            [("the host cluster".to_owned(), &host, None), ("the Karmada API server".to_owned(), &karmada, None)];
+        for (name, cluster, member) in servers.into_iter().chain(members) {
             let failing = cluster.kinds.iter().filter(|kind| kind.error.is_some());
             let has_state = failing.map(|kind| kind.synced || kind.objects > 0).max().unwrap_or(true);
             let effect = if has_state { "using its last known state" } else { "not read since the start" };
-            stale.extend(cluster.trouble().map(|trouble| format!("{name}: {trouble}; {effect}")));
+            let Some(trouble) = cluster.trouble() else { continue };
+            let finding = Diagnostic::new(Reason::SourceStale, format!("{trouble}; {effect}")).about(name);
+            stale.push(finding.headline());
+            let has_failed = cluster.misconfigured.is_some()
+                || cluster.kinds.iter().any(|kind| kind.error.is_some() && !kind.missing);
+            if let Some(member) = member.filter(|_| has_failed) {
+                let finding = finding.with_severity(Severity::Warning).help("run `mcdns clusters -o wide`");
+                findings.push(finding.caused_by(Cause::Cluster(member.clone())));
+            }
         }
         let missing: Vec<&str> = report.host.missing().collect();
         if !missing.is_empty() {
@@ -235,7 +247,7 @@ impl KubernetesSource {
         let zones = self.has_first_batch && domains.is_some_and(|domains| domains.synced || domains.missing);
         let sync = Some(InitialSync { zones, names: self.knows_names });
         let gaps = self.unread.iter().flatten().map(|name| Gap::Upstream(format!("member {name}"))).collect();
-        let (lost, findings) = (report.host.is_lost(), self.handle.findings());
+        let lost = report.host.is_lost();
         let mut status = SourceStatus { sync, lost, stale, gaps, findings };
         self.sites.iter().for_each(|sites| sites.amend(&mut status));
         status

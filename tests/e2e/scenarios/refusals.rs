@@ -195,7 +195,7 @@ fn an_object_of_the_wrong_shape_is_left_out_alone_and_told_so() {
     world.until_condition(kinds::SERVICE_RECORD, "test/bad-domain", "Accepted", "False", "DomainMissing");
     world.until_condition(kinds::SERVICE_RECORD, "test/bad-shape", "Accepted", "False", "WrongObject");
     world.until_condition(kinds::DOMAIN, &format!("{SYSTEM}/bad-zone"), "Ready", "False", "WrongObject");
-    assert!(mcdns.metric("mcdns_findings", "severity=\"error\"") > Some(0.0));
+    e2e::until_equal("errors are counted", &true, || mcdns.metric("mcdns_findings", "severity=\"error\"") > Some(0.0));
     for name in ["bad-shape", "bad-ttl", "bad-domain", "bad-zone"] {
         world.until_warning(name, &[]);
     }

@@ -4,14 +4,25 @@ use anyhow::Result;
 use http::Method;
 use mcdns_admin::overview::Overview;
 use mcdns_control::{installation, replicas::ReplicaError};
-use mcdns_model::check::checklist::{Check, Verdict};
+use mcdns_model::check::checklist::{Check, HEALTHY_CONDITION, INSTALLATION_CONDITION, Verdict};
 
 use crate::commands::{
-    admin_port::{AdminPort, SHORT_TIMEOUT, is_unavailable},
+    admin_port::{AdminPort, SHORT_TIMEOUT, is_unavailable, unready_reason},
     kube_clients,
     server_choice::ServerChoice,
     single_thread_runtime, sites,
 };
+
+/// The check for the problems of namespaces that the leader knows, if another replica was asked.
+const LEADER_NAMESPACES: &str = "namespaces at the leader";
+
+/// What the report is limited to.
+#[derive(Clone, Copy)]
+pub(super) struct Filter<'a> {
+    pub(super) view: Option<&'a str>,
+    pub(super) scope: Option<&'a str>,
+    pub(super) namespace: Option<&'a str>,
+}
 
 /// The checklist, and the server that contributed to it.
 pub(super) struct Report {
@@ -24,18 +35,38 @@ pub(super) struct Report {
     pub(super) skipped: Option<anyhow::Error>,
 }
 
-pub(super) fn gather(choice: ServerChoice<'_>, view: Option<&str>) -> Result<Report> {
+/// Returns the checks that `filter` selects. The overview's verdicts include the checks of the host cluster.
+pub(super) fn gather(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
+    let mut report = find(choice, filter)?;
+    let Ok((_, overview)) = &mut report.server else { return Ok(report) };
+    if let Some(verdicts) = &mut overview.verdicts {
+        for check in &report.checks {
+            let verdict =
+                if check.name == LEADER_NAMESPACES { &mut verdicts.namespaces } else { &mut verdicts.installation };
+            *verdict = check.verdict.max(*verdict);
+        }
+    }
+    report.checks.retain(|check| {
+        let scope = if check.name == LEADER_NAMESPACES { "namespaces" } else { "installation" };
+        filter.namespace.is_none() && filter.scope.is_none_or(|wanted| wanted == scope)
+    });
+    report.checks.append(&mut overview.checks);
+    Ok(report)
+}
+
+/// Finds and asks a server, whose own checks stay in its overview.
+fn find(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
     let local = |port| {
-        let (port, mut overview) = ask(port, choice, view)?;
-        let mut checks = std::mem::take(&mut overview.checks);
+        let (port, overview) = ask(port, choice, filter)?;
+        let mut checks = Vec::new();
         // Inside a Pod, the local server may be a follower, which knows nothing about the publishers.
         if !overview.leader && choice.admin.is_none() && std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
-            checks.extend(leader(choice));
+            checks.extend(leader(choice).unwrap_or_default());
         }
         Ok(Report { checks, server: Ok((port, overview)), is_installed: false, skipped: None })
     };
     if choice.prefers_cluster() {
-        return match in_cluster(choice, view) {
+        return match in_cluster(choice, filter) {
             Ok(report) if report.is_installed => Ok(report),
             other => match choice.local() {
                 Some(port) => Ok(Report { skipped: other.and_then(|report| report.server).err(), ..local(port)? }),
@@ -45,18 +76,21 @@ pub(super) fn gather(choice: ServerChoice<'_>, view: Option<&str>) -> Result<Rep
     }
     match AdminPort::at(choice.admin, choice.settings).and_then(local) {
         Err(error) if choice.has_cluster() && is_unavailable(&error) => {
-            in_cluster(choice, view).ok().filter(|report| report.is_installed).ok_or(error)
+            in_cluster(choice, filter).ok().filter(|report| report.is_installed).ok_or(error)
         }
         other => other,
     }
 }
 
-fn in_cluster(choice: ServerChoice<'_>, view: Option<&str>) -> Result<Report> {
+fn in_cluster(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
     let ServerChoice { host, settings, .. } = choice;
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     let (pods, crds) = single_thread_runtime()?.block_on(async {
         let client = kube_clients::host(host, settings, "; or name a server with --admin ADDR:PORT").await?;
-        anyhow::Ok((installation::check_pods(&client, &namespace).await?, installation::check_crds(&client).await))
+        anyhow::Ok((
+            installation::check_pods(&client, &namespace, unready_reason).await?,
+            installation::check_crds(&client).await,
+        ))
     })?;
     let is_installed = pods.is_some();
     let pods = pods.unwrap_or_else(|| {
@@ -67,12 +101,12 @@ fn in_cluster(choice: ServerChoice<'_>, view: Option<&str>) -> Result<Report> {
     });
     let has_pods = pods.verdict != Verdict::Error;
     let mut checks = vec![crds, pods];
-    let mut server = match AdminPort::in_cluster(host, settings).and_then(|port| ask(port, choice, view)) {
+    let mut server = match AdminPort::in_cluster(host, settings).and_then(|port| ask(port, choice, filter)) {
         Err(error) if !is_unavailable(&error) => return Err(error),
         server => server,
     };
     if server.as_ref().map_or(has_pods, |(_, overview)| !overview.leader) {
-        checks.extend(leader(choice));
+        checks.extend(leader(choice).unwrap_or_default());
     }
     let flags = choice.flags(None);
     for problem in checks.iter_mut().flat_map(|check| &mut check.problems) {
@@ -85,8 +119,10 @@ fn in_cluster(choice: ServerChoice<'_>, view: Option<&str>) -> Result<Report> {
             for message in sites::one_way_links(&sites::at_host(host, settings).unwrap_or_default(), &overview.sites) {
                 links.add(Verdict::Warning, message, sites::ONE_WAY_HELP);
             }
+            if let Some(verdicts) = &mut overview.verdicts {
+                verdicts.installation = verdicts.installation.max(links.verdict);
+            }
         }
-        checks.append(&mut overview.checks);
     } else if has_pods
         && server.as_ref().is_err_and(|error| matches!(error.downcast_ref(), Some(ReplicaError::NotFound)))
     {
@@ -103,16 +139,28 @@ fn in_cluster(choice: ServerChoice<'_>, view: Option<&str>) -> Result<Report> {
     Ok(Report { checks, server, is_installed, skipped: None })
 }
 
-fn leader(ServerChoice { host, settings, .. }: ServerChoice<'_>) -> Option<Check> {
+fn leader(ServerChoice { host, settings, .. }: ServerChoice<'_>) -> Option<Vec<Check>> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     single_thread_runtime().ok()?.block_on(async {
-        installation::check_leader(&kube_clients::host(host, settings, "").await.ok()?, &namespace).await
+        let client = kube_clients::host(host, settings, "").await.ok()?;
+        let own = installation::check_leader(&client, &namespace, INSTALLATION_CONDITION).await?;
+        let mut all = installation::check_leader(&client, &namespace, HEALTHY_CONDITION).await?;
+        if all.verdict <= own.verdict {
+            return Some(vec![own]);
+        }
+        LEADER_NAMESPACES.clone_into(&mut all.name);
+        Some(vec![own, all])
     })
 }
 
-fn ask(port: AdminPort, choice: ServerChoice<'_>, view: Option<&str>) -> Result<(AdminPort, Overview)> {
-    let mut overview: Overview =
-        port.request(Method::GET, "overview", &[("view", view.map(str::to_owned))], SHORT_TIMEOUT)?;
+fn ask(port: AdminPort, choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<(AdminPort, Overview)> {
+    let query = [("view", filter.view), ("scope", filter.scope), ("namespace", filter.namespace)];
+    let mut overview: Overview = port.request(
+        Method::GET,
+        "overview",
+        &query.map(|(key, value)| (key, value.map(str::to_owned))),
+        SHORT_TIMEOUT,
+    )?;
     if overview.checks.is_empty() {
         let mut check = Check::new("server", "an older release, which has no checklist");
         for item in &overview.attention {

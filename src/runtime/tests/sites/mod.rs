@@ -313,7 +313,8 @@ impl Federation {
     }
 
     fn failing_checks(&self, site: usize) -> Vec<Check> {
-        let checks = self.processes[site].as_ref().unwrap().state.checklist(self.world.now(site));
+        let problems = self.processes[site].as_ref().unwrap().state.problems(self.world.now(site));
+        let checks = problems.checklist(&mcdns_runtime::internal::Audience::All);
         checks.into_iter().filter(|check| check.verdict != Verdict::Ok).collect()
     }
 

@@ -22,7 +22,7 @@ use kube::Client;
 use mcdns_api::site::{SiteSpec, SiteStatus};
 use mcdns_config::Settings;
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Cause, Diagnostic, Reason, Severity},
     discovery::InventoryOptions,
     report::SiteReport,
     site::{Links, SiteName, SiteRole},
@@ -220,10 +220,11 @@ impl SiteReader {
             None => self.was_linked(),
         });
         let unreadable = unreadable.map(|why| format!("this site is linked, but its {why}"));
-        let of_servers =
-            self.connections.iter().filter_map(|(site, one)| Some(format!("site {site}: {}", one.problem()?)));
         let warning = |message| Diagnostic::new(Reason::SiteUnreachable, message).with_severity(Severity::Warning);
-        let mut findings: Vec<_> = unreadable.into_iter().chain(of_servers).chain(outdated).map(warning).collect();
+        let of_servers = self.connections.iter().filter_map(|(site, one)| {
+            Some(warning(format!("site {site}: {}", one.problem()?)).caused_by(Cause::Site(site.clone())))
+        });
+        let mut findings: Vec<_> = unreadable.into_iter().chain(outdated).map(warning).chain(of_servers).collect();
         findings.extend(self.directory.iter().flat_map(|directory| directory.findings.iter().cloned()));
         let has_links = self.events.iter().any(|event| matches!(event, SiteEvent::Links(_)));
         (take(&mut self.events), std::mem::replace(&mut self.findings, findings) != self.findings || has_links)

@@ -132,7 +132,8 @@ impl Position {
         match fault {
             Fault::Gone => tracing::debug!(cluster, kind, reason, "a watch expired; the kind is listed again"),
             _ => {
-                tracing::warn!(cluster, kind, reason, error, "a kind cannot be watched; its last known state stays");
+                // The source reports the failures of one cluster as one problem.
+                tracing::info!(cluster, kind, reason, error, "a kind cannot be watched; its last known state stays");
             }
         }
     }

@@ -1,0 +1,100 @@
+//! The list of problems as the overview shows it, followed by what operators have started.
+
+use std::collections::BTreeMap;
+
+use mcdns_model::{
+    ObjectRef,
+    check::{Cause, Reason, Severity},
+};
+use mcdns_runtime::internal::{Audience, Problem, ProblemList, Topic};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::{console::link, drain::DrainSummary};
+
+/// Most items of one kind; the rest are counted.
+const MAX_OF_A_KIND: usize = 5;
+
+/// Something that an operator should look at.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Attention {
+    /// How serious it is.
+    pub severity: Severity,
+    /// What has happened.
+    pub message: String,
+    /// The path of the console's page with the details.
+    pub link: String,
+    /// The check that it belongs to.
+    #[serde(default)]
+    pub check: String,
+    /// What to do about it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub help: Option<String>,
+    /// The namespace that has to act. Absent for the installation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+    /// The first few problems that follow from it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub consequences: Vec<String>,
+}
+
+impl Attention {
+    fn new(severity: Severity, check: &Topic, message: String, link: String) -> Self {
+        Self { severity, message, link, check: check.name(), help: None, namespace: None, consequences: Vec::new() }
+    }
+}
+
+/// Returns the causes and the dry runs, the most severe first.
+pub(crate) fn of_problems(list: &ProblemList, audience: &Audience) -> Vec<Attention> {
+    let dry_runs = list.iter().filter(|one| one.reason == Reason::DryRun).map(|one| (one, Vec::new()));
+    let mut by_check = BTreeMap::<_, Vec<_>>::new();
+    for (problem, consequences) in list.roots(audience).into_iter().chain(dry_runs) {
+        by_check.entry(&problem.check).or_default().push(Attention {
+            help: problem.help.clone(),
+            namespace: problem.namespace().map(str::to_owned),
+            consequences,
+            ..Attention::new(problem.severity, &problem.check, problem.line(), page(problem))
+        });
+    }
+    let mut all: Vec<_> =
+        by_check.into_iter().flat_map(|(check, items)| shortened(items, check, "problems", "/ui/findings")).collect();
+    all.sort_by_key(|one| one.severity);
+    all
+}
+
+/// Returns the cordons and drains, given whether each cluster is cordoned.
+pub(crate) fn of_operations(clusters: &BTreeMap<&str, bool>, drains: &[DrainSummary]) -> Vec<Attention> {
+    let note = |pool: &str, message| {
+        let (path, key) = if clusters.contains_key(pool) { ("/ui/cluster", "name") } else { ("/ui/names", "cluster") };
+        Attention::new(Severity::Info, &Topic::Members, message, link(path, &[(key, pool)]))
+    };
+    let cordoned = clusters.iter().filter(|(_, is_cordoned)| **is_cordoned);
+    let cordons = cordoned.map(|(name, _)| note(name, format!("cluster {name} is cordoned")));
+    let drains = drains.iter().map(|drain| {
+        let result = if drain.is_drained() { format!("; {}", drain.message) } else { String::new() };
+        note(&drain.cluster, format!("{drain}: {}, {} % moved{result}", drain.phase, drain.percent))
+    });
+    shortened(cordons.chain(drains).collect(), &Topic::Members, "cordons and drains", "/#traffic")
+}
+
+/// Keeps the first few items, and adds one that counts the rest.
+fn shortened(mut items: Vec<Attention>, check: &Topic, what: &str, link: &str) -> Vec<Attention> {
+    if items.len() > MAX_OF_A_KIND + 1 {
+        let rest = items.split_off(MAX_OF_A_KIND);
+        items.push(Attention::new(rest[0].severity, check, format!("{} more {what}", rest.len()), link.to_owned()));
+    }
+    items
+}
+
+fn page(problem: &Problem) -> String {
+    match (&problem.check, &problem.cause, problem.subject.as_ref().and_then(ObjectRef::record)) {
+        (Topic::Publishing | Topic::Publisher(_), ..) => "/ui/publishers".to_owned(),
+        (Topic::Names, _, Some(record)) if problem.is_about_health() => {
+            link("/ui/names", &[("q", &record.name.to_string())])
+        }
+        (_, Some(Cause::Cluster(name)), _) => link("/ui/cluster", &[("name", name)]),
+        (_, Some(Cause::Site(_)), _) => "/#sites".to_owned(),
+        _ => "/ui/findings".to_owned(),
+    }
+}

@@ -1,0 +1,60 @@
+//! `findings.accept`.
+
+use mcdns_model::check::{Diagnostic, FindingCode, Reason, Severity, nearest};
+
+use super::{Settings, layers::Layers, parse::Misfit, schema};
+
+/// An entry of `findings.accept`.
+#[derive(Debug, Clone)]
+pub struct AcceptedWarning {
+    reason: Reason,
+    subject: String,
+}
+
+impl AcceptedWarning {
+    /// Whether it accepts a finding. It never accepts an error.
+    pub fn matches(&self, finding: &Diagnostic) -> bool {
+        let subject =
+            finding.object.as_deref().or(finding.place.as_ref().map(|place| &*place.file)).unwrap_or_default();
+        finding.severity == Severity::Warning
+            && [finding.reason, finding.code.into()].contains(&self.reason)
+            && self.subject.strip_suffix('*').map_or(self.subject == subject, |prefix| subject.starts_with(prefix))
+    }
+}
+
+impl Settings {
+    /// `findings.accept`. It is no interface.
+    #[doc(hidden)]
+    pub fn accepted_warnings(&self) -> &[AcceptedWarning] {
+        &self.accepted_warnings
+    }
+}
+
+pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Findings) -> Vec<AcceptedWarning> {
+    let mut accepted = Vec::new();
+    for entry in section.accept.iter() {
+        if !layers.has(&entry.code) {
+            layers.refuse(&entry.code, "is missing", "write the code or the reason of a warning: code: no-standby");
+        }
+        let Some(reason) = layers.parse_with(&entry.code, parse_reason) else { continue };
+        layers.row(&entry.code, reason.as_str().to_owned());
+        let subject = layers.file_value(&entry.subject).unwrap_or_else(|| "*".to_owned());
+        // The host of a subject may be a wildcard.
+        if subject.trim_end_matches('*').replace("(*.", "").contains('*') {
+            layers.refuse(&entry.subject, "has a * before its end", "write a prefix, such as `Service blog/*`");
+        }
+        accepted.push(AcceptedWarning { reason, subject });
+    }
+    accepted
+}
+
+fn parse_reason(text: &str) -> Result<Reason, Misfit> {
+    Reason::parse(text).ok_or_else(|| {
+        let codes = FindingCode::ALL.iter().map(|code| code.as_str());
+        let help = match nearest(text, codes.chain(Reason::ALL.iter().map(|reason| reason.as_str()))) {
+            Some(known) => format!("did you mean `{known}`?"),
+            None => "`mcdns findings -o json` shows the code and the reason of each finding".to_owned(),
+        };
+        Misfit { message: "is neither the code nor the reason of a finding".to_owned(), help }
+    })
+}

@@ -1,0 +1,129 @@
+//! Logs when each problem begins and ends. Only a cause is logged as a warning, and only once for each severity.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use mcdns_model::check::{Diagnostic, Finding, Reason, Severity};
+
+use crate::{
+    RuntimeHandle, SourceId, State,
+    internal::{Commit, Subscriber},
+    problems::{Identity, Problem, ProblemList},
+};
+
+/// How long a start, or the first read of anything, may take without a warning.
+const SETTLE_TIME: Duration = Duration::from_secs(30);
+
+/// Logs each finding as a warning, unless it only informs.
+pub fn log_findings(findings: &[Finding]) {
+    for finding in findings {
+        log("new finding", finding.severity != Severity::Info, &finding.clone().into(), None);
+    }
+}
+
+fn log(event: &str, is_warning: bool, diagnostic: &Diagnostic, problem: Option<&Problem>) {
+    macro_rules! emit {
+        ($level:ident) => {
+            tracing::$level!(
+                finding = %Finding { help: None, ..diagnostic.finding.clone() },
+                code = diagnostic.code.as_str(),
+                reason = problem.map(|one| one.reason.as_str()),
+                severity = %diagnostic.severity,
+                subject = diagnostic.object,
+                namespace = problem.and_then(Problem::namespace),
+                help = diagnostic.help,
+                "{event}"
+            )
+        };
+    }
+    if is_warning { emit!(warn) } else { emit!(info) }
+}
+
+/// The subscriber that logs the list of problems.
+pub struct ProblemLog {
+    runtime: RuntimeHandle,
+    logs_initial: bool,
+    started: Instant,
+    list: Arc<ProblemList>,
+    /// When each problem began, and the worst severity that it has had a warning for.
+    open: BTreeMap<Identity, (Instant, Severity)>,
+}
+
+impl ProblemLog {
+    /// Without `logs_initial`, the caller prints the findings of the start.
+    pub fn new(runtime: RuntimeHandle, logs_initial: bool) -> Self {
+        Self { runtime, logs_initial, started: Instant::now(), list: Arc::default(), open: BTreeMap::new() }
+    }
+
+    /// Returns whether a warning is due, and notes it.
+    fn take_warning(&mut self, problem: &Problem, now: Instant) -> bool {
+        if problem.severity == Severity::Info {
+            return false;
+        }
+        let (since, warned) = self.open.entry(problem.identity()).or_insert((now, Severity::Info));
+        let is_settled = match problem.reason {
+            // Every new installation has these until it is set up.
+            Reason::NoMembers | Reason::NoZones => false,
+            Reason::SourceStale
+            | Reason::MemberOutdated
+            | Reason::MemberUnread
+            | Reason::NamesUnknown
+            | Reason::ZoneNotCompared
+            | Reason::AddressPending => now >= *since + SETTLE_TIME,
+            _ => problem.place.is_some() || now >= self.started + SETTLE_TIME,
+        };
+        let is_due = is_settled && problem.parent.is_none() && problem.severity < *warned;
+        if is_due {
+            *warned = problem.severity;
+        }
+        is_due
+    }
+}
+
+impl Subscriber for ProblemLog {
+    fn commit(&mut self, commit: &Commit, _: &State) {
+        let list = self.runtime.problems();
+        if Arc::ptr_eq(&list, &self.list) {
+            return;
+        }
+        // The publishers log their own start.
+        for problem in commit.ended_problems.iter().filter(|one| one.reason != Reason::PublishersNotStarted) {
+            self.open.remove(&problem.identity());
+            let finding = Finding { help: None, ..problem.finding.clone() };
+            log("finding ended", false, &finding.into(), Some(problem));
+        }
+        let new: BTreeSet<_> = commit.new_problems.iter().map(|one| &one.diagnostic).collect();
+        // Whoever reads the settings reports their findings.
+        for problem in list.iter().filter(|one| one.source != SourceId::SETTINGS) {
+            let (is_new, is_warning) = (new.contains(&problem.diagnostic), self.take_warning(problem, Instant::now()));
+            if (is_new || is_warning) && (self.logs_initial || !commit.initial) {
+                log(if is_new { "new finding" } else { "finding persists" }, is_warning, problem, Some(problem));
+            }
+        }
+        self.list = list;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::problems::Topic;
+
+    #[test]
+    fn a_cause_gets_one_warning_once_the_start_has_settled() {
+        for (reason, parent, expected) in [
+            (Reason::ClusterNotReady, None, [false, true, false]),
+            (Reason::SourceStale, None, [false, false, true]),
+            (Reason::WatchFailing, Some(0), [false; 3]),
+        ] {
+            let diagnostic = Diagnostic::new(reason, "");
+            let problem = Problem { diagnostic, source: SourceId::ENGINE, check: Topic::Members, parent };
+            let mut log = ProblemLog::new(RuntimeHandle::new().0, true);
+            let times = [10, 30, 40].map(|seconds| log.started + Duration::from_secs(seconds));
+            assert_eq!(times.map(|now| log.take_warning(&problem, now)), expected, "{reason:?}");
+        }
+    }
+}

@@ -1,0 +1,198 @@
+//! The one list of a server's problems. `mcdns status`, `mcdns findings`, the console, Events, the log, the Domain's
+//! verdict and the metrics all derive from it.
+
+mod causes;
+mod checklist;
+mod collect;
+mod publishers;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Deref,
+    sync::Arc,
+};
+
+use mcdns_model::{
+    ResourceKind,
+    check::{Diagnostic, FindingCode, Reason, checklist::ScopeVerdicts},
+};
+
+pub use self::checklist::Audience;
+use crate::SourceId;
+
+/// A finding, with its place in the list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Problem {
+    /// Its severity is the one that counts: lowered by an acceptance, or raised to that of a consequence.
+    pub diagnostic: Diagnostic,
+    /// The component that has reported it.
+    pub source: SourceId,
+    /// Its line of the checklist.
+    pub check: Topic,
+    /// The index of its cause, which has no parent itself.
+    pub parent: Option<usize>,
+}
+
+/// The lines of the checklist, in order.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "the names are those of the checks")]
+pub enum Topic {
+    Permissions,
+    Server,
+    Members,
+    Domains,
+    NameServers,
+    Signing,
+    Links,
+    Publishing,
+    Publisher(Arc<str>),
+    Holds,
+    Names,
+}
+
+/// What stays the same while a problem lasts, although its text or severity may change.
+pub(crate) type Identity = (Topic, Reason, [Option<String>; 4]);
+
+/// All problems of a server at one time.
+#[derive(Debug, Default)]
+pub struct ProblemList {
+    problems: Vec<Problem>,
+    /// What each check has found, apart from problems.
+    summaries: BTreeMap<Topic, String>,
+}
+
+impl Problem {
+    fn new(source: SourceId, diagnostic: Diagnostic) -> Self {
+        Self { check: Topic::of(&diagnostic, source), diagnostic, source, parent: None }
+    }
+
+    /// The namespace that has to act; `None` for a problem of the installation.
+    pub fn namespace(&self) -> Option<&str> {
+        use ResourceKind::{Domain, DomainRules, Drain, DrainStatus};
+        let is_of_workload = matches!(self.check, Topic::Names | Topic::Publishing | Topic::Publisher(_))
+            && self.code != FindingCode::Unreadable
+            && !self.key().is_some_and(|key| matches!(key.kind, Domain | DomainRules | Drain | DrainStatus));
+        let (namespace, _) = self.subject.as_ref()?.name()?;
+        (is_of_workload && !namespace.is_empty()).then_some(namespace)
+    }
+
+    /// Whether it describes the state of a cluster or workload, rather than a mistake in its object.
+    pub fn is_about_health(&self) -> bool {
+        use FindingCode::{AllDown, ClusterUnready, NoTargets, TargetLeftOut};
+        matches!(self.code, AllDown | ClusterUnready | NoTargets | TargetLeftOut)
+    }
+
+    /// Describes it on one line, with its file and field only if they may have a mistake.
+    pub fn line(&self) -> String {
+        let object = self.object.as_ref().filter(|_| self.is_about_health());
+        object.map_or_else(|| self.headline(), |object| format!("{object}: {}", self.message))
+    }
+
+    /// What to do about it.
+    pub fn remedy(&self) -> &str {
+        self.help.as_deref().unwrap_or("run `mcdns findings`")
+    }
+
+    pub(crate) fn identity(&self) -> Identity {
+        let file = self.place.as_ref().map(|place| place.file.to_string());
+        let subject = self.object.clone().or_else(|| file.is_none().then(|| self.message.clone()));
+        let name = self.dns_name.as_deref().map(str::to_owned);
+        (self.check.clone(), self.reason, [file, subject, self.field.clone(), name])
+    }
+}
+
+impl Deref for Problem {
+    type Target = Diagnostic;
+
+    fn deref(&self) -> &Diagnostic {
+        &self.diagnostic
+    }
+}
+
+impl Topic {
+    /// The name of the check.
+    pub fn name(&self) -> String {
+        match self {
+            Self::Permissions => "permissions",
+            Self::Server => "server",
+            Self::Members => "members",
+            Self::Domains => "Domains",
+            Self::NameServers => "name servers",
+            Self::Signing => "signing",
+            Self::Links => "links",
+            Self::Publishing => "publishing",
+            Self::Publisher(name) => return format!("publisher {name}"),
+            Self::Holds => "holds",
+            Self::Names => "names",
+        }
+        .to_owned()
+    }
+
+    fn of(finding: &Diagnostic, source: SourceId) -> Self {
+        use {FindingCode as Code, ResourceKind as Kind};
+        let kind = finding.key().map(|key| key.kind);
+        let is_cluster = matches!(
+            kind,
+            Some(Kind::Cluster | Kind::Member | Kind::ArgoCluster | Kind::KarmadaCluster | Kind::FlomeshCluster)
+        );
+        match (finding.reason, finding.code) {
+            (Reason::ResourceForbidden, _) => Self::Permissions,
+            (Reason::CoordinatorMissing | Reason::CopySuperseded | Reason::CopiesDiffer | Reason::CopyFallback, _) => {
+                Self::Links
+            }
+            (reason, _) if reason.as_str().starts_with("site") => Self::Links,
+            (_, Code::Held) => Self::Holds,
+            (_, Code::PublisherFailing | Code::NotPublished) => Self::Publishing,
+            _ if source == SourceId::PUBLISHERS => Self::Publishing,
+            (
+                _,
+                Code::ZoneSigned | Code::ZoneStore | Code::UnsignedCopy | Code::DelegationChain | Code::DelegationDs,
+            ) => Self::Signing,
+            (_, Code::NameServer | Code::ZoneNs | Code::ZoneGlue) => Self::NameServers,
+            (_, code) if code.as_str().starts_with("delegation") => Self::NameServers,
+            (_, Code::ZoneTarget) if kind == Some(Kind::Domain) => Self::NameServers,
+            (Reason::NoMembers, _) | (_, Code::ClusterUnready | Code::ClusterUnobserved | Code::LocalityMissing) => {
+                Self::Members
+            }
+            (reason, _) if is_cluster || reason == Reason::SourceStale && finding.cause.is_some() => Self::Members,
+            (reason, _) if reason == Reason::NoZones || kind == Some(Kind::Domain) => Self::Domains,
+            _ if source == SourceId::ENGINE || finding.subject.as_ref().is_some_and(|one| one.name().is_some()) => {
+                Self::Names
+            }
+            _ => Self::Server,
+        }
+    }
+}
+
+impl ProblemList {
+    /// All problems, including consequences and information.
+    pub fn iter(&self) -> impl Iterator<Item = &Problem> {
+        self.problems.iter()
+    }
+
+    /// The verdicts by owner.
+    pub fn verdicts(&self) -> ScopeVerdicts {
+        let mut verdicts = ScopeVerdicts::default();
+        for problem in self.iter() {
+            let verdict =
+                if problem.namespace().is_some() { &mut verdicts.namespaces } else { &mut verdicts.installation };
+            *verdict = (*verdict).max(problem.severity.into());
+        }
+        verdicts
+    }
+
+    /// Returns the problems that are new or have changed since `before`, and those that have ended.
+    pub(crate) fn changes_since(&self, before: &Self) -> (Vec<Problem>, Vec<Problem>) {
+        if self.problems == before.problems {
+            return Default::default();
+        }
+        let known: BTreeSet<_> = before.iter().map(|one| &one.diagnostic).collect();
+        let lasting: BTreeSet<_> = self.iter().map(Problem::identity).collect();
+        (
+            self.iter().filter(|one| !known.contains(&one.diagnostic)).cloned().collect(),
+            before.iter().filter(|one| !lasting.contains(&one.identity())).cloned().collect(),
+        )
+    }
+}

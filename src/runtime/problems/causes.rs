@@ -1,0 +1,72 @@
+//! Finds the problem that explains each other one.
+
+use std::collections::BTreeMap;
+
+use mcdns_model::check::{Cause, FindingCode, Reason, Severity};
+
+use super::{Problem, Topic};
+
+/// The signs that a site or a cluster is lost. Each explains those after it, and the problems of workloads there.
+const LOST: [Reason; 7] = [
+    Reason::SiteTokenRejected,
+    Reason::SiteSilent,
+    Reason::SiteReportMissing,
+    Reason::MemberMisconfigured,
+    Reason::ClusterNotReady,
+    Reason::TrafficControl,
+    Reason::MemberUnread,
+];
+/// The signs that it cannot be read in full. They explain only those after them.
+const IMPAIRED: [Reason; 6] = [
+    Reason::SiteUnreachable,
+    Reason::MemberProbeFailing,
+    Reason::ResourceForbidden,
+    Reason::WatchFailing,
+    Reason::SourceStale,
+    Reason::MemberOutdated,
+];
+
+/// The position of a reason among the signs of an outage.
+pub(super) fn outage_rank(reason: Reason) -> Option<usize> {
+    LOST.iter().chain(&IMPAIRED).position(|one| *one == reason)
+}
+
+/// Sets the parents, and makes each as severe as its worst consequence. `readers` has the site of each remote cluster.
+pub(super) fn link(problems: &mut [Problem], readers: &BTreeMap<Cause, Cause>) {
+    let counted = || problems.iter().enumerate().filter(|(_, one)| one.severity != Severity::Info);
+    let (mut outages, mut unreadable, mut workloads) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+    for (index, problem) in counted() {
+        if let Some((cause, rank)) = problem.cause.as_ref().zip(outage_rank(problem.reason)) {
+            let first = outages.entry(cause).or_insert((rank, index));
+            *first = (rank, index).min(*first);
+        } else if problem.code == FindingCode::Unreadable
+            && problem.severity == Severity::Error
+            && problem.check <= Topic::Server
+        {
+            unreadable.entry(problem.source).or_insert(index);
+        } else if matches!(problem.reason, Reason::FailedOver | Reason::NoStandby | Reason::AllChecksFailing)
+            && problem.cause.is_none()
+        {
+            workloads.entry(&problem.subject).or_insert(index);
+        }
+    }
+    let lost = |cause: &Cause| outages.get(cause).filter(|(rank, _)| *rank < LOST.len());
+    let unready = counted().find(|(_, one)| one.reason == Reason::ServerNotReady).map(|(index, _)| index);
+    let parent_of = |problem: &Problem| match (&problem.cause, problem.reason) {
+        (Some(cause), reason) => {
+            let own = if outage_rank(reason).is_some() { outages.get(cause) } else { lost(cause) };
+            readers.get(cause).and_then(lost).or(own).map(|(_, index)| *index)
+        }
+        (None, Reason::SourceStale) if problem.source != super::collect::SERVER => {
+            unreadable.get(&problem.source).copied()
+        }
+        (None, Reason::SourceStale | Reason::PublishersNotStarted | Reason::NoZones) => unready,
+        (None, Reason::CheckFailing) => workloads.get(&problem.subject).copied(),
+        _ => None,
+    };
+    let links: Vec<_> = counted().filter_map(|(index, one)| Some((index, parent_of(one)?))).collect();
+    for (child, parent) in links.into_iter().filter(|(child, parent)| child != parent) {
+        problems[child].parent = Some(parent);
+        problems[parent].diagnostic.finding.severity = problems[parent].severity.min(problems[child].severity);
+    }
+}

@@ -1,0 +1,218 @@
+//! Builds the list from the findings of all components, and from the state of the server.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mcdns_config::AcceptedWarning;
+use mcdns_model::{
+    ObjectKey, ResourceKind, Timestamp,
+    check::{Cause, Diagnostic, FindingCode, Reason, Severity},
+    health::{Health, Standing},
+};
+
+use super::{Problem, ProblemList, Topic, causes};
+use crate::{RuntimeHandle, SourceId, State, plural, readiness::ServerReadiness};
+
+/// The source of the problems that no component reports.
+pub(super) const SERVER: SourceId = SourceId("server");
+/// With up to this many records, a request does not have to wait for the next review.
+const FEW_RECORDS: usize = 200;
+/// Fewer failing workloads than this may be a coincidence.
+const MIN_FAILING: usize = 3;
+
+impl RuntimeHandle {
+    /// Builds the list for a request. With many records, the engine's findings are those of the last review, unless
+    /// `is_exact` is set.
+    #[doc(hidden)]
+    pub fn current_problems(&self, state: &State, is_exact: bool) -> ProblemList {
+        let is_cheap = state.engine().inspect().record_ids().nth(FEW_RECORDS).is_none();
+        self.build_problems(state, (is_exact || is_cheap).then(|| state.engine_findings()))
+    }
+
+    /// `of_engine` replaces the findings of the last review.
+    pub(crate) fn build_problems(&self, state: &State, of_engine: Option<Vec<Diagnostic>>) -> ProblemList {
+        let mut list = ProblemList::collect(state, of_engine, crate::now());
+        list.add_publishers(self, state);
+        list.finish(state, &self.accepted_warnings.borrow())
+    }
+}
+
+impl State {
+    /// Builds the list without publishers and accepted warnings.
+    #[doc(hidden)]
+    pub fn problems(&self, now: Timestamp) -> ProblemList {
+        ProblemList::collect(self, Some(self.engine_findings()), now).finish(self, &[])
+    }
+}
+
+impl ProblemList {
+    fn collect(state: &State, of_engine: Option<Vec<Diagnostic>>, now: Timestamp) -> Self {
+        let mut list = Self { problems: Vec::new(), summaries: summaries(state) };
+        list.add(SERVER, of_server(state, now));
+        if list.iter().all(|one| one.reason != Reason::ServerNotReady) {
+            list.summaries.insert(Topic::Server, "ready".to_owned());
+        }
+        for (source, status) in state.sources.by_id.iter().filter(|(source, _)| **source != SourceId::ENGINE) {
+            list.add(*source, status.findings.iter().cloned());
+            let lines = status.stale.iter().filter(|line| status.findings.iter().all(|one| one.headline() != **line));
+            list.add(*source, lines.map(|line| stale(line)));
+        }
+        list.add(SourceId::ENGINE, of_engine.unwrap_or_else(|| state.diagnostics_of(SourceId::ENGINE).to_vec()));
+        list.add(SERVER, of_members(state));
+        list
+    }
+
+    pub(super) fn add(&mut self, source: SourceId, findings: impl IntoIterator<Item = Diagnostic>) {
+        self.problems.extend(findings.into_iter().map(|finding| Problem::new(source, finding)));
+    }
+
+    /// Decides the severities and the parents.
+    fn finish(mut self, state: &State, accepted: &[AcceptedWarning]) -> Self {
+        self.rate_clusters(state);
+        for Problem { diagnostic, check, .. } in &mut self.problems {
+            if accepted.iter().any(|entry| entry.matches(diagnostic)) {
+                diagnostic.finding.severity = Severity::Info;
+            }
+            if diagnostic.reason.as_str().ends_with("-not-checked") {
+                append(self.summaries.entry(check.clone()).or_default(), &diagnostic.headline());
+            }
+        }
+        let readers = state.engine().facts().cluster_states();
+        let readers =
+            readers.filter_map(|(name, one)| Some((Cause::Cluster(name.clone()), Cause::Site(one.site.clone()?))));
+        causes::link(&mut self.problems, &readers.collect());
+        let inspector = state.engine().inspect();
+        let named = inspector.record_ids().filter(|record| inspector.summary_of(record).is_some());
+        let widespread = self.widespread_failure(named.map(|record| (&*record.name.namespace, &*record.name.name)));
+        self.add(SourceId::ENGINE, widespread);
+        self
+    }
+
+    /// An outage of a cluster is an error once its grace period is over, and information once it is cordoned.
+    fn rate_clusters(&mut self, state: &State) {
+        let facts = state.engine().facts();
+        let clusters: BTreeMap<_, _> = facts.cluster_states().collect();
+        let own_key = |name: &str| ObjectKey::host(ResourceKind::Cluster, &facts.options().system_namespace, name);
+        let by_key: BTreeMap<_, _> = clusters
+            .iter()
+            .map(|(name, one)| (one.fact().entry_key(name).unwrap_or_else(|| own_key(name)), *name))
+            .collect();
+        for Problem { diagnostic, .. } in
+            self.problems.iter_mut().filter(|one| causes::outage_rank(one.reason).is_some())
+        {
+            if let Some(&name) = diagnostic.key().and_then(|key| by_key.get(key)) {
+                diagnostic.cause = Some(Cause::Cluster(name.clone()));
+            }
+            let Diagnostic { finding, reason, cause: Some(Cause::Cluster(name)), .. } = diagnostic else { continue };
+            match clusters.get(&*name).map(|cluster| cluster.standing) {
+                Some(Standing::Cordoned) if *reason != Reason::MemberUnread => finding.severity = Severity::Info,
+                Some(Standing::Withdrawn) if finding.code == FindingCode::ClusterUnready => {
+                    finding.severity = Severity::Error;
+                    finding.message = format!("{}, so {name} is down", finding.message);
+                    append(
+                        finding.help.get_or_insert_default(),
+                        &format!("if it will stay down, run `mcdns cordon {name}`"),
+                    );
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Reports that most of the `workloads`, given by namespace and name, fail without a known cause. One namespace
+    /// alone cannot trigger this.
+    pub(super) fn widespread_failure<'a>(
+        &'a self,
+        workloads: impl Iterator<Item = (&'a str, &'a str)>,
+    ) -> Option<Diagnostic> {
+        use FindingCode::{AllDown, DomainMissing, HostNameUnresolved, NoTargets, NotPublished};
+        let failing = self.iter().filter(|one| {
+            one.severity == Severity::Error
+                && matches!(one.code, NoTargets | AllDown | HostNameUnresolved | DomainMissing | NotPublished)
+                && one.parent.is_none()
+                && one.namespace().is_some()
+        });
+        let mut seen: BTreeSet<_> = failing.filter_map(|one| one.subject.as_ref()?.name()).collect();
+        let failing = seen.len();
+        if failing < MIN_FAILING || seen.first()?.0 == seen.last()?.0 {
+            return None;
+        }
+        for workload in workloads {
+            if seen.insert(workload) && seen.len() >= 2 * failing {
+                return None;
+            }
+        }
+        let finding = Diagnostic::new(Reason::MostNamesFailing, "most workloads are failing, in several namespaces");
+        let help = "look in `mcdns findings` for a common cause, such as a gateway, a firewall or a Domain";
+        Some(finding.with_severity(Severity::Error).help(help))
+    }
+}
+
+/// Appends a clause to a text that may be empty.
+pub(super) fn append(text: &mut String, clause: &str) {
+    if !text.is_empty() {
+        text.push_str("; ");
+    }
+    text.push_str(clause);
+}
+
+fn summaries(state: &State) -> BTreeMap<Topic, String> {
+    let (snapshot, clusters) = (state.catalog.store().load(), || state.engine().facts().cluster_states());
+    let ready = clusters().filter(|(_, cluster)| cluster.health == Health::Ready).count();
+    let links = match state.sites().roster.peers().len() {
+        0 => "not linked".to_owned(),
+        count => format!("linked to {}", plural(count, "site")),
+    };
+    let plain = [Topic::Permissions, Topic::Server, Topic::NameServers, Topic::Holds, Topic::Names];
+    let described = [
+        (Topic::Members, format!("{ready} of {} ready", clusters().count())),
+        (Topic::Domains, plural(snapshot.zones().len(), "zone")),
+        (Topic::Signing, format!("{} signed online", plural(snapshot.signers().len(), "zone"))),
+        (Topic::Links, links),
+    ];
+    plain.into_iter().map(|topic| (topic, String::new())).chain(described).collect()
+}
+
+fn stale(line: &str) -> Diagnostic {
+    Diagnostic::new(Reason::SourceStale, line)
+        .with_severity(Severity::Warning)
+        .help("if this lasts, read the server's log")
+}
+
+fn of_server(state: &State, now: Timestamp) -> Vec<Diagnostic> {
+    let (status, snapshot) = (state.status(now), state.catalog.store().load());
+    let ServerReadiness { is_ready, summary, mut problems, .. } =
+        ServerReadiness::of(&status, &snapshot, state.unready_reason());
+    if !is_ready {
+        problems.push(Diagnostic::new(Reason::ServerNotReady, summary).help("if this lasts, read the server's log"));
+    }
+    let is_of_source = |line: &String| state.sources.by_id.values().any(|source| source.stale.contains(line));
+    problems.extend(status.stale.iter().filter(|line| !is_of_source(line)).map(|line| stale(line)));
+    if snapshot.zones().len() == 0 {
+        let help = "create a Domain in the system namespace, or set domain.name and domain.zone in the chart";
+        problems.push(Diagnostic::new(Reason::NoZones, "there is no zone, so every query is refused").help(help));
+    }
+    problems
+}
+
+fn of_members(state: &State) -> Vec<Diagnostic> {
+    let mut findings = Vec::new();
+    if state.engine().inspect().lacks_members() {
+        let help = "run `mcdns join NAME`, or set hostMember.name in the chart";
+        findings.push(Diagnostic::new(Reason::NoMembers, "no member is joined").help(help));
+    }
+    for (name, cluster) in state.engine().facts().cluster_states() {
+        if cluster.health != Health::Ready || !state.is_outdated(name, cluster.site.as_ref()) {
+            continue;
+        }
+        let (reader, help) = match &cluster.site {
+            Some(site) => {
+                (format!("site {site}"), "run `mcdns status --context CONTEXT` with the context of that site")
+            }
+            None => ("mcdns".to_owned(), "run `mcdns clusters -o wide`"),
+        };
+        let message = format!("{reader} cannot read all of cluster {name}, so answers may be out of date");
+        let finding = Diagnostic::new(Reason::MemberOutdated, message).with_severity(Severity::Warning).help(help);
+        findings.push(finding.about(format!("member {name}")).caused_by(Cause::Cluster(name.clone())));
+    }
+    findings
+}

@@ -1,0 +1,158 @@
+//! The problems in the reports of the publishers.
+
+use std::collections::BTreeMap;
+
+use mcdns_model::check::{Diagnostic, FindingCode, Reason, Severity};
+use mcdns_plan::{Ownership, SkipReason};
+use mcdns_publish::{Publishing, ZoneReport, limits::zone_without_domain};
+
+use super::{
+    Problem, ProblemList, Topic,
+    collect::{SERVER, append},
+};
+use crate::{RuntimeHandle, SourceId, State, plural, publishers::about_domain};
+
+/// A queue that takes more seconds than this is no longer routine.
+const LONG_BACKLOG: u64 = 10;
+const WAIT: &str = "run `mcdns status --wait`";
+
+impl ProblemList {
+    pub(super) fn add_publishers(&mut self, runtime: &RuntimeHandle, state: &State) {
+        let Some(publishing) = runtime.publishing() else {
+            if runtime.has_publishers() {
+                let message = "the publishers have not started, because the sources have not been read";
+                self.add(SERVER, [Diagnostic::new(Reason::PublishersNotStarted, message).help(WAIT)]);
+            } else {
+                self.summaries.insert(Topic::Publishing, "no publisher".to_owned());
+            }
+            return;
+        };
+        let snapshot = state.catalog.store().load();
+        for (report, (name, apex, backlog)) in publishing.reports().iter().zip(publishing.backlogs()) {
+            let Some(handle) = publishing.handle(name, apex) else { continue };
+            let mut of_zone = Vec::from_iter(report.failure());
+            let mut of_names = skipped_names(report, publishing, state);
+            if snapshot.zone(apex).is_none()
+                && publishing.publishers().any(|(one, zone)| one.name() == name && zone == apex)
+            {
+                of_zone.push(zone_without_domain(name, apex));
+            }
+            let summary = match handle.dry_run_condition().or_else(|| handle.standby_condition()) {
+                Some(condition) => {
+                    of_names = of_names.into_iter().map(|one| one.with_severity(Severity::Info)).collect();
+                    condition.message
+                }
+                None if !report.leading && !state.role().leads => {
+                    "not checked, because only the leader publishes".to_owned()
+                }
+                None => {
+                    of_zone.extend(delays(report, backlog));
+                    match report.last_error {
+                        Some(_) => "not checked, because the provider fails".to_owned(),
+                        None if !is_compared(report) => "not checked yet".to_owned(),
+                        None => format!("{} published", plural(report.published, "name")),
+                    }
+                }
+            };
+            let check = Topic::Publisher(name.into());
+            let usage = publishing.usage(name, apex);
+            if let Some(usage) = &usage {
+                of_zone.extend(usage.finding());
+            }
+            if report.leading {
+                of_zone.extend(publishing.notices(name, apex));
+            }
+            let usage = usage.map(|usage| format!(", {}", usage.summary())).unwrap_or_default();
+            append(self.summaries.entry(check.clone()).or_default(), &format!("{apex}: {summary}{usage}"));
+            let of_zone = of_zone.into_iter().map(|one| about_domain(state.engine(), apex, one.with_dns_name(apex)));
+            let problem =
+                |diagnostic| Problem { diagnostic, source: SourceId::PUBLISHERS, check: check.clone(), parent: None };
+            self.problems.extend(of_zone.chain(of_names).map(problem));
+        }
+    }
+}
+
+fn is_compared(report: &ZoneReport) -> bool {
+    report.leading && report.comparisons > 0
+}
+
+/// Returns why changes have not been written yet.
+fn delays(report: &ZoneReport, backlog: u64) -> Vec<Diagnostic> {
+    let (to, mut findings) = (format!("{} at {}", report.zone, report.publisher), Vec::new());
+    if report.last_error.is_none() && !is_compared(report) {
+        findings.push(Diagnostic::new(Reason::ZoneNotCompared, format!("{to} has not been compared yet")).help(WAIT));
+    }
+    for held in &report.held {
+        let message = format!("{to}: {} held: {}", plural(held.changes.len(), "change"), held.why);
+        let help = format!(
+            "run `mcdns plan`; if that is intended, run `mcdns release {}`, or annotate the Domain with mcdns.io/release: {0}",
+            held.checksum
+        );
+        findings.push(Diagnostic::new(FindingCode::PublishHeld, message).help(help));
+    }
+    if backlog > LONG_BACKLOG && report.last_error.is_none() {
+        let message = format!("{to}: the queued changes take more than {LONG_BACKLOG} s");
+        findings.push(Diagnostic::new(Reason::PublishBacklog, message).help("`mcdns plan` lists them"));
+    }
+    findings
+}
+
+/// Returns one finding for each delegation, and for each record and reason. Names without a record are the Domain's.
+fn skipped_names(report: &ZoneReport, publishing: &Publishing, state: &State) -> Vec<Diagnostic> {
+    let (engine, ZoneReport { publisher, zone, .. }) = (state.engine(), report);
+    let view = publishing.views().engine(engine, publisher);
+    let refused = report.quarantined.iter().map(|one| (&one.owner, SkipReason::Quarantined(one.words.clone())));
+    let skipped = report.skipped.iter().filter(|one| !matches!(one.why, SkipReason::Quarantined(_)));
+    let (mut findings, mut groups) = (Vec::new(), BTreeMap::new());
+    for (name, why) in refused.chain(skipped.map(|one| (&one.owner, one.why.clone()))) {
+        let record = view.as_ref().and_then(|view| view.owner_of(name));
+        let severity = match why {
+            // The policy is meant to keep the names that are no longer wanted. Others may lead to a cluster that is down.
+            SkipReason::Policy(_) if record.is_none() => Severity::Info,
+            SkipReason::Policy(_) => Severity::Warning,
+            SkipReason::Quarantined(_) => Severity::Error,
+            _ if report.published == 0 && report.last_error.is_none() => Severity::Error,
+            _ => Severity::Warning,
+        };
+        if publishing.delegations().any(|(one, delegated, _)| one == publisher && delegated == name) {
+            let finding =
+                Diagnostic::new(Reason::DelegationBlocked, format!("the delegation of {name} at {publisher}: {why}"));
+            let finding = finding.with_severity(severity.min(Severity::Warning)).help(remedy(&why, true));
+            findings.push(about_domain(engine, name, finding.with_dns_name(name)));
+            continue;
+        }
+        let reason = match why {
+            SkipReason::NotOurs(_) => Reason::NameOwnedElsewhere,
+            _ if why.is_occluded() => FindingCode::ZoneOccluded.into(),
+            _ => FindingCode::NotPublished.into(),
+        };
+        groups.entry((record, reason, severity)).or_insert((name, why, 0_usize)).2 += 1;
+    }
+    for ((record, reason, severity), (name, why, count)) in groups {
+        let more = if count > 1 { format!(" (and {} more)", count - 1) } else { String::new() };
+        let finding = Diagnostic::new(reason, format!("{zone} at {publisher}: {name} is skipped{more}: {why}"));
+        let finding = finding.with_severity(severity).help(remedy(&why, false));
+        findings.push(match record {
+            Some(record) => finding.with_subject(&record),
+            None => about_domain(engine, zone, finding.with_dns_name(zone)),
+        });
+    }
+    findings
+}
+
+fn remedy(why: &SkipReason, is_delegation: bool) -> &'static str {
+    match why {
+        SkipReason::NotOurs(Ownership::Unowned) => {
+            "to hand the records over, set `adopt: true` on the publisher until they are written"
+        }
+        SkipReason::NotOurs(_) => {
+            "to hand the records over, stop the other writer from managing them, and list its owner ID in the \
+             publisher's ownership.formerOwners"
+        }
+        SkipReason::Unsettled(_) if is_delegation => {
+            "mcdns continues by itself; if a site is gone for good, run `mcdns unlink SITE`"
+        }
+        _ if is_delegation => "compare the parent and the zone with `mcdns check --delegation ZONE`",
+        _ => "`mcdns plan` lists all skipped names",
+    }
+}

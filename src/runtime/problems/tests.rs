@@ -1,0 +1,89 @@
+use mcdns_model::{
+    ObjectKey,
+    check::{Cause, Severity, checklist::Verdict},
+};
+
+use super::*;
+
+fn workload(namespace: &str, name: &str, severity: Severity) -> Diagnostic {
+    let key = ObjectKey::host(ResourceKind::ServiceRecord, namespace, name);
+    Diagnostic::new(Reason::NoUsableTarget, "is down").with_severity(severity).with_subject(key)
+}
+
+fn cluster() -> Cause {
+    Cause::Cluster("tokyo-1".into())
+}
+
+fn site() -> Cause {
+    Cause::Site("tokyo".into())
+}
+
+fn sign(reason: Reason, cause: Cause) -> Diagnostic {
+    Diagnostic::new(reason, reason.as_str()).with_severity(Severity::Warning).caused_by(cause)
+}
+
+fn list(findings: impl IntoIterator<Item = Diagnostic>) -> ProblemList {
+    let mut list = ProblemList::default();
+    list.add(SourceId::ENGINE, findings);
+    causes::link(&mut list.problems, &[(cluster(), site())].into());
+    list
+}
+
+fn roots(list: &ProblemList, audience: &Audience) -> Vec<(Reason, Severity, usize)> {
+    list.roots(audience).into_iter().map(|(root, below)| (root.reason, root.severity, below.len())).collect()
+}
+
+#[test]
+fn an_outage_is_listed_once_and_is_as_severe_as_its_consequences() {
+    use Severity::{Error, Warning};
+    let mut findings = vec![workload("shop", "web", Error).caused_by(cluster()), sign(Reason::SourceStale, cluster())];
+    for (added, expected) in [
+        (
+            sign(Reason::WatchFailing, cluster()),
+            vec![(Reason::NoUsableTarget, Error, 0), (Reason::WatchFailing, Warning, 1)],
+        ),
+        (sign(Reason::ClusterNotReady, cluster()), vec![(Reason::ClusterNotReady, Error, 3)]),
+        (
+            sign(Reason::SiteUnreachable, site()),
+            vec![(Reason::ClusterNotReady, Error, 3), (Reason::SiteUnreachable, Warning, 0)],
+        ),
+        (sign(Reason::SiteSilent, site()), vec![(Reason::SiteSilent, Error, 5)]),
+    ] {
+        findings.push(added);
+        let list = list(findings.clone());
+        assert_eq!(roots(&list, &Audience::All), expected);
+        assert_eq!(roots(&list, &Audience::Namespaces(Some("shop".into()))), [(Reason::NoUsableTarget, Error, 0)]);
+        assert_eq!(roots(&list, &Audience::Namespaces(Some("blog".into()))), []);
+        let checks = list.checklist(&Audience::All).into_iter().map(|check| (check.name, check.verdict));
+        assert_eq!(checks.collect::<Vec<_>>(), list.check_verdicts(&Audience::All));
+    }
+}
+
+#[test]
+fn an_accepted_cause_hides_no_consequence() {
+    let accepted = sign(Reason::ClusterNotReady, cluster()).with_severity(Severity::Info);
+    let list = list([accepted, workload("shop", "web", Severity::Error).caused_by(cluster())]);
+    assert_eq!(roots(&list, &Audience::All), [(Reason::NoUsableTarget, Severity::Error, 0)]);
+    assert_eq!((list.verdicts().installation, list.verdicts().namespaces), (Verdict::Ok, Verdict::Error));
+}
+
+#[test]
+fn only_errors_of_most_workloads_in_several_namespaces_concern_the_installation() {
+    let all = [("a", "1"), ("a", "2"), ("a", "3"), ("b", "1"), ("c", "1"), ("d", "1")];
+    for (failing, total, severity, expected) in [
+        (0..3, 4, Severity::Error, false),
+        (1..4, 5, Severity::Error, true),
+        (1..4, 6, Severity::Error, false),
+        (0..6, 6, Severity::Warning, false),
+    ] {
+        let list = list(all[failing.clone()].iter().map(|(namespace, name)| workload(namespace, name, severity)));
+        assert_eq!(list.widespread_failure(all.into_iter().take(total)).is_some(), expected, "{failing:?} of {total}");
+    }
+}
+
+#[test]
+fn a_problem_that_worsens_has_not_ended() {
+    let [mild, severe] = [Severity::Warning, Severity::Error].map(|severity| list([workload("a", "1", severity)]));
+    let count = |(new, ended): (Vec<_>, Vec<_>)| (new.len(), ended.len());
+    assert_eq!([&mild, &severe, &list([])].map(|next| count(next.changes_since(&mild))), [(0, 0), (1, 0), (0, 1)]);
+}
