@@ -95,6 +95,7 @@ struct SiteLocation {
     /// The member that is its host.
     host: Option<Arc<str>>,
     publications: Vec<Publication>,
+    is_name_server_broken: bool,
 }
 
 impl SiteSummary {
@@ -226,7 +227,9 @@ impl Topology {
             let mut clusters = report_of(sites, &summary.name).into_iter().flat_map(SiteReport::clusters);
             let host = clusters.find(|(_, object)| matches!(&object.resource, Resource::Cluster(fact) if fact.is_host));
             let publications = sites.operations.publications(&summary.name).to_vec();
-            SiteLocation { host: host.map(|(name, _)| name.clone()), publications, summary }
+            let header = report_of(sites, &summary.name).and_then(|report| report.site.as_ref());
+            let is_name_server_broken = header.is_some_and(|header| header.is_name_server_broken);
+            SiteLocation { host: host.map(|(name, _)| name.clone()), publications, is_name_server_broken, summary }
         };
         Self(SiteSummary::all(sites).into_iter().map(locate).collect())
     }
@@ -252,7 +255,7 @@ impl Topology {
     fn survival(&self, clusters: &[String], regions: &[String]) -> Survival {
         let regions: Vec<_> = regions.iter().filter_map(|region| level_label(region)).collect();
         let (mut survival, mut writers) = (Survival::default(), BTreeMap::<_, Vec<String>>::new());
-        for SiteLocation { summary: site, host, publications } in &self.0 {
+        for SiteLocation { summary: site, host, publications, is_name_server_broken } in &self.0 {
             let region = site.region.as_deref().and_then(level_label);
             let is_running = site.is_server() && site.contact != SiteContact::Silent && site.sequence.is_some();
             if region.as_ref().is_some_and(|region| regions.contains(region))
@@ -262,12 +265,16 @@ impl Topology {
                 survival.coordinator_lost |= site.coordinator;
             } else if is_running && region.is_none() && !regions.is_empty() {
                 survival.unlocated.push(site.name.clone());
+            } else if is_running && *is_name_server_broken {
+                survival.broken_name_servers.push(site.name.clone());
             } else if is_running {
                 survival.name_servers.push(site.name.clone());
             }
+            let survives =
+                survival.name_servers.contains(&site.name) || survival.broken_name_servers.contains(&site.name);
             // Publishers of one name that see different holders write to different destinations.
             for one in publications.iter().filter(|_| site.contact == SiteContact::Heard) {
-                let can_write = survival.name_servers.contains(&site.name) && (one.has_lease || site.coordinator);
+                let can_write = survives && (one.has_lease || site.coordinator);
                 writers.entry(one).or_default().extend(can_write.then(|| site.name.clone()));
             }
         }
@@ -299,7 +306,8 @@ mod tests {
             sequence: Some(1),
             ..SiteSummary::default()
         };
-        SiteLocation { summary, host: Some(name.into()), publications: publishers.iter().map(publication).collect() }
+        let publications = publishers.iter().map(publication).collect();
+        SiteLocation { summary, host: Some(name.into()), publications, is_name_server_broken: false }
     }
 
     #[test]

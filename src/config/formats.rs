@@ -131,6 +131,7 @@ formats! {
     Pattern: NamePattern = text(), updates::pattern, display;
     UpdatableType: RecordType = text(), updates::record_type, display;
     SignedTtl: u32 = seconds(), dnssec::max_ttl, MaxTtl::show;
+    ServiceName: mcdns_model::NamespacedName = text(), crate::self_check::service, display;
     ParentServer: SocketAddr = text(), |text| Ok(transfer::secondary(text)?.address), display;
     SkyDnsZone: SkyDnsZones = text(), skydns::zones_of, display;
     Manager: ManagerId = text(), publish::manager, display;

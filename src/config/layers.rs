@@ -26,6 +26,10 @@ const SETTINGS_VARIABLE: &str = "MCDNS_SETTINGS";
 pub(super) const SITE_VARIABLE: &str = "DEFAULT_MCDNS_SITE_NAME";
 /// The default of `serve.lameDuck`, without the prefix for the same reason.
 pub(super) const LAME_DUCK_VARIABLE: &str = "DEFAULT_MCDNS_SERVE_LAME_DUCK";
+/// The default of `selfCheck.interval`, likewise.
+pub(super) const SELF_CHECK_VARIABLE: &str = "DEFAULT_MCDNS_SELF_CHECK_INTERVAL";
+/// The default of `selfCheck.service`, likewise.
+pub(super) const SERVICE_VARIABLE: &str = "DEFAULT_MCDNS_SELF_CHECK_SERVICE";
 
 /// Where a value comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -149,9 +153,14 @@ impl<'a> Layers<'a> {
         field: &Field<F>,
         name: &str,
     ) -> Setting<Option<F::Value>> {
-        let default = self.environment.remove(name).and_then(|text| self.parse_variable::<F>(name.to_owned(), &text));
-        let found = self.variable_or_file(field).or(default).map(|setting| setting.map(Some));
+        let found = self.find_or_variable(field, name).map(|setting| setting.map(Some));
         self.finish(field, found, None, |value| value.as_ref().map(F::show).unwrap_or_default())
+    }
+
+    /// Parses a scalar, or else the variable `name`.
+    pub(super) fn find_or_variable<F: Format>(&mut self, field: &Field<F>, name: &str) -> Option<Setting<F::Value>> {
+        let default = self.environment.remove(name).and_then(|text| self.parse_variable::<F>(name.to_owned(), &text));
+        self.variable_or_file(field).or(default)
     }
 
     /// Resolves a list of scalars.
@@ -391,7 +400,8 @@ pub(super) fn variable_name(path: &str) -> String {
 
 /// True for variables that may be settings.
 pub(super) fn is_ours(name: &OsStr) -> bool {
-    name.as_encoded_bytes().starts_with(VARIABLE.as_bytes()) || name == SITE_VARIABLE || name == LAME_DUCK_VARIABLE
+    name.as_encoded_bytes().starts_with(VARIABLE.as_bytes())
+        || [SITE_VARIABLE, LAME_DUCK_VARIABLE, SELF_CHECK_VARIABLE, SERVICE_VARIABLE].map(OsStr::new).contains(&name)
 }
 
 /// True for what Kubernetes sets in every pod beside a Service whose name starts with `mcdns` (`MCDNS_SERVICE_HOST`,

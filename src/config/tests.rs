@@ -166,6 +166,9 @@ probes.tokenFile                            -                           default
 probes.certificate                          -                           default
 probes.key                                  -                           default
 probes.ca                                   -                           default
+selfCheck.interval                          3m                          default
+selfCheck.resolver                          -                           default
+selfCheck.service                           -                           default
 deletionGuard.minObjects                    10                          default
 deletionGuard.percent                       80                          default
 deletionGuard.settle                        1s                          default

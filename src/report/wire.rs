@@ -122,6 +122,7 @@ struct WireShard {
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 struct WireCluster {
     namespace: Arc<str>,
     name: ClusterName,
@@ -139,6 +140,8 @@ struct WireCluster {
     identity: Option<Arc<str>>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     known_exports: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_host: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -425,6 +428,7 @@ impl WireCluster {
             traffic_control: fact.is_under_traffic_control,
             identity: fact.identity.clone(),
             known_exports: fact.has_known_exports,
+            is_host: fact.is_host,
             secret,
             labels,
             region,
@@ -453,6 +457,7 @@ impl WireCluster {
             is_under_traffic_control: self.traffic_control,
             identity: self.identity,
             has_known_exports: self.known_exports,
+            is_host: self.is_host,
             ..ClusterFact::default()
         };
         let object = Object { created: self.created, ..Object::new(Resource::Cluster(fact.into())) };

@@ -36,6 +36,7 @@ pub mod operations;
 pub mod records;
 mod roster;
 mod statements;
+pub mod tiers;
 pub mod transport;
 
 pub use changes::{DrainSchedules, EngineChanges, PeerDeletions, RemoteChanges};

@@ -12,7 +12,10 @@ use mcdns_model::{
     check::Diagnostic,
     holders::NameHolders,
     report::SiteReport,
-    site::{Contact, CopyMode, Links, SiteHeader, SiteName, SiteOptions, SiteRole, Statement, StatementKey, config},
+    site::{
+        Contact, CopyMode, Links, ServedTiers, SiteHeader, SiteName, SiteOptions, SiteRole, Statement, StatementKey,
+        config,
+    },
 };
 use mcdns_report::{COPY_NAME, Objects, Reader, Version};
 
@@ -41,6 +44,10 @@ pub enum SiteEvent {
     Contact(SiteName, Contact),
     /// Whether the API server of another site rejects this site's token.
     TokenRejected(SiteName, bool),
+    /// The self-check's value for [`SiteHeader::is_name_server_broken`].
+    NameServerBroken(bool),
+    /// The self-check's value for [`SiteHeader::tiers`].
+    Tiers(Option<ServedTiers>),
     /// An input about cordons, drains or publishers.
     Operations(operations::Event),
     /// An input about dynamic records or keys.
@@ -75,6 +82,14 @@ pub struct Sites {
     /// See [`SiteHeader::is_complete`].
     is_complete: bool,
     convergence: Convergence,
+    self_check: SelfCheck,
+}
+
+/// The results of the leader's self-check that go into the header.
+#[derive(Debug, Default)]
+struct SelfCheck {
+    is_name_server_broken: bool,
+    tiers: Option<ServedTiers>,
 }
 
 /// Whether the rounds of [`Sites::resolve`] and engine steps reach a stable result.
@@ -129,6 +144,8 @@ impl Sites {
         match event {
             SiteEvent::Operations(event) => return self.operations.handle(event),
             SiteEvent::Records(event) => return self.records.handle(event),
+            SiteEvent::NameServerBroken(is_broken) => self.self_check.is_name_server_broken = is_broken,
+            SiteEvent::Tiers(tiers) => self.self_check.tiers = tiers,
             SiteEvent::Name(name) => self.roster.options.name = name,
             SiteEvent::Links(links) => {
                 let was_server = self.roster.is_server();
@@ -276,6 +293,8 @@ impl Sites {
             is_complete: self.is_complete,
             cordons: self.operations.cordon_edits().clone(),
             holders: if self.roster.is_server() { engine.holders().clone() } else { NameHolders::default() },
+            is_name_server_broken: self.self_check.is_name_server_broken,
+            tiers: self.self_check.tiers.clone(),
             releases: engine.guard().release_count(),
             deletion_guard: (engine.guard().deletion_guard().min_objects, engine.guard().deletion_guard().percent),
         })

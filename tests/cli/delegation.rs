@@ -147,6 +147,19 @@ fn servers_that_are_lame_behind_or_silent_are_named() {
 }
 
 #[test]
+fn a_linked_site_may_have_its_own_serial() {
+    let child = Child::new();
+    let linked = |text: &str| text.replace("ns2", "ns-tokyo");
+    let file = child.scratch.path("linked.zone");
+    fs::write(&file, linked(CHILD).replace(" 7 3600", " 8 3600")).expect("written");
+    let ahead = Program::serve(&[&file]);
+    let finished = child.check(&linked(RIGHT), false, &[text(&file), "--server", &ahead.server.to_string()]);
+    // The first server still has `ns2`.
+    assert_eq!(finished.stdout.matches("[delegation-").count(), 2, "{}", finished.told());
+    assert!(!finished.stdout.contains("delegation-serial"), "{}", finished.told());
+}
+
+#[test]
 fn a_server_without_tcp_is_an_error() {
     let child = Child::new();
     // UDP alone: it passes questions on to the child.

@@ -22,3 +22,7 @@ pub mod watchdog;
 pub mod zone;
 
 pub use ports::free_address;
+
+/// The variable that keeps `mcdns run` from querying the system resolver and the addresses of name servers. Older
+/// releases ignore it. A test may set `selfCheck.interval` only in a network namespace of its own.
+pub const NO_SELF_CHECK: (&str, &str) = ("DEFAULT_MCDNS_SELF_CHECK_INTERVAL", "0s");

@@ -113,6 +113,9 @@ spec:
       {{- if not $inAnnotation }}
       {{- $env = append $env (dict "name" "PINNED_MCDNS_SETTINGS" "value" "/run/mcdns-pinned/settings.yaml") }}
       {{- end }}
+      {{- if and $serves (not .Values.hostOnly.enabled) }}
+      {{- $env = append $env (dict "name" "DEFAULT_MCDNS_SELF_CHECK_SERVICE" "value" (printf "%s/%s" .Release.Namespace (include "mcdns.fullname" .))) }}
+      {{- end }}
       {{- with $env }}
       env: {{- toYaml . | nindent 8 }}
       {{- end }}

@@ -7,6 +7,26 @@ metadata:
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
     app.kubernetes.io/version: "0.1.2"
+  name: mcdns-self-check
+  namespace: kube-federation-system
+rules:
+- apiGroups:
+  - ""
+  resourceNames:
+  - mcdns
+  resources:
+  - services
+  verbs:
+  - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/name: mcdns
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.2"
   name: mcdns
   namespace: kube-federation-system
 rules:

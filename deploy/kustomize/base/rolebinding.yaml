@@ -7,6 +7,25 @@ metadata:
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
     app.kubernetes.io/version: "0.1.2"
+  name: mcdns-self-check
+  namespace: kube-federation-system
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: mcdns-self-check
+subjects:
+- kind: ServiceAccount
+  name: mcdns
+  namespace: kube-federation-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/name: mcdns
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.2"
   name: mcdns
   namespace: kube-federation-system
 roleRef:

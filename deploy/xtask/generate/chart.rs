@@ -93,7 +93,7 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
         1,
     ),
     // The account, both pods and every binding: two bindings normally, one for a host-only server.
-    (&["serviceAccount.name=custom"], "\"custom\"", 5),
+    (&["serviceAccount.name=custom"], "\"custom\"", 6),
     (&["serviceAccount.name=custom", "hostOnly.enabled=true"], "\"custom\"", 4),
     // The container's port and the listener.
     (

@@ -90,7 +90,7 @@ pub(crate) enum Command {
     Run(Run),
     Serve(Serve),
     Records(InView<Records>),
-    Check(InView<Check>),
+    Check(CheckArguments),
     Lookup(LookupArguments),
     Explain(ExplainArguments),
     Simulate(Simulate),
@@ -144,6 +144,43 @@ pub(crate) struct LookupArguments {
 impl From<Lookup> for LookupArguments {
     fn from(command: Lookup) -> Self {
         Self { allow_refused: false, command }
+    }
+}
+
+// Extends the released arguments of `check`.
+#[derive(Debug, Args)]
+pub(crate) struct CheckArguments {
+    /// Use this entry of serve.views [default: the last]
+    #[arg(long, value_name = "NAME", display_order = 100)]
+    pub(crate) view: Option<String>,
+    /// With --delegation: read the zone and its linked sites from the host cluster of this context
+    #[arg(long, value_name = "CONTEXT", requires = "delegation", display_order = 101)]
+    pub(crate) context: Option<String>,
+    /// With --delegation: the kubeconfig of that host cluster
+    #[arg(long, value_name = "FILE", requires = "delegation", display_order = 102)]
+    pub(crate) kubeconfig: Option<std::path::PathBuf>,
+    /// With --delegation: the system namespace of that host cluster
+    #[arg(long, value_name = "NAMESPACE", value_parser = mcdns_control::join::object_name, requires = "delegation", display_order = 103)]
+    pub(crate) kubefed_namespace: Option<String>,
+    #[command(flatten)]
+    pub(crate) command: Check,
+}
+
+impl From<Check> for CheckArguments {
+    fn from(command: Check) -> Self {
+        Self { view: None, context: None, kubeconfig: None, kubefed_namespace: None, command }
+    }
+}
+
+impl CheckArguments {
+    /// The host cluster, if a flag selects one.
+    pub(crate) fn host(&self) -> Option<Host> {
+        let flags = [self.context.is_some(), self.kubeconfig.is_some(), self.kubefed_namespace.is_some()];
+        flags.contains(&true).then(|| Host {
+            kubeconfig: self.kubeconfig.clone(),
+            context: self.context.clone(),
+            kubefed_namespace: self.kubefed_namespace.clone(),
+        })
     }
 }
 

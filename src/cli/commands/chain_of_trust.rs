@@ -77,18 +77,24 @@ pub(super) fn verify(
     findings
 }
 
+/// Whether a DS refers to a key of the zone `name`.
+pub(super) fn matches(name: &Name, ds: &DS, key: &DNSKEY) -> bool {
+    !matches!(ds.digest_type(), DigestType::Unknown(_)) && ds.covers(name, key).unwrap_or(false)
+}
+
 impl ApexRecords {
+    pub(super) fn keys(&self) -> impl Iterator<Item = &DNSKEY> {
+        data(&self.0)
+    }
+
     pub(super) fn has_keys(&self) -> bool {
-        data::<DNSKEY>(&self.0).next().is_some()
+        self.keys().next().is_some()
     }
 
     /// Describes where the chain of trust breaks, if it does. Without an `anchor`, any key may sign the DNSKEY RRset.
     fn problem(&self, name: &Name, anchor: Option<&[DS]>, now: u32) -> Option<String> {
         let keys: Vec<&DNSKEY> = data(&self.0).collect();
-        let matches = |ds: &DS, key: &DNSKEY| {
-            !matches!(ds.digest_type(), DigestType::Unknown(_)) && ds.covers(name, key).unwrap_or(false)
-        };
-        let is_anchored = |key: &&DNSKEY| anchor.is_none_or(|anchor| anchor.iter().any(|ds| matches(ds, key)));
+        let is_anchored = |key: &&DNSKEY| anchor.is_none_or(|anchor| anchor.iter().any(|ds| matches(name, ds, key)));
         let anchored: Vec<_> = keys.iter().copied().filter(is_anchored).collect();
         if keys.is_empty() {
             Some("it has no DNSKEY, unlike other servers".to_owned())

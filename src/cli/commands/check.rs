@@ -21,13 +21,13 @@ use crate::{
 
 /// Checks each path according to its kind, and the delegation of a zone against the paths.
 pub(super) fn check(
-    arguments: &args::Check,
-    view: Option<&str>,
+    arguments: &args::command_line::CheckArguments,
     settings: &Settings,
     output: Output,
 ) -> Result<Outcome> {
+    let (host, view, arguments) = (arguments.host(), arguments.view.as_deref(), &arguments.command);
     let apex = arguments.delegation.as_ref();
-    if view.is_some() && (apex.is_none() || arguments.paths.is_empty()) {
+    if view.is_some() && (apex.is_none() || arguments.paths.is_empty() && host.is_none()) {
         bail!("--view needs --delegation and a path\n  help: leave it out; the findings cover all views");
     }
     let mut findings = Vec::new();
@@ -46,7 +46,15 @@ pub(super) fn check(
                  path to ask its servers"
             );
         }
-        let delegated = single_thread_runtime()?.block_on(delegation::check(arguments, apex, local_zone, output))?;
+        let installed =
+            host.map(|host| delegation::Installed::read(&host, apex, view, settings, output)).transpose()?;
+        let delegated = single_thread_runtime()?.block_on(delegation::check(
+            arguments,
+            apex,
+            local_zone,
+            installed.unwrap_or_default(),
+            output,
+        ))?;
         findings.extend(delegated.into_iter().map(Diagnostic::from));
     }
     // Several directories share the settings, and with them their findings.

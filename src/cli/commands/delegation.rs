@@ -6,31 +6,60 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     path::Path,
 };
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
 use hickory_proto::{
     op::{Message, ResponseCode},
     rr::{Name, RData, RecordType, rdata::NS},
 };
-use mcdns_admin::answer::mnemonic;
+use mcdns_admin::{answer::mnemonic, internal::select_view};
 use mcdns_answer::{Entry, Snapshot};
 use mcdns_dns::{self, OwnerName, Rrset, rdata_target};
 use mcdns_model::check::{
-    Finding,
+    Finding, FindingCode,
     delegation::{self, NameServers, ParentSays, ServerSays, SoaAnswer, ZoneSays},
 };
+use mcdns_sites::Sites;
 use tokio::task::JoinSet;
 
-use super::{chain_of_trust, dns_client};
-use crate::{args, output::Output};
+use super::{chain_of_trust, dns_client, live};
+use crate::{args, output::Output, settings::Settings};
 
 /// Port on which the servers of a zone listen.
-const DNS_PORT: u16 = 53;
+pub(super) const DNS_PORT: u16 = 53;
 
 const RESOLVER_HELP: &str = "name a resolver with --resolver ADDR, or the servers with --parent and --server";
+
+/// What a host cluster knows about a zone.
+#[derive(Default)]
+pub(super) struct Installed {
+    /// It lacks the records of master files, so it counts only if no server of the zone answers.
+    zone: Option<ZoneSays>,
+    other_sites: BTreeSet<IpAddr>,
+}
+
+impl Installed {
+    pub(super) fn read(
+        host: &args::Host,
+        apex: &OwnerName,
+        view: Option<&str>,
+        settings: &Settings,
+        output: Output,
+    ) -> Result<Self> {
+        let loaded = live::load(host, settings, output)?;
+        let zone = zone_from_snapshot(apex, select_view(&loaded.engine, view, None)?.snapshot());
+        Ok(Self { zone, other_sites: addresses_of_other_sites(&loaded.sites) })
+    }
+}
+
+/// The name server addresses that the linked servers advertise.
+pub(super) fn addresses_of_other_sites(sites: &Sites) -> BTreeSet<IpAddr> {
+    let headers = sites.roster.servers().filter_map(|(_, peer)| peer.header());
+    headers.flat_map(|header| &header.name_servers.addresses).copied().collect()
+}
 
 /// Queries all servers and compares their responses. `local_zone` is the zone from the given files; without it, the
 /// zone's own servers provide the expected records.
@@ -38,6 +67,7 @@ pub(super) async fn check(
     arguments: &args::Check,
     apex: &OwnerName,
     local_zone: Option<ZoneSays>,
+    installed: Installed,
     output: Output,
 ) -> Result<Vec<Finding>> {
     if apex.is_root() {
@@ -46,7 +76,7 @@ pub(super) async fn check(
     let name = Name::from_labels(apex.labels()).context("the name cannot be queried")?;
     let resolver = arguments.resolver.or_else(dns_client::system_resolver);
     let parents = match &arguments.parent[..] {
-        [] => servers_of_parent(resolver, apex).await?,
+        [] => servers_of_parent(resolver, apex).await.map_err(|error| anyhow!("{error:#}\n  help: {RESOLVER_HELP}"))?,
         named => named.iter().map(|address| (address.to_string(), *address)).collect(),
     };
     let parent_servers = dns_client::reachable(parents, output);
@@ -83,8 +113,12 @@ pub(super) async fn check(
     let responses = query_all(servers.clone(), |address| query_server(address, name.clone())).await;
     let mut zone = match local_zone {
         Some(zone) => zone,
-        None => zone_from_servers(apex, &addresses, &responses).await,
+        None => zone_from_servers(apex, &addresses, &responses).await.or(installed.zone).unwrap_or_default(),
     };
+    // Each linked site counts its own serials.
+    let is_linked = |address| installed.other_sites.contains(&address) || is_joined_site(apex, &zone, address);
+    let copies = addresses.iter().zip(&responses).filter(|(address, _)| !is_linked(address.ip()));
+    let serials = delegation::serials(apex, &copies.map(|(_, response)| response.clone()).collect::<Vec<_>>());
     // Servers that do not answer have their findings already.
     let parent_servers =
         filter_servers(parent_servers, &parents, |response| matches!(response, ParentSays::Delegates { .. }));
@@ -94,13 +128,24 @@ pub(super) async fn check(
     let keys = query_all(servers, |address| chain_of_trust::query_server(address, name.clone())).await;
     zone.signed = keys.iter().any(|(_, response)| response.as_ref().is_ok_and(chain_of_trust::ApexRecords::has_keys));
     let mut findings = delegation::compare(apex, &parents, &zone, &responses, &unresolved);
+    findings.retain(|finding| finding.code != FindingCode::DelegationSerial);
+    findings.extend(serials);
     findings.extend(zone.signed.then(|| chain_of_trust::verify(apex, &name, &anchors, &keys)).into_iter().flatten());
     findings.sort();
     Ok(findings)
 }
 
+/// Whether an address belongs to a name server `ns-SITE.APEX`, the name that mcdns gives a site when it is linked.
+fn is_joined_site(apex: &OwnerName, zone: &ZoneSays, address: IpAddr) -> bool {
+    zone.name_servers.iter().any(|(name, addresses)| {
+        addresses.contains(&address)
+            && name.parent().as_ref() == Some(apex)
+            && name.labels().next().is_some_and(|label| label.starts_with(b"ns-"))
+    })
+}
+
 /// The servers whose answer passes a test.
-fn filter_servers<T>(
+pub(super) fn filter_servers<T>(
     servers: Vec<(String, SocketAddr)>,
     responses: &[(String, T)],
     test: fn(&T) -> bool,
@@ -129,10 +174,10 @@ fn zone_from_entries(apex: &OwnerName, entry: impl Fn(&OwnerName) -> Option<Entr
     let addresses = |name: &OwnerName| {
         let mut found = BTreeSet::new();
         for data in rrset(name, mcdns_dns::RecordType::A).iter().flat_map(Rrset::data) {
-            found.extend(<[u8; 4]>::try_from(&data[..]).map(std::net::IpAddr::from));
+            found.extend(<[u8; 4]>::try_from(&data[..]).map(IpAddr::from));
         }
         for data in rrset(name, mcdns_dns::RecordType::AAAA).iter().flat_map(Rrset::data) {
-            found.extend(<[u8; 16]>::try_from(&data[..]).map(std::net::IpAddr::from));
+            found.extend(<[u8; 16]>::try_from(&data[..]).map(IpAddr::from));
         }
         found
     };
@@ -144,7 +189,7 @@ fn zone_from_entries(apex: &OwnerName, entry: impl Fn(&OwnerName) -> Option<Entr
 }
 
 /// Queries all servers concurrently; returns the answers in the order of the servers.
-async fn query_all<T: Send + 'static, F>(
+pub(super) async fn query_all<T: Send + 'static, F>(
     servers: Vec<(String, SocketAddr)>,
     query: impl Fn(SocketAddr) -> F,
 ) -> Vec<(String, T)>
@@ -161,7 +206,7 @@ where
     answers.into_iter().map(|(_, name, answer)| (name, answer)).collect()
 }
 
-async fn query_parent(server: SocketAddr, apex: Name) -> ParentSays {
+pub(super) async fn query_parent(server: SocketAddr, apex: Name) -> ParentSays {
     let answer = match dns_client::query(server, &apex, RecordType::NS).await {
         Ok(answer) => answer,
         Err(error) => return ParentSays::Silent(format!("{error:#}")),
@@ -202,7 +247,7 @@ async fn query_parent(server: SocketAddr, apex: Name) -> ParentSays {
     }
 }
 
-async fn query_server(server: SocketAddr, apex: Name) -> ServerSays {
+pub(super) async fn query_server(server: SocketAddr, apex: Name) -> ServerSays {
     let udp = dns_client::query(server, &apex, RecordType::SOA).await;
     let udp = udp.map(|answer| soa_answer(&apex, &answer)).map_err(|error| format!("{error:#}"));
     let tcp = dns_client::query_tcp(server, &apex, RecordType::SOA).await;
@@ -237,12 +282,16 @@ async fn name_servers(server: SocketAddr, apex: &Name) -> Option<BTreeSet<OwnerN
 }
 
 /// Reads the zone's name servers and glue from the first server that answers authoritatively.
-async fn zone_from_servers(apex: &OwnerName, addresses: &[SocketAddr], responses: &[(String, ServerSays)]) -> ZoneSays {
+async fn zone_from_servers(
+    apex: &OwnerName,
+    addresses: &[SocketAddr],
+    responses: &[(String, ServerSays)],
+) -> Option<ZoneSays> {
     let good = addresses.iter().zip(responses).find_map(|(address, (_, response))| {
         let names = response.name_servers.as_ref().filter(|names| !names.is_empty())?;
         Some((*address, names))
     });
-    let Some((server, names)) = good else { return ZoneSays::default() };
+    let (server, names) = good?;
     let mut zone = ZoneSays::default();
     for name in names {
         let mut found = BTreeSet::new();
@@ -255,18 +304,21 @@ async fn zone_from_servers(apex: &OwnerName, addresses: &[SocketAddr], responses
         }
         zone.name_servers.insert(name.clone(), found);
     }
-    zone
+    Some(zone)
 }
 
 /// Finds the servers of the parent zone, which is the closest ancestor with NS records.
-async fn servers_of_parent(resolver: Option<SocketAddr>, apex: &OwnerName) -> Result<Vec<(String, SocketAddr)>> {
-    let resolver = resolver.with_context(|| format!("no resolver is configured\n  help: {RESOLVER_HELP}"))?;
+pub(super) async fn servers_of_parent(
+    resolver: Option<SocketAddr>,
+    apex: &OwnerName,
+) -> Result<Vec<(String, SocketAddr)>> {
+    let resolver = resolver.context("no resolver is configured")?;
     let mut above = apex.parent();
     while let Some(parent) = above {
         let name = Name::from_labels(parent.labels()).context("the name cannot be queried")?;
-        let found = dns_client::resolve(resolver, &name, RecordType::NS).await.with_context(|| {
-            format!("the resolver {resolver} cannot find the servers of {parent}\n  help: {RESOLVER_HELP}")
-        })?;
+        let found = dns_client::resolve_strictly(resolver, &name, RecordType::NS)
+            .await
+            .with_context(|| format!("the resolver {resolver} cannot find the servers of {parent}"))?;
         let names: NameServers = found
             .iter()
             .filter_map(|data| match data {
@@ -277,13 +329,13 @@ async fn servers_of_parent(resolver: Option<SocketAddr>, apex: &OwnerName) -> Re
         if !names.is_empty() {
             let servers = resolve_servers(Some(resolver), apex, &names, &mut Vec::new()).await?;
             if servers.is_empty() {
-                bail!("no server of {parent} has an address\n  help: {RESOLVER_HELP}");
+                bail!("no server of {parent} has an address");
             }
             return Ok(servers);
         }
         above = parent.parent();
     }
-    bail!("the parent of {apex} cannot be found\n  help: {RESOLVER_HELP}")
+    bail!("the parent of {apex} cannot be found")
 }
 
 /// Returns every address of the name servers, from the glue or else from a resolver. Adds the servers without any

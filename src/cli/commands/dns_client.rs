@@ -8,13 +8,13 @@ use std::{
 use crate::output::Output;
 use anyhow::{Context, Result, bail, ensure};
 use hickory_proto::{
-    op::{Edns, Message, MessageType, OpCode, Query},
+    op::{Edns, Message, MessageType, OpCode, Query, ResponseCode},
     rr::{
         DNSClass, Name, RData, RecordType,
         rdata::opt::{ClientSubnet, EdnsOption},
     },
 };
-use mcdns_admin::answer::UNREADABLE;
+use mcdns_admin::answer::{UNREADABLE, mnemonic};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpStream, UdpSocket},
@@ -68,9 +68,20 @@ pub(super) async fn query_tcp(server: SocketAddr, name: &Name, record_type: Reco
 
 /// The records of this type that a resolver finds.
 pub(super) async fn resolve(resolver: SocketAddr, name: &Name, record_type: RecordType) -> Result<Vec<RData>> {
+    Ok(answer_data(exchange(resolver, &request(name, record_type, true)).await?, record_type))
+}
+
+/// Like [`resolve`], but SERVFAIL and REFUSED are errors, so an empty result means that there is no such record.
+pub(super) async fn resolve_strictly(resolver: SocketAddr, name: &Name, record_type: RecordType) -> Result<Vec<RData>> {
     let answer = exchange(resolver, &request(name, record_type, true)).await?;
+    let code = answer.metadata.response_code;
+    ensure!(matches!(code, ResponseCode::NoError | ResponseCode::NXDomain), "it answers {}", mnemonic(code));
+    Ok(answer_data(answer, record_type))
+}
+
+fn answer_data(answer: Message, record_type: RecordType) -> Vec<RData> {
     let records = answer.answers.into_iter().filter(|record| record.record_type() == record_type);
-    Ok(records.map(|record| record.data).collect())
+    records.map(|record| record.data).collect()
 }
 
 /// Resolves a host name to its sorted IPv4 and IPv6 addresses. Failed lookups are ignored.
@@ -103,18 +114,16 @@ pub(super) fn system_resolver() -> Option<SocketAddr> {
 
 /// The servers that this machine has a route to, with their names; reports the others as not queried.
 pub(super) fn reachable(servers: Vec<(String, SocketAddr)>, output: Output) -> Vec<(String, SocketAddr)> {
-    let (reachable, others): (Vec<_>, Vec<_>) =
-        servers.into_iter().partition(|(_, address)| address.is_ipv4() || has_route(*address));
+    let (reachable, others): (Vec<_>, Vec<_>) = servers.into_iter().partition(|(_, address)| has_route(*address));
     for (name, _) in others {
         output.say(&format!("{name} is not queried: this machine has no route to it"));
     }
     reachable
 }
 
-/// False if this machine has no route to the address, as is common for IPv6. Nothing is sent.
-fn has_route(server: SocketAddr) -> bool {
-    let socket = std::net::UdpSocket::bind(any_address(server));
-    socket.and_then(|socket| socket.connect(server)).is_ok()
+/// False if this machine has no route to an IPv6 address, which is common. Nothing is sent.
+pub(super) fn has_route(server: SocketAddr) -> bool {
+    server.is_ipv4() || std::net::UdpSocket::bind(any_address(server)).and_then(|socket| socket.connect(server)).is_ok()
 }
 
 fn request(name: &Name, record_type: RecordType, recursion: bool) -> Message {

@@ -25,7 +25,7 @@ use mcdns_sources::{
 };
 use tokio::sync::{mpsc, watch};
 
-use super::{daemon::Builder, kube_clients};
+use super::{daemon::Builder, kube_clients, self_check};
 use crate::settings::Settings;
 
 /// Adds the source and the controller. Returns the leadership for publishers, and the storage for the webhook.
@@ -82,6 +82,7 @@ pub(super) async fn add(
         let (runtime, leadership) = (builder.runtime.clone(), controller.leadership());
         let (system, changes) = (settings.system_namespace.value.clone(), report_changes.clone());
         tokio::spawn(keep_linked(client.clone(), system, runtime.clone(), leadership.clone(), changes, site_objects));
+        self_check::start(client.clone(), settings, runtime.clone(), leadership.clone());
         let writer = ReportWriter::start(client.clone(), settings, runtime, leadership, report_changes);
         builder.components.subscribers.push(Box::new(writer));
         let orders = OrderStore::new(&client, &settings.system_namespace.value);

@@ -34,6 +34,7 @@ mod publishers;
 mod records;
 mod release;
 mod run;
+mod self_check;
 mod serve;
 mod server_choice;
 mod simulate;
@@ -172,7 +173,7 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
         Command::Run(_) => run::run(settings, output, &[], |_, _| Vec::new()),
         Command::Serve(serve) => serve::serve(&serve.files, settings, output),
         Command::Records(records) => records::print(&records.command, records.view.as_deref(), settings, output),
-        Command::Check(check) => check::check(&check.command, check.view.as_deref(), settings, output),
+        Command::Check(check) => check::check(check, settings, output),
         Command::Lookup(lookup) => lookup::lookup(lookup, arguments, settings, output),
         Command::Explain(explain) => explain::explain(explain, settings, output),
         Command::Simulate(simulate) => simulate::simulate(simulate, settings, output),

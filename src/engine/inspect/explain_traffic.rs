@@ -139,6 +139,16 @@ impl Inspector<'_> {
         counts
     }
 
+    /// Returns the active tiers of each record with a policy, in each view. Without views, the view's name is empty.
+    pub fn active_tiers(&self) -> impl Iterator<Item = (&str, &mcdns_model::RecordId, mcdns_model::site::ActiveTiers)> {
+        self.served().flat_map(|inspector| {
+            let view = inspector.view().map_or("", |view| &*view.name);
+            inspector.layer.tracked().iter().map(move |(record, tracked)| {
+                (view, record, Family::ALL.map(|family| tracked.health.tiers_of(family).active.unwrap_or_default()))
+            })
+        })
+    }
+
     /// Returns this server's answers at a name. The steering table omits a level whose answer is the zone's content.
     pub(super) fn steered_answers(
         &self,

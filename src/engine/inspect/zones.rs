@@ -34,6 +34,11 @@ impl<'a> Inspector<'a> {
         self.layer.snapshot().zones().map(Zone::apex)
     }
 
+    /// Apexes of the zones that a parent may delegate, which excludes that of the cluster set.
+    pub fn delegable_apexes(&self) -> impl Iterator<Item = &'a OwnerName> + use<'a> {
+        self.layer.zones().list.iter().filter(|zone| !zone.is_cluster_set).map(|zone| &zone.apex)
+    }
+
     /// Returns the serial in a zone's master file, unless a Domain or dynamic updates add names to the zone.
     pub fn static_serial(&self, apex: &OwnerName) -> Option<Serial> {
         let zone = self.layer.zones().by_apex(apex)?;

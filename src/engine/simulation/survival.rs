@@ -13,6 +13,9 @@ pub struct Survival {
     pub name_servers: Vec<String>,
     /// The server sites whose region is unknown. They do not count either.
     pub unlocated: Vec<String>,
+    /// The server sites whose self-check has found that resolvers cannot use their name server.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub broken_name_servers: Vec<String>,
     /// Each zone of each publisher.
     pub publishers: Vec<PublisherSurvival>,
     /// Whether the coordinator is among the lost sites.
@@ -48,6 +51,9 @@ impl Survival {
         }
         if !self.unlocated.is_empty() {
             all.push((format!("not counted, because their region is unknown: {}", self.unlocated.join(", ")), true));
+        }
+        for site in &self.broken_name_servers {
+            all.push((format!("resolvers cannot use the name server of {site}; run `mcdns status` there"), true));
         }
         if self.coordinator_lost {
             all.push(("the coordinator is lost, so its tasks wait until it returns or is moved".to_owned(), true));

@@ -210,7 +210,9 @@ fn differing_names(apex: &OwnerName, theirs: &BTreeSet<OwnerName>, zone: &ZoneSa
     findings
 }
 
-fn serials(apex: &OwnerName, servers: &[(String, ServerSays)]) -> Option<Finding> {
+/// The part of [`compare`] that reports different serials.
+#[doc(hidden)]
+pub fn serials(apex: &OwnerName, servers: &[(String, ServerSays)]) -> Option<Finding> {
     let mut by_serial: BTreeMap<u32, Vec<&str>> = BTreeMap::new();
     for (name, says) in servers {
         if let Ok(SoaAnswer { authoritative: true, serial: Some(serial), .. }) = &says.udp {

@@ -133,7 +133,19 @@ pub struct SiteHeader {
     /// The namespaces that keep contested names there.
     #[serde(skip_serializing_if = "crate::holders::NameHolders::is_empty")]
     pub holders: crate::holders::NameHolders,
+    /// Its self-check has found that resolvers cannot use its name server.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_name_server_broken: bool,
+    /// The tiers that its leader serves; `None` if it does not report them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tiers: Option<ServedTiers>,
 }
+
+/// The indexes of a record's first and last active tier, for IPv4 and for IPv6.
+pub type ActiveTiers = [(usize, usize); 2];
+
+/// The records that use another tier than their first, by a hash of the view and the record.
+pub type ServedTiers = BTreeMap<String, ActiveTiers>;
 
 /// Whether the heartbeats and reports of a site arrive.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -43,7 +43,7 @@ pub(crate) fn repository() -> &'static Path {
 pub(crate) fn mcdns<S: AsRef<std::ffi::OsStr>>(arguments: &[S]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_mcdns"));
     command.args(arguments).current_dir(repository()).env_clear().env("HOME", "/nonexistent").stdin(Stdio::null());
-    command.env("AWS_EC2_METADATA_DISABLED", "true");
+    command.env("AWS_EC2_METADATA_DISABLED", "true").envs([support::NO_SELF_CHECK]);
     command
 }
 

@@ -36,6 +36,7 @@ mod replicas;
 mod reports;
 mod restore;
 mod routes;
+mod self_check;
 mod site_clusters;
 mod site_configuration;
 mod site_operations;

@@ -151,6 +151,16 @@ patches:
     kind: ClusterRole
     name: mcdns
 - patch: |-
+    {
+      "$patch": "delete",
+      "apiVersion": "rbac.authorization.k8s.io/v1",
+      "kind": "Role",
+      "metadata": {
+        "name": "mcdns-self-check",
+        "namespace": "kube-federation-system"
+      }
+    }
+- patch: |-
     [
       {
         "op": "replace",
@@ -282,6 +292,16 @@ patches:
     kind: Role
     name: mcdns
     namespace: kube-federation-system
+- patch: |-
+    {
+      "$patch": "delete",
+      "apiVersion": "rbac.authorization.k8s.io/v1",
+      "kind": "RoleBinding",
+      "metadata": {
+        "name": "mcdns-self-check",
+        "namespace": "kube-federation-system"
+      }
+    }
 - patch: |-
     {
       "$patch": "delete",

@@ -38,7 +38,27 @@ patches:
       "apiVersion": "rbac.authorization.k8s.io/v1",
       "kind": "Role",
       "metadata": {
+        "name": "mcdns-self-check",
+        "namespace": "kube-federation-system"
+      }
+    }
+- patch: |-
+    {
+      "$patch": "delete",
+      "apiVersion": "rbac.authorization.k8s.io/v1",
+      "kind": "Role",
+      "metadata": {
         "name": "mcdns",
+        "namespace": "kube-federation-system"
+      }
+    }
+- patch: |-
+    {
+      "$patch": "delete",
+      "apiVersion": "rbac.authorization.k8s.io/v1",
+      "kind": "RoleBinding",
+      "metadata": {
+        "name": "mcdns-self-check",
         "namespace": "kube-federation-system"
       }
     }

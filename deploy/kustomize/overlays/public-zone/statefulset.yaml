@@ -40,6 +40,8 @@ spec:
           value: 10s
         - name: PINNED_MCDNS_SETTINGS
           value: /run/mcdns-pinned/settings.yaml
+        - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
+          value: kube-federation-system/mcdns
         image: mcdns:0.1.2
         imagePullPolicy: IfNotPresent
         lifecycle:

@@ -84,6 +84,10 @@ patches:
               {
                 "name": "PINNED_MCDNS_SETTINGS",
                 "value": "/run/mcdns-pinned/settings.yaml"
+              },
+              {
+                "name": "DEFAULT_MCDNS_SELF_CHECK_SERVICE",
+                "value": "kube-federation-system/mcdns"
               }
             ],
             "image": "mcdns:0.1.2",

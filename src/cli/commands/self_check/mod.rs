@@ -1,0 +1,205 @@
+//! The leader's periodic look at the installation from outside: delegations, the DNS Service, and the tiers that linked
+//! sites serve. The results are findings and two fields of the site's report. They change no answer and no readiness.
+
+mod service;
+mod zone;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
+
+use anyhow::{Context, Result};
+use futures::future::join_all;
+use hickory_proto::rr::{Name, RecordType};
+use mcdns_model::check::{Diagnostic, Reason, Severity};
+use mcdns_publish::Leadership;
+use mcdns_runtime::{
+    RuntimeHandle, SourceId, State,
+    internal::{Change, Input, SourceEvent, SourceStatus},
+};
+use mcdns_sites::{SiteEvent, tiers};
+use tokio::time::{Instant, sleep};
+
+use self::{service::DnsService, zone::Zone};
+use super::dns_client;
+use crate::settings::Settings;
+
+const NAME_SERVERS: SourceId = SourceId("self-check");
+const TIERS: SourceId = SourceId("tiers");
+
+// A shorter `selfCheck.interval` replaces each of these times.
+/// How often the zones and tiers are read from the engine.
+const POLL: Duration = Duration::from_secs(10);
+/// The pause after a run that has found an error or a change.
+const RECHECK: Duration = Duration::from_secs(30);
+/// How long the tiers of two sites may differ.
+const TIER_DELAY: Duration = Duration::from_mins(1);
+
+/// The number of zones that are checked at once.
+const CONCURRENCY: usize = 8;
+
+struct SelfCheck {
+    host: kube::Client,
+    settings: Arc<Settings>,
+    runtime: RuntimeHandle,
+    interval: Duration,
+}
+
+/// Runs the checks whenever this replica leads, unless they are turned off.
+pub(super) fn start(host: kube::Client, settings: &Settings, runtime: RuntimeHandle, leadership: Arc<dyn Leadership>) {
+    let interval = settings.self_check.interval.value;
+    if interval.is_zero() || settings.is_agent() {
+        return;
+    }
+    let check = SelfCheck { host, settings: Arc::new(settings.clone()), runtime, interval };
+    tokio::spawn(async move {
+        loop {
+            leadership.until(true).await;
+            tokio::select! {
+                _ = check.watch_name_servers() => return,
+                _ = check.watch_tiers() => return,
+                () = leadership.until(false) => {}
+            }
+            check.report(NAME_SERVERS, Vec::new(), SiteEvent::NameServerBroken(false));
+            check.report(TIERS, Vec::new(), SiteEvent::Tiers(None));
+        }
+    });
+}
+
+impl SelfCheck {
+    /// Checks the zones after each interval, and when their name servers or keys change. Ends with the runtime.
+    async fn watch_name_servers(&self) -> Option<()> {
+        let (mut checked, mut due) = (Vec::new(), Instant::now());
+        let (mut previous, mut reported) = (Results::default(), Results::default());
+        loop {
+            let (settings, store) = (Arc::clone(&self.settings), Arc::clone(self.runtime.store()));
+            let read =
+                move |state: &State| is_serving(state).then(|| Zone::all(state, store.load().signers(), &settings));
+            if let Some(zones) =
+                self.runtime.view(read).await?.filter(|zones| *zones != checked || due <= Instant::now())
+            {
+                let latest = self.check_name_servers(&zones).await;
+                let confirmed = reported.updated(&previous, &latest);
+                let has_error = latest.findings.values().any(|finding| finding.severity == Severity::Error);
+                let pause = if has_error || confirmed != latest { self.interval.min(RECHECK) } else { self.interval };
+                if confirmed != reported {
+                    let findings = confirmed.findings.values().cloned().collect();
+                    self.report(NAME_SERVERS, findings, SiteEvent::NameServerBroken(confirmed.is_broken));
+                }
+                (checked, due, previous, reported) = (zones, Instant::now() + pause, latest, confirmed);
+            }
+            sleep(self.interval.min(POLL)).await;
+        }
+    }
+
+    async fn check_name_servers(&self, zones: &[Zone]) -> Results {
+        let (settings, mut results) = (&self.settings.self_check, Results::default());
+        let resolver = settings.resolver.value.or_else(dns_client::system_resolver);
+        let service = match settings.service.value.as_ref().filter(|_| !zones.is_empty()) {
+            Some(name) => Some(DnsService::read(&self.host, name, resolver).await),
+            None => None,
+        };
+        for zones in zones.chunks(CONCURRENCY) {
+            for (findings, is_broken) in join_all(zones.iter().map(|zone| zone.check(resolver, service.as_ref()))).await
+            {
+                results.add(findings);
+                results.is_broken |= is_broken;
+            }
+        }
+        results
+    }
+
+    /// Reports this site's tiers, and compares them with those of the other servers. Ends with the runtime.
+    async fn watch_tiers(&self) -> Option<()> {
+        let (started, delay) = (Instant::now(), self.interval.min(TIER_DELAY));
+        let (mut differences, mut reported) = (tiers::Differences::default(), (None, Vec::new()));
+        loop {
+            let compare = move |state: &State| {
+                let (roster, engine) = (&state.sites().roster, state.engine());
+                let own = (roster.is_server() && is_serving(state)).then(|| tiers::served(engine));
+                let findings =
+                    own.as_ref().map(|own| differences.update(roster, engine, own, started.elapsed(), delay));
+                (differences, (own, findings.unwrap_or_default()))
+            };
+            let latest;
+            (differences, latest) = self.runtime.view(compare).await?;
+            if latest != reported {
+                self.report(TIERS, latest.1.clone(), SiteEvent::Tiers(latest.0.clone()));
+                reported = latest;
+            }
+            sleep(self.interval.min(POLL)).await;
+        }
+    }
+
+    fn report(&self, source: SourceId, findings: Vec<Diagnostic>, event: SiteEvent) {
+        let status = Some(SourceStatus::with_findings(findings));
+        self.runtime.submit(Input::Source(SourceEvent::new(source, vec![Change::Site(event)], status)));
+    }
+}
+
+/// Until then, the zones may lack name servers, and the load balancer has no ready Pod.
+fn is_serving(state: &State) -> bool {
+    state.role().may_publish && state.unready_reason().is_none()
+}
+
+/// The outcome of checking all zones.
+#[derive(Debug, Default, PartialEq)]
+struct Results {
+    /// One finding for each severity, reason and subject.
+    findings: BTreeMap<(Severity, Reason, Option<String>), Diagnostic>,
+    /// Resolvers cannot use this site's name server for some zone.
+    is_broken: bool,
+}
+
+impl Results {
+    fn add(&mut self, findings: Vec<Diagnostic>) {
+        for finding in findings {
+            let key = (finding.severity, finding.reason, finding.object.as_deref().map(str::to_owned));
+            self.findings.entry(key).or_insert(finding);
+        }
+    }
+
+    /// Returns what to report in place of `self`. A problem begins or ends only when two consecutive runs agree, so
+    /// that a lost packet or a change between two queries has no effect.
+    fn updated(&self, previous: &Self, latest: &Self) -> Self {
+        let runs = [self, previous, latest];
+        let mut findings: BTreeMap<_, _> = runs.iter().flat_map(|run| run.findings.clone()).collect();
+        findings.retain(|key, finding| match finding.severity {
+            Severity::Info => latest.findings.contains_key(key),
+            _ => runs.iter().filter(|run| run.findings.contains_key(key)).count() > 1,
+        });
+        Self { findings, is_broken: runs.iter().filter(|run| run.is_broken).count() > 1 }
+    }
+}
+
+/// Returns the addresses of a host name; none if it does not exist.
+async fn resolve(resolver: Option<SocketAddr>, host: &str) -> Result<BTreeSet<IpAddr>> {
+    let (resolver, mut name) = (resolver.context("no resolver is configured")?, Name::from_ascii(host)?);
+    name.set_fqdn(true);
+    let mut addresses = BTreeSet::new();
+    for record_type in [RecordType::A, RecordType::AAAA] {
+        let found = dns_client::resolve_strictly(resolver, &name, record_type).await;
+        let found = found.with_context(|| format!("the resolver {resolver} cannot find {host}"))?;
+        addresses.extend(found.iter().filter_map(dns_client::address_of));
+    }
+    Ok(addresses)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_problem_begins_and_ends_with_two_runs_in_a_row() {
+        let (mut previous, mut reported) = (Results::default(), Results::default());
+        for (run, expected) in "x.xx.x..x".chars().zip("...xxxx..".chars()) {
+            let mut latest = Results { is_broken: run == 'x', ..Results::default() };
+            latest.add(vec![Diagnostic::new(Reason::DnsServiceMissing, ""); usize::from(run == 'x')]);
+            (reported, previous) = (reported.updated(&previous, &latest), latest);
+            assert_eq!([reported.is_broken, !reported.findings.is_empty()], [expected == 'x'; 2]);
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! The leaders of two linked sites check themselves against a BIND parent, in a network namespace without a route out.
+
+use e2e::{
+    api::kinds,
+    backend::Backend,
+    network::{Network, isolated, load_balancer},
+    objects::traffic_policy,
+    programs,
+    sites::{Site, Sites},
+    unbound::Unbound,
+    until_equal, wait_for,
+};
+use serde_json::{Value, json};
+use support::primary::{Kind, Options, Primary};
+
+const PARENT: &str = "example.com";
+const PARENT_SERVER: &str = "127.0.0.1:53";
+const ZONE: &str = "gslb.example.com";
+const SERVICE: &str = "kube-federation-system/mcdns";
+const SIMULATE: &str = "simulate --fail-cluster ohio --context ohio";
+
+#[test]
+fn leaders_report_a_broken_delegation_a_lost_service_and_different_tiers() {
+    let _installed = [programs::kube_apiserver(), programs::helm()];
+    isolated(2, |network| {
+        let options = Options { address: PARENT_SERVER.parse().ok(), ..Options::default() };
+        let mut bind = Primary::start_with(Kind::Bind, &[(PARENT, "")], options);
+        let unbound = Unbound::start(PARENT, &[bind.address]);
+        let dnssec = json!({"enabled": true, "maxTtl": "1s", "parentServers": [PARENT_SERVER]});
+        let settings = json!({
+            "selfCheck": {"interval": "300ms", "resolver": unbound.address, "service": SERVICE},
+            "serve": {"zones": [{"apex": ZONE, "dnssec": dnssec}]},
+        });
+        let mut sites =
+            Sites::install(&["ohio", "tokyo"], &[], &json!({"domain": {"zone": ZONE}, "settings": settings}));
+        for name in ["ohio", "tokyo"] {
+            expose(&sites[name], &sites[name].mcdns.server.ip().to_string());
+            listen_at(&mut sites[name], 53);
+        }
+        sites.link();
+        until_found(&sites["ohio"], &["info not-delegated"]);
+        delegation(&sites, &bind);
+        rollover(&sites, &bind);
+        unsigned_zone(&sites["ohio"], &bind);
+        tiers(&sites, network);
+        service(&mut sites);
+
+        // The DS is checked even if no name server can be reached.
+        listen_at(&mut sites["ohio"], 5300);
+        set_ds(&bind, ZONE, &wrong_ds());
+        until_found(&sites["ohio"], &["error delegation-ds", "warning delegation-lame"]);
+        sites["ohio"].mcdns.until_ready();
+        bind.stop();
+        until_found(&sites["ohio"], &["info delegation-not-checked"]);
+    });
+}
+
+fn delegation(sites: &Sites, bind: &Primary) {
+    delegate(bind, ZONE, "ns1", "127.1.0.1");
+    until_found(&sites["ohio"], &["warning delegation-ns"]);
+    until_tokyo_survives(sites, false);
+    delegate(bind, ZONE, "ns-tokyo", "127.2.0.1");
+    until_tokyo_survives(sites, true);
+    set_ds(bind, ZONE, &wrong_ds());
+    until_found(&sites["ohio"], &["error delegation-ds"]);
+    set_ds(bind, ZONE, &wanted_ds(sites));
+    until_found(&sites["ohio"], &[]);
+    for context in ["", "--context tokyo"] {
+        assert_eq!(sites.run(&format!("check --delegation {ZONE} --parent {PARENT_SERVER} {context}")), "");
+    }
+}
+
+fn rollover(sites: &Sites, bind: &Primary) {
+    let ohio = &sites["ohio"];
+    sites.run(&format!("dnssec rollover {ZONE} --admin {}", ohio.mcdns.admin));
+    until_equal("the number of keys", &Ok(2), || {
+        assert_eq!(findings(ohio), Ok(Vec::new()));
+        sites["tokyo"].mcdns.ask(&format!("{ZONE} DNSKEY")).map(|answer| answer.data.len())
+    });
+    // The remaining steps run with two keys, and a DS that matches neither beside the right one.
+    bind.update(PARENT, &format!("update add {ZONE} 1 DS {}", wrong_ds()));
+}
+
+/// The parent of this zone is found through the resolver.
+fn unsigned_zone(site: &Site, bind: &Primary) {
+    let (zone, domain) = ("plain.example.com", "kube-federation-system/plain");
+    delegate(bind, zone, "ns1", "127.1.0.1");
+    delegate(bind, zone, "ns-tokyo", "127.2.0.1");
+    set_ds(bind, zone, &wrong_ds());
+    let mut object = from_chart(site, "Domain").clone();
+    (object["metadata"]["name"], object["domain"]) = (json!("plain"), json!(zone));
+    site.api().apply(kinds::DOMAIN, &object);
+    until_found(site, &["error delegation-ds"]);
+    bind.update(PARENT, &format!("update delete {zone} DS"));
+    for (name_server, expected) in [
+        ("127.1.1.53", &["error dns-service-address", "warning delegation-glue"][..]),
+        ("typo.example.com", &["error dns-service-address", "warning delegation-lame", "warning delegation-ns"]),
+        ("127.1.0.1", &[]),
+    ] {
+        site.api().patch(kinds::DOMAIN, domain, "", &json!({"nameServer": name_server}));
+        until_found(site, expected);
+    }
+}
+
+fn tiers(sites: &Sites, network: &Network) {
+    let _backends = [1, 2].map(|region| Backend::start((load_balancer(region, 80), 8000).into()));
+    for site in sites.all() {
+        site.deploy("shop/web", &site.address(80));
+    }
+    let spec = json!({"targetRefs": [{"kind": "Service", "name": "web"}],
+        "failover": {"tiers": [{"clusters": ["ohio"]}]},
+        "healthCheck": {"protocol": "HTTP", "port": 8000, "interval": "1s", "timeout": "1s"}});
+    sites["ohio"].api().apply(kinds::TRAFFIC_POLICY, &traffic_policy("shop/web", &spec));
+    network.drop_packets(&[format!("ip daddr {}", load_balancer(1, 80))]);
+    sites.all().iter().for_each(|site| until_found(site, &["warning site-tiers-differ"]));
+    sites["ohio"].mcdns.until_log_has("site tokyo serves tier 2 of Service shop/web, but this site serves tier 1");
+    network.heal();
+    sites.all().iter().for_each(|site| until_found(site, &[]));
+    sites["ohio"].api().delete(kinds::TRAFFIC_POLICY, "shop/web");
+}
+
+fn service(sites: &mut Sites) {
+    listen_at(&mut sites["tokyo"], 5300);
+    let tokyo = &sites["tokyo"];
+    until_found(tokyo, &["warning delegation-lame"]);
+    until_tokyo_survives(sites, true);
+    tokyo.api().delete(kinds::SERVICE, SERVICE);
+    until_found(tokyo, &["error dns-service-missing"]);
+    until_tokyo_survives(sites, false);
+    expose(tokyo, &tokyo.address(53));
+    until_found(tokyo, &["error dns-service-address"]);
+}
+
+fn from_chart<'a>(site: &'a Site, kind: &str) -> &'a Value {
+    site.chart.objects().iter().find(|object| object["kind"] == kind).expect("an object of the chart")
+}
+
+/// Creates the DNS Service with this load balancer address.
+fn expose(site: &Site, address: &str) {
+    let mut service = from_chart(site, "Service").clone();
+    service["spec"]["type"] = json!("LoadBalancer");
+    site.api().apply(kinds::SERVICE, &service);
+    site.api().balance(kinds::SERVICE, SERVICE, &[address]);
+}
+
+fn listen_at(site: &mut Site, port: u16) {
+    site.mcdns.stop();
+    site.mcdns.server.set_port(port);
+    site.mcdns.revive();
+}
+
+fn delegate(bind: &Primary, zone: &str, server: &str, address: &str) {
+    bind.update(PARENT, &format!("update add {zone} 1 NS {server}.{zone}\nupdate add {server}.{zone} 1 A {address}"));
+}
+
+fn set_ds(bind: &Primary, zone: &str, data: &str) {
+    bind.update(PARENT, &format!("update delete {zone} DS\nupdate add {zone} 1 DS {data}"));
+}
+
+fn wrong_ds() -> String {
+    format!("1 13 2 {}", "AB".repeat(32))
+}
+
+fn wanted_ds(sites: &Sites) -> String {
+    let record = sites.run(&format!("dnssec ds {ZONE} --admin {}", sites["ohio"].mcdns.admin));
+    record.split_once("DS").expect("a DS record").1.trim().to_owned()
+}
+
+#[track_caller]
+fn until_tokyo_survives(sites: &Sites, survives: bool) {
+    wait_for("the simulation follows Tokyo's check", || match sites.try_run(SIMULATE) {
+        Ok(_) if survives => Ok(()),
+        Err(text) if !survives && text.contains("resolvers cannot use the name server of tokyo") => Ok(()),
+        Ok(text) | Err(text) => Err(text),
+    });
+}
+
+/// The distinct severities and reasons of the self-check's findings, sorted.
+fn findings(site: &Site) -> Result<Vec<String>, String> {
+    let page: Value =
+        serde_json::from_str(&site.mcdns.page("/api/v1/findings")?.1).map_err(|error| error.to_string())?;
+    let all = page["items"].as_array().ok_or("no findings yet")?.iter();
+    let mut all: Vec<_> = all.map(|one| format!("{} {}", one["severity"], one["reason"]).replace('"', "")).collect();
+    all.retain(|one| ["delegat", "dns-service", "site-tiers"].iter().any(|part| one.contains(part)));
+    all.sort();
+    all.dedup();
+    Ok(all)
+}
+
+#[track_caller]
+fn until_found(site: &Site, expected: &[&str]) {
+    until_equal("the findings", &Ok(expected.join(", ")), || findings(site).map(|all| all.join(", ")));
+}
