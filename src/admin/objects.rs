@@ -134,7 +134,8 @@ impl ExplainedObject {
         let selected: BTreeSet<_> = records.iter().flat_map(|key| inspector.selected_clusters(key)).collect();
         let mut reasons = BTreeMap::new();
         for key in records.iter().take(MAX_LISTED) {
-            let record = inspector.claimed_names(key).first().and_then(|name| inspector.explain_brief(name).record);
+            let own = inspector.claimed_names(key).into_iter().find(|name| inspector.supplies(key, name));
+            let record = own.and_then(|name| inspector.explain_brief(&name).record);
             let clusters = inspector.selected_clusters(key);
             for one in record
                 .into_iter()

@@ -28,6 +28,13 @@ impl Sites {
                 explanation.hints.push(format!("{kind} {name}: {conflict}; {}", conflict.remedy()));
             }
         }
+        if let Some(policy) = record.as_ref().and_then(|record| view.traffic().governing_policy(record)) {
+            let refused =
+                self.edits.findings().filter(|one| one.key().is_some_and(|key| key.namespaced_name() == *policy));
+            explanation
+                .hints
+                .extend(refused.map(|one| format!("an edit of TrafficPolicy {policy} is refused: {}", one.summary())));
+        }
         if record.is_some() || explanation.zone.as_ref().is_some_and(|apex| *apex != explanation.name) {
             explanation.hints.extend(self.limit_hints(&explanation.name, record.as_ref()));
         }

@@ -4,6 +4,7 @@ mod commands;
 mod memory;
 mod staged;
 mod step;
+mod transitions;
 
 use std::{
     any::Any,

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 
 use mcdns_model::{ClusterName, InventoryReport, Observation, Timestamp};
 
-use super::Engine;
+use super::{Engine, transitions};
 use crate::{
     layer::{AffectedNames, BatchEvents, Recomputed},
     store::Touched,
@@ -37,6 +37,7 @@ impl Engine {
         let is_first = !std::mem::replace(&mut self.started, true);
         let mut accepted = self.guard.filter(observations, report, &self.facts, self.layers.previous_names());
         self.facts.postpone_cleared(&mut accepted);
+        let published = accepted.iter().find_map(|one| transitions::of_status(one, &self.facts));
         let (mut touched, events) = self.store(&mut accepted);
         let domains_changed = self.review_domains(&touched);
         // The first objects come in bulk, from a directory or the saved state.
@@ -71,7 +72,10 @@ impl Engine {
             // The status of every record has an entry for each cluster.
             Update { all_records: clusters_touched, ..self.update(&touched, &clusters) }
         };
-        let causes = events.into_causes(&clusters, self.served().map(|view| (view.layer, view.own_part(&update))));
+        let mut causes = events.into_causes(&clusters, self.served().map(|view| (view.layer, view.own_part(&update))));
+        causes.transition = transitions::of_clusters(&clusters, &self.facts)
+            .or(published)
+            .or_else(|| transitions::of_timers(&update.records, &self.traffic));
         Update { accepted, causes, ..update }
     }
 

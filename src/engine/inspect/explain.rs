@@ -123,6 +123,7 @@ impl Inspector<'_> {
         }));
         let replaced = self.layer.context().replacement_findings(self.owner_of(name).as_ref());
         explanation.hints.extend(replaced.into_iter().map(|one| one.finding.message));
+        explanation.hints.extend(self.denial_hint(name));
         let discovered = self.discovery_hints(name);
         // Discovery hints repeat some of the others and add help, so drop the shorter versions.
         explanation.hints.retain(|hint| !discovered.iter().any(|other| other.starts_with(hint)));
@@ -289,6 +290,11 @@ impl Inspector<'_> {
         let sharers: Vec<RecordId> = self.sharers(name).collect();
         let losers = self.layer.claimants(name).into_iter().filter(lost).map(Claimant::key);
         losers.filter(|key| self.layer.is_present(key) && !sharers.contains(key)).map(|key| key.to_string()).collect()
+    }
+
+    /// Whether a record owns a name, or shares it with its owner.
+    pub fn supplies(&self, key: &RecordId, name: &OwnerName) -> bool {
+        self.owner_of(name).into_iter().chain(self.sharers(name)).any(|other| other == *key)
     }
 
     /// Returns the records that share a name with its owner without a conflict.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use mcdns_dns::RecordType;
+use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
     ClusterName, ClusterSelection, NamespacedName, Object, ObjectKey, Origin, ResourceKind,
     check::{Diagnostic, FindingCode, Reason, Severity},
@@ -11,7 +11,11 @@ use mcdns_model::{
 };
 
 use super::Inspector;
-use crate::{adapters::Workload, layer::RecordState, store::Lookup};
+use crate::{
+    adapters::Workload,
+    layer::{PoolFault, RecordState},
+    store::Lookup,
+};
 
 impl Inspector<'_> {
     /// Returns all findings, sorted.
@@ -93,6 +97,18 @@ impl Inspector<'_> {
         let position = findings.iter().position(|one| one.reason == Reason::NoHosts).unwrap_or(findings.len());
         findings.insert(position, finding.at_origin(origin_of(self.facts.record_object(&key))).with_subject(&key));
         findings
+    }
+
+    /// Says that a name has no address because of `whenNone: Deny`, if that is so.
+    pub(super) fn denial_hint(&self, name: &OwnerName) -> Option<String> {
+        let key = self.owner_of(name)?;
+        let state = self.layer.records().get(&key).filter(|state| !state.has_address())?;
+        let is_idle =
+            state.usage.pools.iter().any(|pool| matches!(pool.fault, Some(PoolFault::Unready | PoolFault::Empty)));
+        let when_none = self.layer.context().evaluator().when_none(self.layer.model().workload(&key)?);
+        (is_idle && when_none == WhenNone::Deny).then(|| {
+            format!("readiness.whenNone is Deny for {key}; with Keep in its TrafficPolicy, the name stays without a ready endpoint")
+        })
     }
 
     /// Returns further help for a workload that has a load balancer without a ready endpoint.

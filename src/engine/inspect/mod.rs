@@ -13,6 +13,7 @@ mod explain;
 mod explain_traffic;
 mod failover;
 mod findings;
+mod health;
 mod holds;
 mod missing;
 mod policies;

@@ -13,7 +13,7 @@ use mcdns_model::{
 
 use super::Inspector;
 use crate::{
-    layer::{NameState, Presence, RecordState, RecordUsage},
+    layer::{Presence, RecordState, RecordUsage},
     store::Lookup,
 };
 
@@ -77,19 +77,6 @@ impl<'a> Inspector<'a> {
         let names: Vec<OwnerName> = self.claimed_names(key).into_iter().filter(is_own).collect();
         let policy = self.traffic.governing_policy(key).cloned();
         (!names.is_empty()).then(|| RecordSummary { names, policy, usage: state.usage.clone() })
-    }
-
-    /// Counts the names of a view in each state other than healthy, and returns the first of each.
-    pub fn unhealthy_names(&self, view: &Inspector<'_>) -> BTreeMap<NameState, (usize, OwnerName)> {
-        let mut states = BTreeMap::new();
-        let records =
-            view.layer.records().iter().filter(|(key, state)| {
-                state.usage.state != NameState::Healthy && !self.is_only_in_other_views(key, view)
-            });
-        for RecordSummary { names, usage, .. } in records.filter_map(|(key, _)| view.summary_of(key)) {
-            states.entry(usage.state).or_insert_with(|| (0, names[0].clone())).0 += names.len();
-        }
-        states
     }
 
     /// Whether there is a Domain, but neither a cluster nor any other source of its names.

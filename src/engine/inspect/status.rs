@@ -7,7 +7,7 @@ use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, ResourceKind,
     health::Health,
     steering::{Choice, TargetProblem},
-    traffic::Removal,
+    traffic::{Family, Removal},
 };
 
 use super::Inspector;
@@ -136,8 +136,20 @@ impl Inspector<'_> {
             None if computed.used_pools().is_empty() || computed.claims.is_empty() => {
                 condition("Degraded", false, "NoTargets", "nothing is published; see the Ready condition".to_owned())
             }
+            None if let Some(message) = self.unavailable_pools(workload) => {
+                condition("Degraded", true, "PoolDown", message)
+            }
             None => condition("Degraded", false, "Complete", "every cluster is included at all its levels".to_owned()),
         }
+    }
+
+    /// Describes the pools that are down or missing, even if that is no problem because they are drained.
+    fn unavailable_pools(&self, workload: Workload<'_>) -> Option<String> {
+        let (key, state) = self.layer.records().get_key_value(&workload.record_id()?)?;
+        self.redundancy_finding(key, state).map(|one| one.finding.message).or_else(|| {
+            let pool = state.usage.pools.iter().find(|pool| pool.is_down && !pool.can_answer)?;
+            Some(format!("{} {}", pool.name, pool.fault?.describe()))
+        })
     }
 
     /// The record's names for which queries are refused.
@@ -280,7 +292,8 @@ fn removed_pools(computed: &ComputedRecord, matches: impl Fn(&Removal) -> bool) 
 
 fn all_checks_failing(computed: &ComputedRecord) -> Vec<String> {
     let failed = computed.traffic.iter().filter(|traffic| traffic.published.failed_open());
-    failed.map(|_| "no IPv4 or no IPv6 address passes its health check, so the check is ignored".to_owned()).collect()
+    let addresses = failed.map(|traffic| Family::address_noun(traffic.published.only_failed_family()));
+    addresses.map(|address| format!("no {address} passes its health check, so the check is ignored")).collect()
 }
 
 fn left_out(computed: &ComputedRecord) -> Vec<String> {

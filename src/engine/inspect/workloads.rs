@@ -65,8 +65,7 @@ impl Inspector<'_> {
                 let kind = WorkloadKind::parse(key.kind.as_str())?;
                 return Some((WorkloadRef { kind, name: key.namespaced_name() }, vec![cluster.clone()]));
             }
-            ObjectRef::Record(record) => record.clone(),
-            other => RecordId::of(other.key()?)?,
+            other => other.record()?,
         };
         let kind = match record.requester {
             Requester::Object(RecordKind::Service) => WorkloadKind::Service,

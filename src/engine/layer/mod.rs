@@ -75,6 +75,7 @@ pub(crate) use self::{
     record_state::RecordState,
     replaced::SavedReplacements,
     unsettled::UnsettledNames,
+    usage::PoolFault,
 };
 use self::{
     claims::Claims, dynamic::DynamicZones, foreign::ForeignEndpoints, holders::Holders, host_users::HostUsers,

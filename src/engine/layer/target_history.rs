@@ -32,6 +32,11 @@ impl TargetHistory {
         self.0.retain(|key, _| exists(key));
     }
 
+    /// Whether the record has had a target since this server started.
+    pub(crate) fn has_any(&self, key: &RecordId) -> bool {
+        self.0.contains_key(key)
+    }
+
     /// Returns the targets that the record no longer has in any cluster or pool.
     pub(crate) fn former(&self, key: &RecordId, computed: &ComputedRecord) -> BTreeSet<Target> {
         let pools = computed.traffic.iter().flat_map(|traffic| &traffic.pools);

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use mcdns_model::{
     ClusterName,
     steering::{Choice, Contribution},
-    traffic::{AddressVerdict, Backends, Pool},
+    traffic::{AddressVerdict, Backends, Pool, Removal},
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -53,6 +53,65 @@ pub struct PoolUsage {
     pub parts: u32,
     /// Whether the cluster, its endpoints or one of its addresses is down.
     pub is_down: bool,
+    pub(crate) fault: Option<PoolFault>,
+    /// Whether it is in use, or would be if the others failed.
+    pub(crate) can_answer: bool,
+    pub(crate) tier: u8,
+}
+
+/// What is wrong with a pool.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum PoolFault {
+    ClusterLost,
+    Unready,
+    Empty,
+    Scarce,
+    Blocked,
+    CheckFailing,
+    Recovering,
+    NoAddress,
+    AddressPending,
+    Absent,
+}
+
+impl PoolFault {
+    fn of_choice(choice: Choice, backends: Option<Backends>) -> Option<Self> {
+        Some(match (choice, backends) {
+            (_, Some(Backends::Blocked)) => Self::Blocked,
+            (Choice::NoReadyEndpoint { endpoints: 0 }, _) => Self::Empty,
+            (Choice::NoReadyEndpoint { .. }, _) => Self::Unready,
+            (Choice::KeptInGrace | Choice::KeptAllDown | Choice::Withdrawn, _) => Self::ClusterLost,
+            (Choice::NoAddress | Choice::NoLoadBalancer, _) => Self::NoAddress,
+            (Choice::Absent, _) => Self::Absent,
+            (_, Some(Backends::Scarce(_))) => Self::Scarce,
+            _ => return None,
+        })
+    }
+
+    fn of_pool(traffic: &Evaluation, index: usize) -> Option<Self> {
+        let pool = &traffic.pools[index];
+        let fails = |address| traffic.health.verdict(address) == AddressVerdict::Failing;
+        let mut families = traffic.own().families.iter().filter_map(|family| family.pool(index));
+        let is_recovering = families.any(|one| one.removal == Some(Removal::Recovering));
+        Self::of_choice(pool.eligibility.choice, Some(pool.backends))
+            .or_else(|| pool.addresses().into_iter().any(fails).then_some(Self::CheckFailing))
+            .or(is_recovering.then_some(Self::Recovering))
+    }
+
+    /// The words after the name of the pool. They stay the same while unready Pods come and go.
+    pub(crate) fn describe(self) -> &'static str {
+        match self {
+            Self::ClusterLost => "is not ready",
+            Self::Unready | Self::Empty => "has no ready endpoint",
+            Self::Scarce => "has fewer ready endpoints than readiness.minEndpoints",
+            Self::Blocked => "has a proxy or another hop down",
+            Self::CheckFailing => "fails its health check",
+            Self::Recovering => "waits for failover.failbackDelay",
+            Self::NoAddress => "has no usable address",
+            Self::AddressPending => "has no load balancer address yet",
+            Self::Absent => "does not have the object, or no source selects it there",
+        }
+    }
 }
 
 impl RecordUsage {
@@ -65,7 +124,10 @@ impl RecordUsage {
         let traffic = computed.traffic.as_deref();
         let pools: Box<[PoolUsage]> = if let Some(traffic) = traffic {
             let fails = |address: &IpAddr| traffic.health.verdict(*address) == AddressVerdict::Failing;
-            let usage = |(pool, percent): (&Pool, f64)| PoolUsage {
+            let usage = |(index, (pool, percent)): (usize, (&Pool, f64))| PoolUsage {
+                fault: PoolFault::of_pool(traffic, index),
+                can_answer: traffic.own().pools.get(index).is_some_and(|one| one.is_in_levels() || one.is_reserve()),
+                tier: pool.tier.try_into().unwrap_or(u8::MAX),
                 name: pool.name.clone(),
                 parts: parts(percent),
                 is_down: match pool.backends {
@@ -75,7 +137,7 @@ impl RecordUsage {
                     _ => true,
                 },
             };
-            traffic.pools.iter().zip(traffic.actual_shares(&Coverage::Global, None)).map(usage).collect()
+            traffic.pools.iter().zip(traffic.actual_shares(&Coverage::Global, None)).enumerate().map(usage).collect()
         } else {
             let used = |one: &Contribution| count_as_f64(one.addresses.len() * usize::from(one.choice.is_used()));
             let total = contributions.iter().map(used).sum::<f64>().max(1.0);
@@ -83,6 +145,9 @@ impl RecordUsage {
                 name: one.cluster.clone(),
                 parts: parts(100.0 * used(one) / total),
                 is_down: is_down(one.choice),
+                fault: PoolFault::of_choice(one.choice, computed.shortages.get(&one.cluster).map(|one| one.0)),
+                can_answer: one.choice.is_used(),
+                tier: 0,
             };
             contributions.iter().filter(|one| !one.targets.is_empty() || is_down(one.choice)).map(usage).collect()
         };

@@ -284,7 +284,7 @@ fn grace_keeps_targets_for_a_while_and_says_when_to_ask_again() {
     assert!(federation.served().contains(&lines("P.example.com 180 A 10.20.30.1 10.20.30.2")[0]));
     federation.now = Some(Timestamp(1_060_000));
     let update = federation.load(Vec::new());
-    assert_eq!(update.reason(), "time passed");
+    assert_eq!(update.reason(), "c2 stayed unready for the grace period");
     assert_eq!(update.changes.len(), 3, "the global name, and region and availability zone that climb now");
     assert!(federation.served().contains(&lines("P.eu.example.com 180 CNAME P.example.com.")[0]));
     assert_eq!(federation.engine.next_deadline(), None);

@@ -206,6 +206,10 @@ impl Traffic {
         Evaluator { facts, model, traffic: self, layer: self.layer(layer) }
     }
 
+    pub(crate) fn changes(&self) -> &TrafficChanges {
+        &self.changes
+    }
+
     pub(crate) fn take_changes(&mut self) -> TrafficChanges {
         std::mem::take(&mut self.changes)
     }

@@ -10,7 +10,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, Timestamp,
-    check::{Diagnostic, Reason, Severity},
+    check::{Cause, Diagnostic, Reason, Severity},
     steering::Choice,
     traffic::{AddressVerdict, Family, HealthCheck, HealthView, Probe, Protocol, ReadyEndpoints, SteeredName},
 };
@@ -294,6 +294,7 @@ impl Evaluator<'_> {
                 };
                 let (target, reason) = (probe.key.socket_address(), reason.unwrap_or_default());
                 let finding = Diagnostic::new(cause, format!("{target} in {} {what}{reason}", pool.name));
+                let finding = finding.caused_by(Cause::Cluster(pool.name.clone()));
                 findings.push(finding.with_severity(Severity::Warning).help(help));
             }
         }

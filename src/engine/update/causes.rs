@@ -14,6 +14,8 @@ pub struct Causes {
     /// The cause of all other changes; empty if there is none.
     others: Arc<str>,
     updated_zone: Option<OwnerName>,
+    /// What has happened, if no object but the status of a policy or a drain has changed.
+    pub(crate) transition: Option<String>,
 }
 
 /// What happened to an object; as text, `Service shop/web in us-east-1 changed`.
@@ -60,7 +62,9 @@ impl Causes {
     pub(crate) fn of(&self, name: &OwnerName) -> Arc<str> {
         match self.names.get(name) {
             Some(event) => event.cause.clone(),
-            None if self.others.is_empty() => "time passed, or settings changed".into(),
+            None if self.others.is_empty() => {
+                self.transition.as_deref().unwrap_or("time passed, or settings changed").into()
+            }
             None => self.others.clone(),
         }
     }

@@ -77,7 +77,15 @@ impl Update {
             key.kind != ResourceKind::Member && objects.as_ref().is_none_or(|objects| objects.contains(key))
         };
         let relevant: Vec<&Observation> = self.accepted.iter().filter(|observation| counts(&observation.key)).collect();
+        let has_only_statuses =
+            relevant.iter().all(|one| matches!(one.key.kind, ResourceKind::PolicyStatus | ResourceKind::DrainStatus));
         match &relevant[..] {
+            _ if has_only_statuses
+                && self.asked.is_none()
+                && let Some(text) = &self.causes.transition =>
+            {
+                text.clone()
+            }
             [] => self.asked.clone().unwrap_or_else(|| "time passed".to_owned()),
             [one] => Event::of(one).to_string(),
             [first, others @ ..] => format!("{}, and {} more", Event::of(first), others.len()),

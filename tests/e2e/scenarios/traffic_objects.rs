@@ -251,6 +251,7 @@ fn a_misspelt_cluster_moves_no_traffic_at_any_replica() {
     edit(&["cl", "c2"]);
     assert!(until_accepted("False", "WrongObject").starts_with("spec.failover.tiers[0].clusters"));
     world.until_warning("nginx", &["the edit drops c1"]);
+    leader.until_page(&format!("/api/v1/names/{GLOBAL}"), |_, page| page.contains("the edit drops c1"));
     leader.until_data(GLOBAL, &[ONE]);
     leader.stop();
 

@@ -6,6 +6,7 @@ mod families;
 mod health;
 mod holds;
 mod policies;
+mod problems;
 mod properties;
 mod replicas;
 mod weights;

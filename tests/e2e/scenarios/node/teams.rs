@@ -54,7 +54,7 @@ fn a_team_sees_its_problems_and_cannot_act() {
 
         terminal.run("kubectl -n shop scale deployment web --replicas 0");
         shows("kubectl -n shop describe service web", "Warning");
-        shows("kubectl get domain", "Error");
+        shows("kubectl get domain", "Warning");
         terminal.run("kubectl scale deployment mcdns --replicas 0");
         shows("mcdns status || echo code $?", "code 1");
         viewer_sees("mcdns status", "no Pod is ready");

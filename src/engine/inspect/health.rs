@@ -1,0 +1,215 @@
+//! Turns the health of each workload into findings.
+//!
+//! A workload that cannot serve has an error, unless it is new or scaled to zero. One that serves with fewer
+//! pools than it should has a warning. Cordoned and drained pools are not missed.
+
+use mcdns_model::{
+    ClusterName, ObjectRef, RecordId,
+    check::{Cause, Diagnostic, Reason, Severity},
+    health::Health,
+    traffic::{TrafficPolicy, Weights},
+};
+
+use super::{Inspector, findings::origin_of};
+use crate::{
+    layer::{NameState, PoolFault, PoolUsage, RecordState},
+    store::Lookup,
+};
+
+/// The most pools that one message names.
+const MAX_NAMED: usize = 5;
+
+impl Inspector<'_> {
+    /// Returns the findings of a running server, sorted. In contrast, [`Inspector::diagnose`] judges only the input, so
+    /// that an outage does not fail `mcdns check`.
+    pub fn problems(&self) -> Vec<Diagnostic> {
+        let mut findings = self.diagnose();
+        for finding in &mut findings {
+            self.grade(finding);
+        }
+        findings.extend(self.served_findings(|view| {
+            let found = view.layer.records().iter().filter_map(|(key, state)| {
+                let finding = view.redundancy_finding(key, state)?;
+                let name = view.summary_of(key)?.names.first()?.to_string();
+                let quote = if name.starts_with('*') { "'" } else { "" };
+                let help = format!("`mcdns explain {quote}{name}{quote}` shows the reason for each cluster");
+                Some(finding.help(help).with_subject(key).at_origin(origin_of(view.facts.record_object(key))))
+            });
+            found.collect()
+        }));
+        findings.sort();
+        findings.dedup();
+        findings
+    }
+
+    /// Sets the severity, the precise reason and the cause of a finding about the health of a record.
+    fn grade(&self, finding: &mut Diagnostic) -> Option<()> {
+        use Reason::{AllChecksFailing, AllClustersUnready, CheckFailing, CheckImpossible, HopDown, NoUsableTarget};
+        let key = &finding.subject.as_ref().and_then(ObjectRef::record)?;
+        match (finding.reason, &finding.cause) {
+            (CheckFailing | CheckImpossible, Some(Cause::Cluster(pool))) => {
+                if self.is_taken_out(key, pool) {
+                    finding.finding.severity = Severity::Info;
+                }
+                finding.cause = self.is_lost(pool).then(|| Cause::Cluster(pool.clone()));
+                return None;
+            }
+            (NoUsableTarget | AllChecksFailing | AllClustersUnready | HopDown, _) => {}
+            _ => return None,
+        }
+        let views = [*self].into_iter().chain(self.each_view()).filter(|view| view.layer.is_present(key));
+        let mut states = views.filter_map(|view| view.layer.records().get(key));
+        let state = states.find(|state| match finding.reason {
+            NoUsableTarget => state.no_targets.is_some(),
+            reason => state.findings.iter().any(|one| one.reason == reason),
+        })?;
+        let pools: Vec<_> = self.pools(key, state).filter(|pool| !self.is_cordoned(&pool.name)).collect();
+        let faults = pools.iter().filter_map(|pool| pool.fault).filter(|fault| *fault != PoolFault::Absent);
+        let has = |fault| faults.clone().any(|other| other == fault);
+        let has_only = |fault| has(fault) && faults.clone().all(|one| one == fault || one == PoolFault::AddressPending);
+        let is_error;
+        (finding.reason, is_error) = match finding.reason {
+            NoUsableTarget if has(PoolFault::Unready) => (Reason::NoReadyEndpoints, true),
+            NoUsableTarget if has_only(PoolFault::Empty) => (Reason::ScaledToZero, false),
+            NoUsableTarget if has_only(PoolFault::AddressPending) && !self.layers.target_history().has_any(key) => {
+                (Reason::AddressPending, false)
+            }
+            // Before their first result, checks neither pass nor fail.
+            AllChecksFailing => (
+                AllChecksFailing,
+                has(PoolFault::ClusterLost) || state.findings.iter().any(|one| one.reason == CheckFailing),
+            ),
+            AllClustersUnready => (AllClustersUnready, state.usage.state <= NameState::AllUnready),
+            other => (other, true),
+        };
+        if is_error {
+            finding.finding.severity = Severity::Error;
+        }
+        finding.finding.help.get_or_insert_with(|| "`mcdns clusters -o wide` shows why".to_owned());
+        finding.cause =
+            lost_cluster(&pools).or_else(|| self.unread_cluster(key).filter(|_| finding.reason == NoUsableTarget));
+        Some(())
+    }
+
+    /// Reports a record that serves, but not with all the pools that it should have.
+    pub(super) fn redundancy_finding(&self, key: &RecordId, state: &RecordState) -> Option<Diagnostic> {
+        let policy = self.traffic.governing_policy(key).and_then(|name| Some(&*self.facts.policy(name)?.spec));
+        if state.usage.state < NameState::FailedOver
+            || state.usage.state == NameState::Healthy && policy.is_none()
+            || state.findings.iter().any(|one| matches!(one.reason, Reason::HopDown | Reason::AllClustersUnready))
+        {
+            return None;
+        }
+        let mut pools: Vec<_> = self.pools(key, state).collect();
+        pools.extend(policy.into_iter().flat_map(|policy| self.missing_pools(key, state, policy)));
+        for pool in &mut pools {
+            pool.fault = pool.fault.filter(|_| !self.is_taken_out(key, &pool.name));
+        }
+        let used = pools.iter().filter(|pool| pool.parts > 0);
+        let active = used.clone().map(|pool| pool.tier).max()?;
+        let faulty = pools.iter().filter(|pool| pool.fault.is_some());
+        let preferred: Vec<_> = faulty.clone().filter(|pool| pool.tier < active).collect();
+        let standbys: Vec<_> = pools.iter().filter(|pool| pool.tier > active).collect();
+        let (reason, what, mut causes) = if state.usage.state == NameState::FailedOver && !preferred.is_empty() {
+            (
+                Reason::FailedOver,
+                format!("failed over to {}", list(used.map(|pool| pool.name.to_string()), ", ")),
+                preferred,
+            )
+        } else if !standbys.is_empty() && standbys.iter().all(|pool| pool.fault.is_some() && !pool.can_answer) {
+            (Reason::NoStandby, "no standby is left".to_owned(), standbys)
+        } else {
+            let down = faulty.filter(|pool| match pool.fault {
+                // Each failing address has its own finding.
+                Some(PoolFault::CheckFailing) => false,
+                Some(PoolFault::Absent) => policy.is_some_and(|policy| is_named(policy, &pool.name)),
+                _ => true,
+            });
+            (Reason::PoolDown, "not every pool is available".to_owned(), down.collect())
+        };
+        causes.sort_by_key(|pool| (pool.fault == Some(PoolFault::Absent), &pool.name));
+        let worst = causes.iter().filter_map(|pool| pool.fault).min()?;
+        let reason = if worst == PoolFault::AddressPending { Reason::AddressPending } else { reason };
+        let why = causes.iter().filter_map(|pool| Some(format!("{} {}", pool.name, pool.fault?.describe())));
+        let finding = Diagnostic::new(reason, format!("{what}: {}", list(why, "; "))).with_severity(Severity::Warning);
+        Some(Diagnostic { cause: lost_cluster(causes), ..finding })
+    }
+
+    /// Returns the pools of a record. A lost cluster or a missing address takes precedence over unready Pods.
+    fn pools(&self, key: &RecordId, state: &RecordState) -> impl Iterator<Item = PoolUsage> {
+        let workload = self.layer.model().workload(key);
+        state.usage.pools.iter().map(move |pool| {
+            let fault = pool.fault.map(|fault| match workload.map(|workload| workload.export_in(&pool.name)) {
+                Some(Lookup::Found(export)) if export.addresses.is_empty() && !export.is_direct() => {
+                    PoolFault::AddressPending
+                }
+                _ if !matches!(fault, PoolFault::Empty | PoolFault::Absent) && self.is_lost(&pool.name) => {
+                    PoolFault::ClusterLost
+                }
+                _ => fault,
+            });
+            PoolUsage { fault, ..pool.clone() }
+        })
+    }
+
+    /// Returns the clusters that a policy counts on, but that are no pools of the record.
+    fn missing_pools(&self, key: &RecordId, state: &RecordState, policy: &TrafficPolicy) -> Vec<PoolUsage> {
+        let (workload, tiers) = (self.layer.model().workload(key), policy.failover.tiers.len());
+        let others =
+            self.facts.cluster_states().filter(|(name, _)| state.usage.pools.iter().all(|pool| pool.name != **name));
+        let missing = others.filter_map(|(name, cluster)| {
+            let tier = policy.failover.tier_of(name, cluster.locality.region.as_deref(), Some(&cluster.fact().labels));
+            // With a single tier, all other clusters are the standbys.
+            if tier == tiers && tiers != 1 && !is_named(policy, name) {
+                return None;
+            }
+            let fault = match workload?.export_in(name) {
+                Lookup::Absent if !self.facts.may_lack_targets(key) => Some(PoolFault::Absent),
+                Lookup::Found(_) => return None,
+                _ => self.is_lost(name).then_some(PoolFault::ClusterLost),
+            };
+            let tier = tier.try_into().unwrap_or(u8::MAX);
+            Some(PoolUsage { name: name.clone(), parts: 0, is_down: false, fault, can_answer: false, tier })
+        });
+        missing.collect()
+    }
+
+    fn unread_cluster(&self, key: &RecordId) -> Option<Cause> {
+        let (workload, mut names) = (self.layer.model().workload(key)?, self.facts.clusters().states.keys());
+        names
+            .find(|name| self.is_lost(name) && matches!(workload.export_in(name), Lookup::Unread))
+            .cloned()
+            .map(Cause::Cluster)
+    }
+
+    fn is_lost(&self, pool: &ClusterName) -> bool {
+        self.facts.clusters().states.get(pool).is_some_and(|cluster| cluster.health != Health::Ready)
+    }
+
+    fn is_cordoned(&self, pool: &ClusterName) -> bool {
+        self.facts.clusters().states.get(pool).is_some_and(|cluster| cluster.cordoned)
+    }
+
+    /// Whether a cordon or a drain applies to a pool of a record.
+    fn is_taken_out(&self, key: &RecordId, pool: &ClusterName) -> bool {
+        self.is_cordoned(pool)
+            || self.traffic.drains().applying(key, self.layer.model()).iter().any(|drain| drain.spec.cluster == *pool)
+    }
+}
+
+/// Whether a tier lists a cluster by name, or it has a weight of its own.
+fn is_named(policy: &TrafficPolicy, cluster: &ClusterName) -> bool {
+    policy.failover.tiers.iter().any(|tier| tier.clusters.contains(cluster))
+        || matches!(&policy.weights, Some(Weights::Static(all)) if all.get(cluster).is_some_and(|weight| *weight > 0))
+}
+
+fn lost_cluster<'a>(pools: impl IntoIterator<Item = &'a PoolUsage>) -> Option<Cause> {
+    let lost = pools.into_iter().find(|pool| pool.fault == Some(PoolFault::ClusterLost))?;
+    Some(Cause::Cluster(lost.name.clone()))
+}
+
+fn list(mut items: impl Iterator<Item = String>, separator: &str) -> String {
+    let mut named: Vec<_> = items.by_ref().take(MAX_NAMED).collect();
+    named.extend(items.next().map(|_| "and others".to_owned()));
+    named.join(separator)
+}
