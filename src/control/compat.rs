@@ -20,7 +20,7 @@ use tokio::sync::watch;
 use crate::{
     Leadership, Notice, RecordObjects, Recorder, Regarding, Urgency, WriterHandle, WriterOptions,
     controller::Controller,
-    desired::{self, DesiredState, DiscoveredEndpoints},
+    desired::{self, DesiredState, DiscoveredEndpoints, Warning},
     holds::DelayedSource,
     traffic::{self, TrafficObject, TrafficStatus},
     writer,
@@ -173,7 +173,23 @@ pub fn record_objects(
     endpoint_groups: &[String],
     further: Vec<Condition>,
 ) -> Option<RecordObjects> {
-    desired::objects_of(engine, None, &key.into(), endpoint_groups, further)
+    let objects = desired::objects_of(engine, None, &key.into(), endpoint_groups, further)?;
+    let conditions: Vec<Condition> = serde_json::from_value(objects.record["status"]["conditions"].clone()).ok()?;
+    let warnings = conditions.into_iter().filter(is_warning);
+    let warnings =
+        warnings.map(|one| Warning { condition: one.kind.into(), reason: one.reason.into(), message: one.message });
+    Some(RecordObjects { warnings: warnings.collect(), ..objects })
+}
+
+fn is_warning(condition: &Condition) -> bool {
+    match &*condition.kind {
+        "Degraded" => matches!(
+            &*condition.reason,
+            "HostNameUnresolved" | "NameLeftOut" | "OutsideZones" | "TargetLeftOut" | "UnknownCluster"
+        ),
+        "Conflict" => condition.status == "True",
+        _ => condition.status == "False",
+    }
 }
 
 /// The objects to write for an invalid record: those of its last valid state, if one is known, with the condition

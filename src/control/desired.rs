@@ -140,19 +140,6 @@ pub(crate) fn objects_of(
     let Requester::Object(kind) = key.requester else { return None };
     let object = engine.facts().record_object(key)?;
     let status = engine.inspect().status_of(key)?;
-    let warnings = status.conditions.iter().filter(|one| is_warning(one));
-    let warnings = warnings
-        .map(|one| Warning {
-            condition: one.condition_type.into(),
-            reason: one.reason.into(),
-            message: one.message.clone(),
-        })
-        .chain(further.iter().filter(|one| one.status == "False").map(|one| Warning {
-            condition: one.kind.clone().into(),
-            reason: one.reason.clone().into(),
-            message: one.message.clone(),
-        }))
-        .collect();
     let generation = Some(object.object_generation.unwrap_or_default());
     let mut conditions: Vec<Condition> = status.conditions.iter().map(|one| condition(one, object)).collect();
     conditions.extend(further.into_iter().map(|one| Condition { observed_generation: generation, ..one }));
@@ -173,7 +160,7 @@ pub(crate) fn objects_of(
     let view = endpoint_view(engine, view)?;
     let endpoints = endpoint_of(&view, key).map(|endpoint| in_groups(&endpoint, endpoint_groups).collect());
     let unsettled = view.awaits_resolver(key);
-    Some(RecordObjects { record, endpoints: endpoints.unwrap_or_default(), unsettled, warnings })
+    Some(RecordObjects { record, endpoints: endpoints.unwrap_or_default(), unsettled, warnings: Vec::new() })
 }
 
 /// The DNSEndpoints with this name of a discovered workload; none if no workload has names for them.
@@ -293,23 +280,6 @@ pub fn member_conditions(engine: &Engine) -> BTreeMap<ClusterName, Vec<Condition
         }
     }
     members
-}
-
-/// Conflict and Degraded are bad when they are true, Accepted and Ready when they are not.
-fn is_warning(condition: &RecordCondition) -> bool {
-    match condition.condition_type {
-        // What is wrong with a cluster is told on its KubeFedCluster, not on each of ten thousand records.
-        "Degraded" => {
-            condition.status
-                && matches!(
-                    condition.reason,
-                    "HostNameUnresolved" | "NameLeftOut" | "OutsideZones" | "TargetLeftOut" | "UnknownCluster"
-                )
-        }
-        "Conflict" => condition.status,
-        "Accepted" | "Ready" => !condition.status,
-        _ => false,
-    }
 }
 
 /// Every object that the host should contain: DNSEndpoints in each of these API groups, then records with status, each

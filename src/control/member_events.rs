@@ -15,13 +15,14 @@ use mcdns_model::{
     check::{Severity, causes},
 };
 use mcdns_publish::Leadership;
-use mcdns_runtime::{RuntimeHandle, SourceId, State};
+use mcdns_runtime::{RuntimeHandle, State, internal::ProblemList};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::{
     events::{NOTE_LIMIT, cut},
     host::{CLUSTERS, EVENTS, Host, Place},
+    notice::{event_reason, needs_event},
     time::precisely_now,
     tokens::Members,
 };
@@ -83,7 +84,10 @@ impl MemberEvents {
         loop {
             self.leadership.until(true).await;
             sleep(PERIOD).await;
-            let Some(mut wanted) = self.runtime.view(move |state| wanted(state, is_agent)).await else { return };
+            let problems = self.runtime.problems();
+            let Some(mut wanted) = self.runtime.view(move |state| wanted(&problems, state, is_agent)).await else {
+                return;
+            };
             histories.retain(|cluster, history| wanted.contains_key(cluster) || !history.written.is_empty());
             for cluster in wanted.keys() {
                 histories.entry(cluster.clone()).or_default();
@@ -151,10 +155,9 @@ pub async fn allows_events(host: &Client, namespace: &str, cluster: &str) -> Res
 }
 
 /// The note of each Event, by member.
-fn wanted(state: &State, is_agent: bool) -> BTreeMap<ClusterName, BTreeMap<Subject, String>> {
+fn wanted(problems: &ProblemList, state: &State, is_agent: bool) -> BTreeMap<ClusterName, BTreeMap<Subject, String>> {
     let mut wanted = BTreeMap::<_, BTreeMap<_, _>>::new();
-    let findings = state.source_diagnostics().chain(state.diagnostics_of(SourceId::ENGINE));
-    for finding in findings.filter(|finding| finding.severity != Severity::Info) {
+    for finding in problems.iter().filter(|one| one.severity != Severity::Info && needs_event(one)) {
         let is_valid = !is_agent || finding.key().is_some_and(|key| key.scope != Scope::Host);
         let subject = finding.subject.as_ref().filter(|_| is_valid);
         let Some((workload, clusters)) = subject.and_then(|one| state.engine().inspect().workload_of(one)) else {
@@ -164,7 +167,7 @@ fn wanted(state: &State, is_agent: bool) -> BTreeMap<ClusterName, BTreeMap<Subje
             wanted
                 .entry(cluster)
                 .or_default()
-                .entry((workload.clone(), finding.reason()))
+                .entry((workload.clone(), event_reason(finding)))
                 .or_insert_with(|| finding.summary());
         }
     }

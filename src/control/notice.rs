@@ -2,8 +2,9 @@
 
 use mcdns_model::{
     EndpointFamily, ObjectKey, ObjectRef, ResourceKind, Scope,
-    check::{Diagnostic, FindingCode, Severity},
+    check::{Diagnostic, FindingCode, Reason, Severity},
 };
+use mcdns_runtime::internal::Problem;
 
 use crate::{Notice, Regarding, host};
 
@@ -26,21 +27,48 @@ impl Notice {
             _ => return None,
         };
         let is_warning = diagnostic.severity != Severity::Info;
-        Some(Self { regarding, reason: diagnostic.reason(), about: about.to_owned().into(), note, is_warning })
+        Some(Self { regarding, reason: event_reason(diagnostic), about: about.to_owned().into(), note, is_warning })
+    }
+}
+
+pub(crate) fn is_of_record(problem: &Problem) -> bool {
+    problem.subject.as_ref().and_then(ObjectRef::record).is_some()
+}
+
+/// Whether a problem gets an Event.
+pub(crate) fn needs_event(problem: &Problem) -> bool {
+    match (problem.reason, problem.severity) {
+        // Every new load balancer and every new leader goes through these states.
+        (Reason::AddressPending | Reason::ZoneNotCompared | Reason::PublishBacklog, _) => false,
+        // The condition Superseded has an Event.
+        (Reason::CopySuperseded, _) | (_, Severity::Info) => !is_of_record(problem),
+        // A lost cluster has one Event, not one for each record that survives it.
+        (_, Severity::Warning) => !is_of_record(problem) || problem.parent.is_none(),
+        (_, Severity::Error) => true,
+    }
+}
+
+/// Returns the reason of an Event: the finding's code, unless that would hide what has happened.
+pub(crate) fn event_reason(diagnostic: &Diagnostic) -> String {
+    match diagnostic.reason {
+        Reason::FailedOver => "FailedOver".to_owned(),
+        Reason::NoStandby => "NoStandby".to_owned(),
+        Reason::PoolDown => "PoolDown".to_owned(),
+        Reason::ScaledToZero => "ScaledToZero".to_owned(),
+        _ => diagnostic.finding.reason(),
     }
 }
 
 fn regarding(key: &ObjectKey, code: FindingCode) -> Option<Regarding> {
-    let is_invalid = matches!(code, FindingCode::WrongObject | FindingCode::UnknownVersion);
     let resource = match key.kind {
         ResourceKind::TrafficPolicy => host::POLICIES,
         // A paused or blocked drain has the Event of its phase.
         ResourceKind::Drain if code != FindingCode::NoTargets => host::DRAINS,
         ResourceKind::Domain => host::DOMAINS,
-        // Conditions, which have their own Events, cover unready clusters and all other problems of records.
+        // An unready cluster has the Event of its condition.
         ResourceKind::Cluster if code != FindingCode::ClusterUnready => host::CLUSTERS,
-        ResourceKind::ServiceRecord if is_invalid => host::SERVICE_RECORDS,
-        ResourceKind::IngressRecord if is_invalid => host::INGRESS_RECORDS,
+        ResourceKind::ServiceRecord => host::SERVICE_RECORDS,
+        ResourceKind::IngressRecord => host::INGRESS_RECORDS,
         ResourceKind::DnsEndpoint(EndpointFamily::KubeFed) => host::ENDPOINTS,
         ResourceKind::DnsEndpoint(EndpointFamily::ExternalDns) => host::EXTERNAL_DNS_ENDPOINTS,
         ResourceKind::ServiceStatus => host::FEDERATED_STATUSES,
@@ -70,6 +98,7 @@ fn topic(diagnostic: &Diagnostic) -> &str {
 #[cfg(test)]
 mod tests {
     use mcdns_model::{NamespacedName, RecordId, WorkloadKind, WorkloadRef};
+    use mcdns_runtime::{SourceId, internal::Topic};
 
     use super::*;
 
@@ -92,11 +121,11 @@ mod tests {
             (&policy, FindingCode::UnknownCluster, Some("TrafficPolicy web UnknownCluster")),
             (&drain, FindingCode::WrongObject, Some("Drain c1 WrongObject")),
             (&drain, FindingCode::NoTargets, None),
-            (&record, FindingCode::TargetLeftOut, None),
+            (&record, FindingCode::TargetLeftOut, Some("ServiceDNSRecord web TargetLeftOut")),
             (&cluster, FindingCode::Held, Some("KubeFedCluster c1 Held")),
             (&cluster, FindingCode::ClusterUnready, None),
             (&record, FindingCode::WrongObject, Some("ServiceDNSRecord web WrongObject")),
-            (&record, FindingCode::LocalityMissing, None),
+            (&record, FindingCode::NotPublished, Some("ServiceDNSRecord web NotPublished")),
             (&endpoint(EndpointFamily::ExternalDns), FindingCode::NameTaken, Some("DNSEndpoint mx NameTaken")),
             (&endpoint(EndpointFamily::Webhook), FindingCode::NameTaken, None),
             (&ObjectKey::member(&"c1".into(), ResourceKind::Service, "shop", "web"), FindingCode::WrongObject, None),
@@ -106,6 +135,23 @@ mod tests {
         }
         let host = RecordId::of_workload(&discovered, Some("a.example"));
         assert_eq!(about((&host).into(), FindingCode::WrongObject), None);
+    }
+
+    #[test]
+    fn a_record_gets_an_event_only_if_its_team_has_to_act() {
+        for (reason, severity, parent, expected) in [
+            (Reason::AddressPending, Severity::Warning, None, None),
+            (Reason::NoStandby, Severity::Warning, None, Some("NoStandby")),
+            (Reason::NoStandby, Severity::Warning, Some(0), None),
+            (Reason::NoStandby, Severity::Info, None, None),
+            (Reason::AllClustersUnready, Severity::Error, Some(0), Some("AllDown")),
+            (Reason::NameOwnedElsewhere, Severity::Warning, None, Some("NotPublished")),
+        ] {
+            let record = ObjectKey::host(ResourceKind::ServiceRecord, "shop", "web");
+            let diagnostic = Diagnostic::new(reason, "").with_severity(severity).with_subject(record);
+            let problem = Problem { diagnostic, source: SourceId::ENGINE, check: Topic::Names, parent };
+            assert_eq!(needs_event(&problem).then(|| event_reason(&problem)).as_deref(), expected, "{problem:?}");
+        }
     }
 
     #[test]

@@ -38,6 +38,7 @@ use records::DesiredRecords;
 
 use crate::{
     Leadership, LeaseHandle, LeaseOptions, Notice, Regarding, WriterReport, events, holds, lease, member_conditions,
+    notice::{is_of_record, needs_event},
     tokens,
     traffic::{self, TrafficObject},
     writer::{self, KeptEndpoints, PublishedZone, Urgency, WriterHandle, WriterOptions},
@@ -98,6 +99,8 @@ struct Writing {
     /// The Lease, which gets the Events about the host as a whole.
     lease_object: Regarding,
     term: Option<u64>,
+    /// Whether the list of problems was built with the gate open.
+    knows_records: bool,
     /// Whether [`Action::AddTargets`] was forbidden at the last commit.
     lacked_configuration: bool,
     complete: Vec<StandingKind>,
@@ -187,6 +190,7 @@ impl Controller {
             desired,
             lease_object: Regarding::lease(namespace, &kubernetes.lease_name.value),
             term: None,
+            knows_records: false,
             lacked_configuration: false,
             complete: Vec::new(),
             domains: BTreeMap::new(),
@@ -303,7 +307,10 @@ impl Subscriber for Controller {
             }
             writing.update_traffic(commit, state, opened, role.leads && self.gate.is_open());
             writing.update_copies(commit, state, opened);
-            writing.send_events(commit, state, leadership.epoch().filter(|_| role.leads));
+            writing.send_events(commit, state, leadership.epoch().filter(|_| role.leads), self.gate.is_open());
+            if opened {
+                self.runtime.submit(Input::Refresh(BTreeSet::new()));
+            }
             if commit.review && self.gate.has_listed() {
                 writing.update_conditions(state);
             }
@@ -341,19 +348,26 @@ impl Subscriber for Controller {
 }
 
 impl Writing {
-    /// Reports new findings as Events while this replica leads, and all of them at the start of a `term`.
-    fn send_events(&mut self, commit: &Commit, state: &State, term: Option<u64>) {
-        let sources = [SourceId::ENGINE, SourceId::PUBLISHERS, self.desired.source];
-        let findings: Vec<_> = match std::mem::replace(&mut self.term, term) {
-            _ if term.is_none() => return,
-            before if before == term => {
-                commit.new_findings.iter().filter(|new| sources.contains(&new.0)).map(|new| &new.1).collect()
-            }
-            _ => sources.into_iter().flat_map(|source| state.diagnostics_of(source)).collect(),
+    /// Reports new problems as Events while this replica leads, and all of them at the start of a `term`. Records seem
+    /// to lack targets until the members are read, so theirs wait for the first review after the gate `is_open`.
+    fn send_events(&mut self, commit: &Commit, state: &State, term: Option<u64>, is_open: bool) {
+        let knows_records = is_open && (self.knows_records || commit.review);
+        let knew_records = std::mem::replace(&mut self.knows_records, knows_records);
+        let is_same_term = std::mem::replace(&mut self.term, term) == term;
+        if term.is_none() {
+            return;
+        }
+        let all = self.desired.runtime.problems();
+        let select = |of_records: bool, only_new: bool| {
+            let problems: Vec<_> = if only_new { commit.new_problems.iter().collect() } else { all.iter().collect() };
+            problems.into_iter().filter(move |one| is_of_record(one) == of_records)
         };
+        let of_records = knows_records.then(|| select(true, is_same_term && knew_records));
+        let sources = [SourceId::ENGINE, SourceId::PUBLISHERS, self.desired.source];
         // A finding with a position is about a file, not about an object in the host.
-        let findings = findings.into_iter().filter(|finding| finding.place.is_none());
-        findings
+        select(false, is_same_term)
+            .chain(of_records.into_iter().flatten())
+            .filter(|one| sources.contains(&one.source) && one.place.is_none() && needs_event(one))
             .filter_map(|finding| {
                 let is_remote = finding.key().is_some_and(|key| state.engine().facts().is_remote_object(key));
                 if finding.reason == Reason::CopyFallback {
