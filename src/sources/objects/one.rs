@@ -6,8 +6,9 @@ use std::{collections::HashSet, sync::Arc};
 
 use mcdns_api::internal::LastValid;
 use mcdns_model::{
-    Object, ObjectKey, Observation, RESTORE_LABEL, Resource, Restored, Scope,
-    check::{Diagnostic, Retained, Severity},
+    Object, ObjectKey, Observation, RESTORE_LABEL, Resource, ResourceKind, Restored, Scope,
+    check::{Diagnostic, Reason, Retained, Severity, shorten},
+    discovery::PUBLISH_LABEL,
     traffic::ReportedPool,
 };
 use serde::Deserialize;
@@ -18,7 +19,7 @@ use super::{
     companion::Reading,
     facts,
     field::{FieldError, Node},
-    is_leaving, part, read_file, stamp,
+    is_leaving, is_typo, part, read_file, stamp,
     traffic::status,
     ttl, views, wire,
 };
@@ -113,6 +114,7 @@ pub(crate) fn read_one(
             }
             other => other,
         };
+        minor.extend(misspelt_publish_label(key.kind, &meta));
         let ttl = ttl::annotated(key.kind, &meta, &mut minor);
         let views = views::annotated(key.kind, &meta, &mut minor);
         let sharing = key.is_shared(&key.namespace).then(|| stamp::annotated(&meta, metadata)).flatten();
@@ -145,6 +147,20 @@ pub(crate) fn read_one(
     });
     let resource_version = meta.resource_version.map(|version| version.0.into_owned()).unwrap_or_default();
     Ok(One { key, object, companion, has_wrong_companion, restored, uid, resource_version, wrong, findings })
+}
+
+/// Finds a label that was probably meant to publish a Service or an Ingress.
+fn misspelt_publish_label(kind: ResourceKind, meta: &wire::Meta<'_>) -> Option<FieldError> {
+    let takes_label = matches!(kind, ResourceKind::DiscoveredService | ResourceKind::DiscoveredIngress);
+    let labels = meta.labels.as_ref().filter(|_| takes_label)?;
+    let key = match labels.value(PUBLISH_LABEL) {
+        Some("true" | "false") => return None,
+        Some(_) => PUBLISH_LABEL,
+        None => labels.0.iter().map(|(key, _)| key.as_str()).find(|key| is_typo(key, PUBLISH_LABEL))?,
+    };
+    let error =
+        FieldError::new(Reason::IneffectiveField, format!("metadata.labels[{}]", shorten(key)), "has no effect");
+    Some(error.help(format!("did you mean `{PUBLISH_LABEL}=true`?")))
 }
 
 /// Parses the version that the leader has last accepted, and returns it with its generation. It takes precedence over
@@ -196,6 +212,22 @@ mod tests {
 
     fn read(text: &str, kind: ResourceKind) -> Result<One, String> {
         read_one(text, ResourceType::of(kind), &Scope::Member("us".into()), false, None, &mut Namespaces::new())
+    }
+
+    #[test]
+    fn a_misspelt_publish_label_is_reported_for_the_service_only() {
+        for (key, value, is_reported) in [
+            ("mcdns.io/pubish", "true", true),
+            (PUBLISH_LABEL, "True", true),
+            (PUBLISH_LABEL, "true", false),
+            (PUBLISH_LABEL, "false", false),
+            ("example.io/publish", "true", false),
+        ] {
+            let text = json!({"labels": {key: value}}).to_string();
+            let meta: wire::Meta<'_> = serde_json::from_str(&text).expect("metadata");
+            let kinds = [ResourceKind::DiscoveredService, ResourceKind::DiscoveredSlice];
+            assert_eq!(kinds.map(|kind| misspelt_publish_label(kind, &meta).is_some()), [is_reported, false], "{text}");
+        }
     }
 
     #[test]
