@@ -6,6 +6,9 @@ use mcdns_model::check::{Finding, FindingCode, Severity};
 use super::reader::{Reader, Scope};
 
 const COMMENT_HELP: &str = "start a comment with `;`";
+/// The start of an ANSI escape sequence.
+const COLOUR_CODE: &str = "\u{1b}[";
+const COLOUR_HELP: &str = "remove the terminal's colour codes from this line, or save the file again without colours";
 
 impl Reader<'_, '_> {
     /// True, after a warning, if `word` is the name of the zone without its final dot. Before the SOA that can only
@@ -56,7 +59,8 @@ impl Reader<'_, '_> {
     fn check_characters(&mut self, word: &Word<'_>, scope: &Scope<'_>) {
         if word.text.bytes().any(|octet| octet.is_ascii_control()) {
             let message = format!("`{}` has a control character", word.text);
-            self.warn(word, scope, message, "remove it, or write it as `\\DDD`".to_owned());
+            let help = if word.text.contains(COLOUR_CODE) { COLOUR_HELP } else { "remove it, or write it as `\\DDD`" };
+            self.warn(word, scope, message, help.to_owned());
         } else if let Some(ascii) = with_punycode(word.text, &scope.origin) {
             let message = format!("`{}` is read as `{ascii}`; other name servers do not convert it", word.text);
             self.warn(word, scope, message, format!("write `{ascii}`"));
@@ -95,7 +99,10 @@ pub(super) fn unknown_type(text: &str, first: &str) -> (String, &'static str) {
 
 /// Replaces the help of an error if the line has a cause that cannot be seen.
 pub(super) fn with_invisible_cause(finding: Finding, words: &[Word<'_>]) -> Finding {
-    if words.iter().any(|word| !word.quoted && word.text.contains('\u{a0}')) {
+    let has = |part: &str| words.iter().any(|word| !word.quoted && word.text.contains(part));
+    if has(COLOUR_CODE) {
+        finding.help(COLOUR_HELP)
+    } else if has("\u{a0}") {
         finding.help("replace the no-break spaces in this line with plain spaces")
     } else {
         finding

@@ -279,9 +279,11 @@ fn a_doubtful_name_gets_one_warning(#[case] lines: &str, #[case] record: &str, #
 }
 
 #[test]
-fn no_break_spaces_and_binary_data_are_named() {
+fn invisible_characters_and_binary_data_are_named() {
     for (line, cause) in [
         ("a\u{a0}A\u{a0}192.0.2.1".to_owned(), "no-break spaces"),
+        ("a A 192.0.2.1\u{1b}[0m".to_owned(), "colour codes"),
+        ("\u{1b}[01;31ma A 192.0.2.1".to_owned(), "colour codes"),
         ("\0".repeat(300_000), "in text form"),
         ("a ".repeat(300_000), "in text form"),
     ] {

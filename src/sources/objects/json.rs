@@ -11,15 +11,21 @@ use super::SyntaxError;
 /// The top-level values of a file, one after another.
 pub(super) fn documents(text: &str) -> Result<Vec<&str>, SyntaxError> {
     let values = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>();
-    values
-        .map(|value| {
-            value.map(RawValue::get).map_err(|error| {
-                let message = error.to_string();
-                let message = message.rsplit_once(" at line ").map_or(&*message, |(message, _)| message);
-                SyntaxError { line: small(error.line()), column: small(error.column()), message: message.to_owned() }
-            })
-        })
-        .collect()
+    values.map(|value| value.map(RawValue::get).map_err(|error| syntax_error(text, &error))).collect()
+}
+
+fn syntax_error(text: &str, error: &serde_json::Error) -> SyntaxError {
+    let line_start: usize = text.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum();
+    let read = text.get(..line_start + error.column()).unwrap_or_default();
+    // The parser recognises a trailing comma only in values that it builds.
+    let follows_comma = read.strip_suffix(['}', ']']).is_some_and(|before| before.trim_end().ends_with(','));
+    let message = error.to_string();
+    let message = if follows_comma && error.is_syntax() {
+        "JSON allows no comma before a closing bracket"
+    } else {
+        message.rsplit_once(" at line ").map_or(&*message, |(message, _)| message)
+    };
+    SyntaxError { line: small(error.line()), column: small(error.column()), message: message.to_owned() }
 }
 
 /// The items of a file that is one flawless List, as kubectl writes it. This takes one pass over the text instead of four.
@@ -94,4 +100,20 @@ impl<'a> Lines<'a> {
 /// A line or column number, capped at `u32::MAX`.
 fn small(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_trailing_comma_is_named() {
+        let names_comma = |text| documents(text).is_err_and(|error| error.message.contains("no comma"));
+        for text in ["[1,]", "{\"ü\": 1, }", "{}\r\n{\"a\": [1,\r\n  ]}"] {
+            assert!(names_comma(text), "{text}");
+        }
+        for text in ["[1,", "[\",]", "{\"a\": 1, b}", "{\"a\": }", "[ü]"] {
+            assert!(!names_comma(text), "{text}");
+        }
+    }
 }
