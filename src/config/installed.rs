@@ -1,6 +1,6 @@
 //! Reads the settings of an installation elsewhere, whose files are not on this machine.
 
-use std::sync::Arc;
+use std::{ffi::OsString, sync::Arc};
 
 use mcdns_model::{discovery::DiscoveryOptions, site::SiteRole};
 
@@ -32,15 +32,28 @@ impl Settings {
         self.source.file.is_some()
     }
 
+    /// Reads the text of an installation's file, which `name` stands for in origins. The values are not checked, because
+    /// the files that they name exist only in the Pods.
+    #[doc(hidden)]
+    pub fn installed(
+        text: &str,
+        name: &str,
+        environment: impl IntoIterator<Item = (OsString, OsString)>,
+    ) -> Result<Self, SettingsError> {
+        let name: Arc<str> = name.into();
+        let root = Node::parse(text, &name).map_err(|finding| SettingsError::new(vec![*finding]))?;
+        let (document, locations, _) = field::locate(&name, Some(&root));
+        let mut layers = Layers::new(name, locations, environment);
+        let settings = Self::read(&mut layers, &document, &Flags::default());
+        layers.rows.iter_mut().for_each(|row| row.value = mcdns_model::redact::urls(&row.value));
+        Ok(Self { rows: layers.rows, ..settings })
+    }
+
     /// Takes the settings that change answers from the text of an installation's file, apart from its master files.
     /// Variables still override them. Returns `None` if the text is not YAML.
     #[doc(hidden)]
     pub fn with_installed(&self, text: &str) -> Option<Self> {
-        let name: Arc<str> = "settings.yaml".into();
-        let root = Node::parse(text, &name).ok()?;
-        let (document, locations, _) = field::locate(&name, Some(&root));
-        let mut layers = Layers::new(name, locations, self.source.environment.iter().cloned());
-        let installed = Self::read(&mut layers, &document, &Flags::default());
+        let installed = Self::installed(text, "settings.yaml", self.source.environment.iter().cloned()).ok()?;
         let installed_provider_zones = Some(installed.provider_zones());
         let Self {
             grace,

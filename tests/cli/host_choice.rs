@@ -3,7 +3,7 @@
 use std::{fs, net::SocketAddr, path::PathBuf};
 
 use serde_json::{Value, json};
-use support::api_server::{ApiServer, Fault};
+use support::api_server::{ApiServer, Fault, Resource, account_resources};
 use tokio::{
     net::{TcpListener, TcpSocket},
     runtime::Runtime,
@@ -121,6 +121,26 @@ fn only_commands_that_read_fall_back_to_the_local_server() {
         assert_eq!(run(line), (Some(2), false), "{line}");
     }
     assert_eq!(program.api("GET overview")["attention"], json!([]));
+}
+
+#[test]
+fn settings_are_read_from_the_host_only_if_a_flag_names_it() {
+    let (site, host) = (Site::new(), host(&[]));
+    account_resources().into_iter().for_each(|resource| host.add_resource(resource));
+    host.add_resource(Resource { api_version: "v1", kind: "ConfigMap", plural: "configmaps" });
+    site.set_sources(&json!({"kubernetes": {"kubeconfig": site.kubeconfig(&host, "up")}}));
+    assert!(site.run("settings --context up").expect_code(2).stderr.contains("no ConfigMap"));
+    let text = "version: 1\nstateDir: /installed\nsources: {hosts: 'http://me:hunter2@host/'}\n\
+                serve: {keys: [{name: a, secretFile: /absent}, {name: b, secret: hunter2A}]}";
+    host.put(json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"settings.yaml": text}, "metadata":
+        {"name": "mcdns", "namespace": "kube-federation-system", "labels": {"app.kubernetes.io/part-of": "mcdns"}}}));
+    let shown = site.run("settings --context up").expect_code(0).stdout;
+    for part in ["/installed", "ConfigMap kube-federation-system/mcdns:2", "/absent"] {
+        assert!(shown.contains(part), "{shown}");
+    }
+    assert!(!shown.contains("hunter2"), "{shown}");
+    assert!(!site.run("settings").expect_code(0).stdout.contains("/installed"));
+    site.run("settings --context up --state-dir other").expect_code(2);
 }
 
 #[test]

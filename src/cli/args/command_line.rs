@@ -111,7 +111,7 @@ pub(crate) enum Command {
     Undrain(Undrain),
     Release(Release),
     Dnssec(Dnssec),
-    Settings(Settings),
+    Settings(SettingsArguments),
     Completions(Completions),
 }
 
@@ -219,6 +219,21 @@ impl From<Join> for JoinArguments {
     }
 }
 
+// Extends the released arguments of `settings`.
+#[derive(Debug, Args)]
+pub(crate) struct SettingsArguments {
+    #[command(flatten)]
+    pub(crate) host: Host,
+    #[command(flatten, next_help_heading = None)]
+    pub(crate) command: Settings,
+}
+
+impl From<Settings> for SettingsArguments {
+    fn from(command: Settings) -> Self {
+        Self { host: Host::default(), command }
+    }
+}
+
 impl CommandLine {
     /// The settings given by flags and arguments.
     pub(crate) fn flags(&self) -> Flags {
@@ -228,7 +243,7 @@ impl CommandLine {
             Command::Run(run) => (run.directory.as_ref(), &run.server, &run.server.listening),
             Command::Demo(demo) => (None, &no_server, &demo.listening),
             Command::Serve(serve) => (None, &serve.server, &serve.server.listening),
-            Command::Settings(settings) => (None, &settings.server, &settings.server.listening),
+            Command::Settings(settings) => (None, &settings.command.server, &settings.command.server.listening),
             Command::Records(records) => (records.command.directory.as_ref(), &no_server, &no_listeners),
             Command::Explain(explain) => (explain.command.directory.as_ref(), &no_server, &no_listeners),
             Command::Simulate(simulate) => (simulate.directory.as_ref(), &no_server, &no_listeners),

@@ -102,6 +102,8 @@ pub(super) const SETTINGS_EXAMPLES: &str = "\
 Examples:
   mcdns settings
       Show defaults and environment variables
+  mcdns settings --context host
+      Show the settings that are installed in a cluster
   mcdns settings --settings /etc/mcdns.yaml --listen 192.0.2.1:53
       Override a settings file with a flag";
 

@@ -244,7 +244,7 @@ pub struct Lookup {
 ///
 /// Each setting has an environment variable named after its path in the file: `stateDir` is `MCDNS_STATE_DIR`,
 /// `admin.listen` is `MCDNS_ADMIN_LISTEN`; lists are comma-separated. Flags override variables, variables override the
-/// file.
+/// file. The settings installed in a host cluster are printed only if a flag selects one.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = SETTINGS_EXAMPLES)]
 pub struct Settings {

@@ -29,6 +29,7 @@ mod pinned_settings;
 mod plan;
 mod pod_proxy;
 mod preflight;
+mod print_settings;
 mod publisher_keys;
 mod publishers;
 mod records;
@@ -92,7 +93,7 @@ impl CommandLine {
                 let written = output.print(&String::from_utf8_lossy(&script));
                 written.map(|()| Outcome::Fine).map_err(Into::into)
             }
-            Command::Settings(command) if command.schema => {
+            Command::Settings(arguments) if arguments.command.schema => {
                 let schema = mcdns_config::schema_with(&[
                     ("etcd", &mcdns_etcd::SETTINGS_HELP),
                     ("route53", &mcdns_route53::settings_help()),
@@ -194,10 +195,7 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
         Command::Undrain(undrain) => drain::undrain(&undrain.target, settings, output),
         Command::Release(release) => release::release(release, settings, output),
         Command::Dnssec(dnssec) => dnssec::dnssec(dnssec, settings, output),
-        Command::Settings(_) => {
-            output.print(&settings.describe())?;
-            Ok(Outcome::Fine)
-        }
+        Command::Settings(arguments) => print_settings::print(arguments, settings, output),
         Command::Completions(_) => Ok(Outcome::Fine),
     }
 }
