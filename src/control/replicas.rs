@@ -77,11 +77,7 @@ pub async fn find(client: &Client, namespace: &str, lease: &str) -> Result<Vec<R
     let lease = get(client, "read the Lease", &path).await.unwrap_or_default();
     let leader = lease["spec"]["holderIdentity"].as_str().and_then(|holder| Some(holder.rsplit_once('_')?.0));
     pods.sort_by_key(|pod| (pod["metadata"]["name"].as_str() != leader, !is_ready(pod)));
-    let replica = |pod: &Value| {
-        let [namespace, name] = ["namespace", "name"].map(|field| pod["metadata"][field].as_str().map(str::to_owned));
-        Some(Replica { client: client.clone(), namespace: namespace?, name: name?, port: admin_port(pod)? })
-    };
-    Ok(pods.iter().filter_map(replica).collect())
+    Ok(pods.iter().filter_map(|pod| Replica::of(client, pod)).collect())
 }
 
 /// Lists the objects of mcdns in the first place that has any: `namespace`, all namespaces, or that of the context.
@@ -134,6 +130,12 @@ pub(crate) fn is_ready(pod: &Value) -> bool {
 }
 
 impl Replica {
+    /// Returns `None` for a Pod without an admin port.
+    pub(crate) fn of(client: &Client, pod: &Value) -> Option<Self> {
+        let [namespace, name] = ["namespace", "name"].map(|field| pod["metadata"][field].as_str().map(str::to_owned));
+        Some(Self { client: client.clone(), namespace: namespace?, name: name?, port: admin_port(pod)? })
+    }
+
     /// Returns the client and the path at which the API server proxies the admin port; `None` if that is forbidden.
     #[doc(hidden)]
     pub async fn proxy(&self) -> Result<Option<(Client, String)>, ReplicaError> {

@@ -255,6 +255,12 @@ pub(super) async fn reachable_replica(client: &kube::Client, namespace: &str, le
     Err(first_error.unwrap_or_else(|| replicas::ReplicaError::NotFound.into()))
 }
 
+/// Asks a replica why it is not ready. Returns `None` if it is ready, or does not answer.
+pub(super) async fn unready_reason(replica: Replica) -> Option<String> {
+    let (_, body) = Route::Forwarded(replica.into()).exchange(Request::get("/readyz"), CONNECT_TIMEOUT).await.ok()?;
+    Some(String::from_utf8_lossy(&body).lines().next()?.strip_prefix("not ready: ")?.to_owned())
+}
+
 /// Parses `ADDR:PORT`, `http://HOST:PORT` or `https://HOST[:PORT]`.
 fn parse_url(text: &str) -> Result<Uri> {
     let whole = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };

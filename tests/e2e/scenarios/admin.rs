@@ -239,6 +239,20 @@ fn the_leader_is_tried_first_then_ready_pods_then_other_running_pods() {
 }
 
 #[test]
+fn status_asks_an_unready_pod_for_its_reason() {
+    let world = galactic();
+    let mut mcdns = Wanted::new(&world).settings(&json!({"site": {"name": "ohio", "join": true}})).start();
+    mcdns.until_page("/readyz", |code, body| code == 503 && body.contains("site.join"));
+    let kubelet = Kubelet::start(&world);
+    kubelet.run(&pod("new"), mcdns.admin, &json!({"status": {"conditions": [{"type": "Ready", "status": "False"}]}}));
+    let (status, _) = run(1, &world.kubeconfig("host", ADMINISTRATOR), "status");
+    assert!(
+        status.lines().any(|line| line.contains("Pod new is not ready: ") && line.contains("site.join")),
+        "{status}"
+    );
+}
+
+#[test]
 fn without_a_reachable_replica_commands_compute_from_the_host_or_fail_with_help() {
     let world = galactic();
     let (_mcdns, kubelet) = with_unready_endpoint(&world);

@@ -81,6 +81,7 @@ fn check_unusable_settings(cluster: &Cluster) {
     });
     let status = container(&crashed).to_string();
     assert!(status.contains("is not a valid number of workers"), "{status}");
+    cluster.terminal.until_success("(mcdns status || true) | grep 'has crashed: .*is not a valid number of workers'");
 
     cluster.kill_container(&old);
     let fields = "{.status.containerStatuses[0].restartCount} {.status.containerStatuses[0].ready}";
