@@ -113,6 +113,13 @@ impl Browser {
         entries.map(|entry| entry["message"].to_string()).collect()
     }
 
+    /// Lays pages out at this width in pixels; 0 restores that of the window.
+    pub(crate) fn set_width(&self, width: u32) {
+        let metrics = json!({"width": width, "height": 0, "deviceScaleFactor": 0, "mobile": false});
+        self.post("/goog/cdp/execute", &json!({"cmd": "Emulation.setDeviceMetricsOverride", "params": metrics}))
+            .unwrap();
+    }
+
     /// Saves the whole page as `screenshots/NAME.png` in Cargo's directory for temporary files.
     pub(crate) fn screenshot(&self, name: &str) {
         let size = self.evaluate("[document.documentElement.clientWidth, document.body.scrollHeight]");

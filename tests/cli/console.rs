@@ -18,6 +18,7 @@ use crate::{
 const DEMO: &str = "deploy/demo/two-regions";
 const WEB: &str = "web.shop.galactic.svc.example.com";
 const PUBLISH: &str = "publish: {manager: prod, to: [{name: route53, zones: [example.com], memory: {}}]}";
+const PHONE_WIDTH: u32 = 390;
 const NONE: [String; 0] = [];
 const MARKUP: &str = "</pre><img src=x onerror=window.injected=1><script>window.injected=1</script>";
 
@@ -47,7 +48,15 @@ fn visit(browser: &Browser, program: &Program, series: &str, pages: &[(&str, &st
         browser.until_text("#connection", "Live");
         browser.until_text("main", expected);
         browser.screenshot(&format!("{series}-{name}"));
-        assert_eq!(browser.evaluate("document.documentElement.scrollWidth <= innerWidth"), true, "{path} is too wide");
+        for width in [PHONE_WIDTH, 0] {
+            browser.set_width(width);
+            until_equal("the new width", &json!(width == 0), || {
+                browser.evaluate(&format!("innerWidth > {PHONE_WIDTH}"))
+            });
+            let fits = browser.evaluate("document.documentElement.scrollWidth <= innerWidth");
+            assert_eq!(fits, true, "{path} is too wide at {width}");
+        }
+        assert_eq!(browser.evaluate("document.body.innerText.match(/.*`.*/)"), Value::Null, "{path}");
         let unnamed = "[...document.querySelectorAll('a, button, select, input:not([type=hidden])')]
             .filter(one => !one.labels?.length && !one.ariaLabel && !one.textContent.trim()).length";
         assert_eq!(browser.evaluate(unnamed), 0, "{path} has controls without a name");
@@ -73,7 +82,9 @@ fn stopping_a_backend_changes_the_pages_without_a_reload() {
     browser.evaluate("window.isSameDocument = true, document.querySelector('[data-pool=ohio-2]').focus()");
 
     fs::remove_file(marker).unwrap();
-    browser.until_text("#attention", "2 names failed over");
+    for part in ["failed over", "Namespace shop", "Installation: ok", "Namespaces: warning"] {
+        browser.until_text("#attention", part);
+    }
     browser.until_text("[data-pool=ohio-1]", "Degraded");
     assert_eq!(
         browser.evaluate("[window.isSameDocument, document.activeElement.dataset.pool]"),
@@ -190,6 +201,8 @@ fn markup_in_objects_stays_text_under_a_strict_policy() {
         );
         assert_eq!(browser.complaints(), NONE, "{path}");
     }
+    replace(&federation.join("host/long.json"), &list([endpoint("long", "long.example.com", "A", &"x".repeat(90))]));
+    visit(&browser, &program, "3", &[("findings-long", "/ui/findings", "long.json")]);
     let (_, head) = curl(&["--head", &format!("http://{}/", program.admin)]);
     assert!(
         head.contains("content-security-policy: default-src 'none'; script-src 'self';") && !head.contains("unsafe"),

@@ -9,9 +9,9 @@ use serde::Deserialize;
 
 use super::{
     Query, View, link, publishers,
-    widgets::{self, Tone, card},
+    widgets::{self, Tone, card, prose},
 };
-use crate::{Admin, Page, error::Result, paging::Limit, readiness, release};
+use crate::{Admin, Page, error::Result, paging::Limit, release};
 
 const PAGE: usize = 100;
 
@@ -23,7 +23,7 @@ struct FindingsQuery {
 pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
     let (FindingsQuery { severity }, offset) = (query.parse(&[])?, query.offset()?);
     let page = admin.index().await?.findings_page(severity, offset, Limit(PAGE), Clone::clone);
-    let (readiness, holds) = (readiness::of(&admin), release::summaries(&admin, &admin.runtime.status()));
+    let holds = release::summaries(&admin, &admin.runtime.status());
     let controls = html! {
         nav.tabs aria-label="Severity" {
             @for (value, label) in [("", "All"), ("error", "Errors"), ("warning", "Warnings"), ("info", "Notes")] {
@@ -33,9 +33,6 @@ pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
         }
     };
     let live = html! {
-        @for problem in (!readiness.is_ready).then_some(&readiness.summary).into_iter().chain(&readiness.problems) {
-            p.banner.bad { (Tone::Bad.icon()) (problem) }
-        }
         (card("Held deletions", &html! {
             @if holds.is_empty() { p.calm { (Tone::Good.icon()) "Nothing is held." } }
             ul.findings {
@@ -43,7 +40,7 @@ pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
                     li {
                         (Tone::Bad.badge("Held"))
                         div {
-                            p { (hold.message) }
+                            p { (prose(&hold.message)) }
                             p.fix {
                                 b { "Fix: " } "restore what was deleted or, if the deletion is intended, "
                                 a href=(link("/ui/hold", &[("checksum", &hold.checksum)])) { "review and release it" } "."
@@ -62,10 +59,10 @@ pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
                         div {
                             p {
                                 @for part in [&finding.object, &finding.field].into_iter().flatten() { b { (part) } ": " }
-                                (finding.message)
+                                (prose(&finding.message))
                             }
-                            @if let Some(help) = &finding.help { p.fix { b { "Fix: " } (help) } }
-                            @else { p.fix { (finding.code.explanation()) } }
+                            @if let Some(help) = &finding.help { (widgets::remedy(finding.severity, help)) }
+                            @else { p.fix { (prose(finding.code.explanation())) } }
                             p.note {
                                 code { (finding.code.as_str()) }
                                 @if finding.reason != finding.code.into() { " / " code { (finding.reason.as_str()) } }

@@ -4,9 +4,6 @@ use maud::{DOCTYPE, Markup, html};
 
 use super::widgets::{self, Tone};
 
-/// Most stale sources in the banner.
-const MAX_STALE: usize = 3;
-
 /// An entry of the navigation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Section {
@@ -50,7 +47,7 @@ impl View {
     }
 }
 
-pub(super) fn document(view: &View, section: Option<Section>, stale: &[String]) -> Markup {
+pub(super) fn document(view: &View, section: Option<Section>, is_stale: bool) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -85,12 +82,12 @@ pub(super) fn document(view: &View, section: Option<Section>, stale: &[String]) 
                 noscript { p.banner.warn { "Live updates and actions need JavaScript." } }
                 main #main {
                     div #stale {
-                        @if !stale.is_empty() {
+                        @if is_stale {
                             p.banner.warn {
                                 (Tone::Warn.icon())
                                 span {
                                     strong { "Stale data. " }
-                                    (widgets::abridged(stale, MAX_STALE, "; "))
+                                    "The last known state stands in for " a href="/#attention" { "what cannot be read" } "."
                                 }
                             }
                         }

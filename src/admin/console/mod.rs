@@ -71,7 +71,7 @@ pub(crate) fn is_asset(path: &str) -> bool {
 
 /// A page that has only an error, and nothing about the federation.
 pub(crate) fn refusal(error: &ApiError) -> Response {
-    error.respond(layout::document(&error_view(error), None, &[]))
+    error.respond(layout::document(&error_view(error), None, false))
 }
 
 /// A path with those of the parameters that are not empty.
@@ -119,7 +119,7 @@ where
         let pairs = form_urlencoded::parse(query.as_deref().unwrap_or_default().as_bytes());
         let pairs = pairs.map(|(key, value)| (key.into_owned(), value.trim().to_owned()));
         let view = render(admin.clone(), Query(pairs.filter(|(_, value)| !value.is_empty()).collect())).await;
-        let document = |view: &View| layout::document(view, Some(section), &admin.runtime.status().stale);
+        let document = |view: &View| layout::document(view, Some(section), !admin.runtime.status().stale.is_empty());
         match view {
             Ok(view) => document(&view).into_response(),
             Err(error) => error.respond(document(&error_view(&error))),

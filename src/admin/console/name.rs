@@ -70,7 +70,7 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
                     } @else {
                         (table(&["Publisher", "State", "Detail"], &html! {
                             @for one in &detail.publishers {
-                                tr { td { (one.publisher) } td { (publishers::badge(&one.state)) } td { (one.message) } }
+                                tr { td { (one.publisher) } td { (publishers::badge(&one.state)) } td { (widgets::prose(&one.message)) } }
                             }
                         }))
                     }

@@ -8,7 +8,7 @@ use mcdns_model::check::{OneLine, checklist::Verdict};
 
 use super::{
     Query, View, link,
-    widgets::{self, Tone, card, percent},
+    widgets::{self, Tone, card, percent, prose},
 };
 use crate::{
     Admin,
@@ -26,22 +26,8 @@ const TRUNK: f64 = 26.0;
 pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
     let overview = overview::overview(&admin, query.view()).await?;
     let ready = overview.clusters.iter().filter(|cluster| cluster.health == "Ready").count();
-    let is_in_checklist =
-        |message: &str| overview.checks.iter().flat_map(|check| &check.problems).any(|one| one.message == message);
     let live = html! {
-        section.card #attention {
-            h2 { "Verdict: " (overview.verdict.as_str()) }
-            @if overview.attention.is_empty() && overview.verdict == Verdict::Ok {
-                p.calm { (Tone::Good.icon()) "Nothing needs attention." }
-            } @else {
-                (checklist(&overview))
-                ul.attention {
-                    @for item in overview.attention.iter().filter(|item| !is_in_checklist(&item.message)) {
-                        li { (widgets::severity(item.severity)) a href=(item.link) { (item.message) } }
-                    }
-                }
-            }
-        }
+        (problems(&overview))
         (widgets::view_tabs(overview.views.iter().map(|one| &one.name), overview.view.as_deref(), "/", &query))
         dl.figures {
             @if admin.has_federation {
@@ -74,22 +60,41 @@ pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
     Ok(View::new("Overview", html! {}).live(live))
 }
 
-/// The problems of the failing checks.
-fn checklist(Overview { checks, attention, .. }: &Overview) -> Markup {
-    let rows = html! {
-        @for check in checks { @for problem in &check.problems {
-            @let tone = if problem.verdict == Verdict::Error { Tone::Bad } else { Tone::Warn };
-            @let item = attention.iter().find(|item| item.message == problem.message);
-            tr {
-                td { (tone.badge(&check.name)) }
-                td { @if let Some(item) = item { a href=(item.link) { (item.message) } } @else { (problem.message) } }
-                td { @for (index, part) in problem.help.split('`').enumerate() {
-                    @if index % 2 == 1 { code { (part) } } @else { (part) }
-                } }
+/// The verdicts, and each cause with its owner, its consequences and its fix.
+fn problems(Overview { verdict, verdicts, attention, .. }: &Overview) -> Markup {
+    let badge =
+        |scope: &str, verdict: Verdict| Tone::of_verdict(verdict).badge(&format!("{scope}: {}", verdict.as_str()));
+    html! {
+        section.card #attention {
+            div.verdicts {
+                h2 { "Verdict: " (verdict.as_str()) }
+                @if let Some(verdicts) = verdicts {
+                    (badge("Installation", verdicts.installation))
+                    (badge("Namespaces", verdicts.namespaces))
+                }
             }
-        } }
-    };
-    html! { @if Verdict::of(checks) != Verdict::Ok { (widgets::table(&["Check", "Cause", "Next step"], &rows)) } }
+            @if *verdict == Verdict::Ok { p.calm { (Tone::Good.icon()) "Nothing needs attention." } }
+            ul.findings {
+                @for item in attention {
+                    li {
+                        (widgets::severity(item.severity))
+                        div {
+                            // An item without a fix may only count others, whose owners differ.
+                            @if let Some(namespace) = &item.namespace { p.note { "Namespace " (namespace) } }
+                            @else if item.help.is_some() { p.note { "Installation · " (item.check) } }
+                            a.cause href=(item.link) { (prose(&item.message)) }
+                            @if !item.consequences.is_empty() {
+                                ul.consequences aria-label="Consequences" {
+                                    @for consequence in &item.consequences { li { (prose(consequence)) } }
+                                }
+                            }
+                            @if let Some(help) = &item.help { (widgets::remedy(item.severity, help)) }
+                        }
+                    }
+                }
+            }
+        }
+    }
 }
 
 fn view_table(views: &[ViewSummary]) -> Markup {

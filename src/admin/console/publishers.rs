@@ -25,7 +25,7 @@ pub(super) async fn publishers(admin: Arc<Admin>, _: Query) -> Result<View> {
                 td { (badge(&one.state)) }
                 @for count in [one.published, one.pending, one.held] { td { @if one.leading { (count) } @else { "–" } } }
                 td {
-                    (one.message)
+                    (widgets::prose(&one.message))
                     @for zone in &one.delegations { p.hint { "Delegation of " (widgets::name_link(zone, view)) } }
                     @for (name, why) in &one.problems { p.hint { (widgets::name_link(name, view)) ": " (why) } }
                 }

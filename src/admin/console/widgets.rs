@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use mcdns_engine::NameState;
-use mcdns_model::check::Severity;
+use mcdns_model::check::{Severity, checklist::Verdict};
 
 use super::{Query, link};
 use crate::{ApiError, Page, overview::ClusterStatus};
@@ -38,6 +38,14 @@ impl Tone {
 
     pub(super) fn badge(self, label: &str) -> Markup {
         html! { span.badge.(self.class()) { (self.icon()) (label) } }
+    }
+
+    pub(super) fn of_verdict(verdict: Verdict) -> Self {
+        match verdict {
+            Verdict::Ok => Self::Good,
+            Verdict::Warning => Self::Warn,
+            Verdict::Error => Self::Bad,
+        }
     }
 
     pub(super) fn of_cluster(status: ClusterStatus) -> Self {
@@ -77,6 +85,20 @@ pub(super) fn severity(severity: Severity) -> Markup {
         Severity::Warning => Tone::Warn.badge("Warning"),
         Severity::Info => Tone::Neutral.badge("Note"),
     }
+}
+
+/// Renders a message, with the text between each pair of backticks as code.
+pub(super) fn prose(text: &str) -> Markup {
+    let parts: Vec<&str> = text.split('`').collect();
+    html! {
+        @for (index, part) in parts.iter().enumerate() {
+            @if index % 2 == 0 { (part) } @else if index + 1 < parts.len() { code { (part) } } @else { "`" (part) }
+        }
+    }
+}
+
+pub(super) fn remedy(severity: Severity, help: &str) -> Markup {
+    html! { p.fix { b { @if severity == Severity::Info { "Hint: " } @else { "Fix: " } } (prose(help)) } }
 }
 
 /// `12%`, with decimals for small shares.
@@ -143,7 +165,7 @@ pub(super) fn error(error: &ApiError) -> Markup {
     html! {
         div.banner.bad role="alert" {
             (Tone::Bad.icon())
-            div { strong { (error.error) } @if let Some(help) = &error.help { p { (help) } } }
+            div { strong { (prose(&error.error)) } @if let Some(help) = &error.help { p { (prose(help)) } } }
         }
     }
 }
@@ -169,5 +191,15 @@ pub(super) fn confirmation(method: &str, route: &str, label: &str, fields: &Mark
             button.danger { (label) }
             output role="status" {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_paired_backticks_become_code() {
+        assert_eq!(prose("run `a <b>`, not `c").into_string(), "run <code>a &lt;b&gt;</code>, not `c");
     }
 }
