@@ -2,7 +2,7 @@
 
 use std::{env, fs};
 
-use crate::program::{Program, Scratch, finish, mcdns, tool, until_equal};
+use crate::program::{Program, Scratch, eventually, finish, mcdns, repository, run, tool, until_equal};
 
 const DEMO: [&str; 5] = ["demo", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
 
@@ -61,4 +61,24 @@ fn the_printed_commands_work_and_nothing_is_left_behind() {
 
     demo.stop().expect_code(0);
     assert!(!directory.exists());
+}
+
+#[test]
+fn the_tutorial_ends_with_the_verdict_ok() {
+    let scratch = Scratch::new();
+    let demo = Program::spawn(mcdns(&DEMO).env("TMPDIR", scratch.path("")));
+    let directory = fs::read_dir(scratch.path("")).unwrap().next().unwrap().unwrap().path();
+    let page = fs::read_to_string(repository().join("docs/tutorials/demo.md")).unwrap();
+    let command = |start: &str| {
+        page.lines().map(|line| line.trim_start_matches("$ ")).find(|line| line.starts_with(start)).expect(start)
+    };
+    let status = command("mcdns status").replace("127.0.0.1:8080", &demo.admin.to_string());
+    for (edit, verdict) in [("sed ", "Verdict: warning"), ("mv ", "Verdict: ok")] {
+        finish(tool("sh").args(["-ec", command(edit)]).env("DEMO", &directory)).expect_code(0);
+        eventually(verdict, || {
+            let shown = run(&status.split(' ').skip(1).collect::<Vec<_>>()).stdout;
+            shown.contains(verdict).then_some(()).ok_or(shown)
+        });
+    }
+    demo.stop().expect_code(0);
 }

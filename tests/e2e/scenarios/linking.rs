@@ -17,7 +17,7 @@ use e2e::{
 use serde_json::{Value, json};
 use support::free_address;
 
-use crate::traffic_guides::Guide;
+use crate::{traffic_guides::Guide, tutorials::verdict_is_ok};
 
 const NAME: &str = "web.shop.galactic.svc.example.com";
 const MISSING: &str = "missing.example.com";
@@ -28,7 +28,7 @@ fn two_installations_and_one_link_survive_the_loss_of_the_first_region() {
     let Guide { documents, commands } = Guide::parse(&page);
     let [values, policy] = &documents[..] else { panic!("not followed: {documents:#?}") };
     let commands: Vec<&str> = commands.iter().map(|line| line.trim_start_matches("mcdns ")).collect();
-    let [first, second, link, list, simulate, lookup, print_ds, coordinator, unlink] = commands[..] else {
+    let [first, second, link, list, simulate, lookup, print_ds, coordinator, unlink, status] = commands[..] else {
         panic!("not followed: {commands:#?}")
     };
     let mut sites = Sites::install_each(&[release(first, values), release(second, values)]);
@@ -67,6 +67,12 @@ fn two_installations_and_one_link_survive_the_loss_of_the_first_region() {
     let (lookup, _) = lookup.split_once(" --server").expect("servers");
     let [one, two] = ["ohio", "tokyo"].map(|name| sites[name].mcdns.server);
     assert!(sites.run(&format!("{lookup} --server {one} --server {two}")).contains(&ohio));
+    let until_ok = |sites: &Sites, name: &str| {
+        let status = status.replace("--context tokyo", &format!("--admin {}", sites[name].mcdns.admin));
+        e2e::wait_for("the verdict ok", || verdict_is_ok(sites.run(&status)));
+    };
+    until_ok(&sites, "ohio");
+    until_ok(&sites, "tokyo");
 
     // Tokyo lacks the namespace of this object.
     sites["ohio"].api().namespace("blog");
@@ -86,6 +92,12 @@ fn two_installations_and_one_link_survive_the_loss_of_the_first_region() {
     assert_eq!(copy["spec"]["failover"]["tiers"], policy["spec"]["failover"]["tiers"]);
     assert_refused(&sites, "unlink tokyo --context tokyo", "the last server");
     assert_serves(&sites["tokyo"], &[&tokyo]);
+    let mut without_ohio = policy.clone();
+    without_ohio["spec"]["failover"]["tiers"] = json!([{"clusters": ["tokyo"]}]);
+    sites["tokyo"].api().patch(kinds::TRAFFIC_POLICY, "shop/web", "", &without_ohio);
+    sites["tokyo"].api().delete(kinds::TRAFFIC_POLICY, "blog/web");
+    until_ok(&sites, "tokyo");
+    sites["tokyo"].api().patch(kinds::TRAFFIC_POLICY, "shop/web", "", &policy);
 
     // Ohio returns with its side of the old link, and is linked anew.
     sites["ohio"].revive();

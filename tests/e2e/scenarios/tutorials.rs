@@ -63,7 +63,7 @@ fn the_federation_zone_is_served_and_delegated() {
 
     let (query, delegate) = rest.split_once("\n## 4.").expect("a fourth step");
     reader.follow(query);
-    let [upgrade, check] = blocks(delegate, "sh")[..] else { panic!("expected an upgrade and a check") };
+    let [upgrade, check, status] = blocks(delegate, "sh")[..] else { panic!("expected an upgrade and two checks") };
     reader.run(upgrade);
     reader.pod().until_data("ns1.example.com", &["203.0.113.53"]);
     reader.run(&format!(
@@ -72,9 +72,11 @@ fn the_federation_zone_is_served_and_delegated() {
         parent.server,
         reader.pod().server
     ));
+    reader.until_ok(status);
 
     reader.switch_to_record_objects("example.com");
     reader.until_outputs(blocks(&read("records.md"), "console")[0]);
+    reader.until_ok(status);
     check_notes(&reader.shell, &notes);
 }
 
@@ -141,11 +143,7 @@ dig() {{
     // There is no pod to forward a port to.
     reader.follow(&publish.replace("plan --context host", &format!("plan --admin {}", reader.pod().admin)));
     check_queries();
-    let status = blocks(status, "sh")[0].replace("--context host", &format!("--admin {}", reader.pod().admin));
-    e2e::wait_for("the verdict ok", || match reader.run(&status) {
-        output if output.contains("Verdict: ok") => Ok(()),
-        output => Err(output),
-    });
+    reader.until_ok(blocks(status, "sh")[0]);
 
     reader.switch_to_record_objects("fed.example.com");
     reader.run(blocks(&read("records.md"), "sh").last().expect("a wait for the publisher"));
@@ -164,7 +162,8 @@ dig() {{
 fn lookups_fall_back_and_work_through_a_stub_domain() {
     let page = read("lookup.md");
     let mut reader = Reader::new(|network, _, host| format!("{network}.{host}"));
-    reader.follow(&page);
+    let (steps, check) = page.split_once("\n## 5.").expect("a fifth step");
+    reader.follow(steps);
 
     let (coredns, corefile) = (free_address(), reader.shell.home.join("Corefile"));
     let stub = blocks(&page, "text")[0]
@@ -174,6 +173,7 @@ fn lookups_fall_back_and_work_through_a_stub_domain() {
     let _process =
         Process::spawn_group(Command::new(tools::COREDNS.path()).arg("-conf").arg(corefile).stdout(Stdio::null()));
     dns::until_data(coredns, "web.shop.galactic.svc.example.com", &["198.51.100.11"]);
+    reader.follow(check);
 }
 
 #[test]
@@ -259,6 +259,10 @@ impl Reader {
         let mut output = String::new();
         for block in text.split("```").skip(1).step_by(2) {
             if let Some(script) = block.strip_prefix("sh\n") {
+                if script.starts_with("mcdns status") {
+                    self.until_ok(script);
+                    continue;
+                }
                 output += &self.run(script);
                 self.reconcile();
             }
@@ -267,6 +271,12 @@ impl Reader {
             }
         }
         output
+    }
+
+    /// Repeats `mcdns status` until its verdict is ok. There is no pod to forward a port to.
+    fn until_ok(&self, status: &str) {
+        let status = status.replace("--context host", &format!("--admin {}", self.pod().admin));
+        e2e::wait_for("the verdict ok", || verdict_is_ok(self.run(&status)));
     }
 
     /// Repeats each command of a `console` block until it prints what the page shows.
@@ -320,7 +330,9 @@ impl Reader {
 
 /// Checks that the Helm notes list every step, and warn only about the default image.
 fn check_notes(shell: &Shell, notes: &str) {
-    for step in ["mcdns join", "mcdns.io/publish=true", "dig @ADDRESS web.shop.galactic.svc.example.com"] {
+    for step in
+        ["mcdns join", "mcdns status", "mcdns.io/publish=true", "dig @ADDRESS web.shop.galactic.svc.example.com"]
+    {
         assert!(notes.contains(step), "the notes omit {step:?}:\n{notes}");
     }
     assert!(!notes.contains(IMAGE_WARNING), "{notes}");
@@ -394,6 +406,11 @@ impl Shell {
         command.env("PATH", path).env("HOME", &self.home).env("KUBECONFIG", &self.kubeconfig);
         programs::output(command.current_dir(programs::repository()).args(["-euc", script]))
     }
+}
+
+/// Fails with the output of `mcdns status` unless its verdict is ok.
+pub(crate) fn verdict_is_ok(output: String) -> Result<(), String> {
+    output.contains("Verdict: ok").then_some(()).ok_or(output)
 }
 
 /// Returns the fenced code blocks of one language.

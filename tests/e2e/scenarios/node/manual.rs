@@ -3,7 +3,7 @@
 use e2e::node::{Cluster, OHIO, TOKYO, Terminal, images::REPOSITORY, poll, with_clusters};
 
 use super::{NAME, PUBLISH, deploy_web, dig_target, read, until_served, until_two_replicas};
-use crate::tutorials::blocks;
+use crate::tutorials::{blocks, verdict_is_ok};
 
 const LOOKUP: &str = "docs/tutorials/lookup.md";
 
@@ -24,7 +24,9 @@ fn the_readme_gives_a_name_that_a_pod_resolves() {
 fn the_lookup_tutorial_gives_a_name_that_a_pod_resolves() {
     with_clusters([OHIO, TOKYO], |[ohio, tokyo]| {
         let terminal = Terminal::new(&[("tokyo-1", &tokyo), ("ohio-1", &ohio), ("host", &ohio)]);
-        for block in read(LOOKUP).split("```").skip(1).step_by(2) {
+        let page = read(LOOKUP);
+        let (steps, check) = page.split_once("\n## 5.").expect("a fifth step");
+        for block in steps.split("```").skip(1).step_by(2) {
             if let Some(script) = block.strip_prefix("sh\n") {
                 terminal.run(script);
                 ohio.provision_load_balancers();
@@ -36,6 +38,9 @@ fn the_lookup_tutorial_gives_a_name_that_a_pod_resolves() {
             }
         }
         until_a_pod_resolves(&tokyo, TOKYO.web);
+        let [restore, status] = blocks(check, "sh")[..] else { panic!("the last step has other commands") };
+        terminal.run(restore);
+        poll("the verdict is ok", || verdict_is_ok(terminal.try_run(status)?));
     });
 }
 
@@ -43,7 +48,7 @@ fn the_lookup_tutorial_gives_a_name_that_a_pod_resolves() {
 fn two_sites_with_two_replicas_each_survive_the_loss_of_a_region() {
     let page = read("docs/guides/region-loss.md");
     let [values, policy] = blocks(&page, "yaml")[..] else { panic!("the guide has other YAML blocks") };
-    let [install, link, check, print_ds, move_coordinator, unlink] = blocks(&page, "sh")[..] else {
+    let [install, link, check, print_ds, move_coordinator, unlink, status] = blocks(&page, "sh")[..] else {
         panic!("the guide has other commands")
     };
     with_clusters([OHIO, TOKYO], |[ohio, tokyo]| {
@@ -85,6 +90,8 @@ fn two_sites_with_two_replicas_each_survive_the_loss_of_a_region() {
         tokyo.terminal.run("kubectl -n shop get trafficpolicy web");
         until_served(&tokyo, &[TOKYO.web]);
         until_validated(&tokyo, &ds, TOKYO.web);
+        tokyo.terminal.apply(&policy.replace("      - clusters: [ohio]\n", ""));
+        poll("the verdict is ok", || verdict_is_ok(terminal.try_run(status)?));
     });
 }
 
