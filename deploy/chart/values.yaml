@@ -276,6 +276,8 @@ serviceMonitor:
 prometheusRule:
   # -- Install deploy/grafana/alerts.yaml as a PrometheusRule.
   enabled: false
+  # -- URL of your copy of docs/guides/alerts.md, for the links in alerts.
+  runbookUrl: ""
   # -- Labels that the operator selects.
   labels: {}
 

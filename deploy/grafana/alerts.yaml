@@ -2,407 +2,627 @@
 groups:
 - name: mcdns
   rules:
+  - alert: McdnsWorkloadFailing
+    annotations:
+      description: Run `mcdns status -n {{$labels.namespace}}`.
+      runbook_url: docs/guides/alerts.md#mcdnsworkloadfailing
+      summary: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}: it is down, or mcdns refuses it ({{ $labels.reason }})"
+    expr: >-
+      max by (job, namespace, workload_kind, workload, reason)
+      (label_replace(mcdns_workload_problem{severity='error'}, 'namespace', '$1', 'workload_namespace',
+      '(.*)'))
+    for: 2m
+    labels:
+      scope: namespace
+      severity: warning
+      subject: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}"
+  - alert: McdnsWorkloadDegraded
+    annotations:
+      description: Run `mcdns status -n {{$labels.namespace}}`.
+      runbook_url: docs/guides/alerts.md#mcdnsworkloaddegraded
+      summary: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}: it is not served as intended ({{ $labels.reason }})"
+    expr: >-
+      max by (job, namespace, workload_kind, workload, reason)
+      (label_replace(mcdns_workload_problem{severity='warning',reason!='failed-over'}, 'namespace', '$1',
+      'workload_namespace', '(.*)'))
+    for: 15m
+    labels:
+      scope: namespace
+      severity: warning
+      subject: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}"
+  - alert: McdnsWorkloadDegraded
+    annotations:
+      description: Run `mcdns status -n {{$labels.namespace}}`.
+      runbook_url: docs/guides/alerts.md#mcdnsworkloaddegraded
+      summary: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}: it is not served as intended (failed-over)"
+    expr: >-
+      max by (job, namespace, workload_kind, workload, reason)
+      (label_replace(mcdns_workload_problem{reason='failed-over'} unless
+      count_over_time((mcdns_workload_problem{reason='failed-over'} unless mcdns_workload_problem{reason='failed-over'}
+      offset 1m)[30m:1m]) > 3, 'namespace', '$1', 'workload_namespace', '(.*)'))
+    for: 2m
+    labels:
+      reason: failed-over
+      scope: namespace
+      severity: warning
+      subject: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}"
+  - alert: McdnsWorkloadDegraded
+    annotations:
+      description: Run `mcdns status -n {{$labels.namespace}}`.
+      runbook_url: docs/guides/alerts.md#mcdnsworkloaddegraded
+      summary: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}: it is not served as intended (flapping)"
+    expr: >-
+      max by (job, namespace, workload_kind, workload, reason)
+      (label_replace(count_over_time((mcdns_workload_problem{reason='failed-over'} unless
+      mcdns_workload_problem{reason='failed-over'} offset 1m)[30m:1m]) > 3, 'namespace', '$1',
+      'workload_namespace', '(.*)'))
+    for: 0m
+    labels:
+      reason: flapping
+      scope: namespace
+      severity: warning
+      subject: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}"
   - alert: McdnsAbsent
     annotations:
-      description: >-
-        Ask the name server with dig. If it answers, look at the ServiceMonitor and the
-        NetworkPolicy; else at the pods.
-      summary: No replica is scraped
+      description: Run `mcdns status`. If it is ok, check the ServiceMonitor and the NetworkPolicy.
+      runbook_url: docs/guides/alerts.md#mcdnsabsent
+      summary: "mcdns: no replica is scraped (absent)"
     expr: absent(mcdns_zones)
     for: 5m
     labels:
+      reason: absent
+      scope: installation
       severity: critical
-  - alert: McdnsVerdictError
+      subject: mcdns
+  - alert: McdnsReplicaUnhealthy
     annotations:
-      description: "`mcdns status` names the cause and the next command."
-      summary: A check of the installation has an error
-    expr: max by (job, check) (mcdns_verdict) > 1
-    for: 10m
-    labels:
-      severity: critical
-  - alert: McdnsLinkImpaired
-    annotations:
-      description: Run `mcdns status` at this site.
-      summary: A link works in one direction or not at all, or the sites differ
-    expr: max by (job) (mcdns_verdict{check="links"}) == 1
-    for: 15m
-    labels:
-      severity: warning
-  - alert: McdnsNoZones
-    annotations:
-      description: >-
-        Ask /readyz and /findings of the admin port what is missing; look for Domains
-        in the system namespace.
-      summary: No replica has a zone to answer for
-    expr: max by (job) (mcdns_zones) == 0
-    for: 2m
-    labels:
-      severity: critical
-  - alert: McdnsReplicasDisagree
-    annotations:
-      description: "Compare /readyz of the pods: one of them has a source that the other cannot read."
-      summary: Replicas serve different numbers of zones
-    expr: max by (job) (mcdns_zones) != min by (job) (mcdns_zones)
-    for: 10m
-    labels:
-      severity: critical
-  - alert: McdnsStaleSource
-    annotations:
-      description: /readyz of the pod names the source. Answers stay until it is back.
-      summary: A source cannot be read; answers are its last known ones
-    expr: max by (job, pod) (mcdns_stale_sources) > 0
-    for: 5m
-    labels:
-      severity: warning
-  - alert: McdnsErrors
-    annotations:
-      description: "`kubectl get mcdns --all-namespaces` and /findings of the admin port say which object, why, and what to do."
-      summary: Something that is wanted is not published
-    expr: max by (job) (mcdns_findings{severity="error"}) > 0
-    for: 15m
-    labels:
-      severity: warning
-  - alert: McdnsStateProblem
-    annotations:
-      description: >-
-        /readyz of the pod names the file and the cause. Check that the volume is
-        healthy and not full. Repaired damage is reported until a restart.
-      summary: >-
-        The state directory cannot be written, or has a file that is damaged, missing
-        or of a newer format
-    expr: max by (job, pod) (mcdns_state_problems) > 0
-    for: 10m
-    labels:
-      severity: warning
-  - alert: McdnsWebhookRefusing
-    annotations:
-      description: "The log of the pod gives the reason: storage fails (failed), a limit is reached (full), or all names would be deleted (held)."
-      summary: The webhook keeps refusing changes from external-dns
+      description: Run `mcdns status`, and check the Pod, its volume and its node.
+      runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+      summary: "replica {{ or $labels.pod $labels.instance }}: it is down or impaired (down)"
     expr: >-
-      sum by (job, pod, outcome)
-      (increase(mcdns_webhook_calls_total{outcome=~"failed|full|held"}[10m])) > 0
-    for: 15m
+      max by (job, namespace, instance, pod) (up) == 0 and on (job, namespace)
+      mcdns_zones
+    for: 10m
     labels:
+      reason: down
+      scope: installation
       severity: warning
-  - alert: McdnsSlowUpdates
+      subject: replica {{ or $labels.pod $labels.instance }}
+  - alert: McdnsReplicaUnhealthy
     annotations:
-      description: Look at the processor time of the pod, and at how much changes (panel Changes).
-      summary: Changes take more than a second to become answers
+      description: Run `mcdns status`, and check the Pod, its volume and its node.
+      runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+      summary: "job {{ $labels.job }}: it is down or impaired (server-not-ready)"
     expr: >-
-      histogram_quantile(0.99, sum by (job, pod, le)
+      max by (job, namespace) (mcdns_problem{reason='server-not-ready'} and on (job,
+      namespace, instance, pod) mcdns_zones > 0) unless on (job, namespace)
+      mcdns_problem{check='signing',severity='error',reason!~'delegation-.*|signatures-expired'}
+    for: 10m
+    labels:
+      reason: server-not-ready
+      scope: installation
+      severity: critical
+      subject: job {{ $labels.job }}
+  - alert: McdnsReplicaUnhealthy
+    annotations:
+      description: Run `mcdns status`, and check the Pod, its volume and its node.
+      runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+      summary: "replica {{ or $labels.pod $labels.instance }}: it is down or impaired (zones-missing)"
+    expr: >-
+      max by (job, namespace, instance, pod) (mcdns_zones) < on (job, namespace)
+      group_left () max by (job, namespace) (mcdns_zones)
+    for: 10m
+    labels:
+      reason: zones-missing
+      scope: installation
+      severity: critical
+      subject: replica {{ or $labels.pod $labels.instance }}
+  - alert: McdnsReplicaUnhealthy
+    annotations:
+      description: Run `mcdns status`, and check the Pod, its volume and its node.
+      runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+      summary: "replica {{ or $labels.pod $labels.instance }}: it is down or impaired (state-directory)"
+    expr: >-
+      max by (job, namespace, instance, pod) (mcdns_state_problems or
+      mcdns_problem{reason=~'state-.*'}) > 0
+    for: 10m
+    labels:
+      reason: state-directory
+      scope: installation
+      severity: warning
+      subject: replica {{ or $labels.pod $labels.instance }}
+  - alert: McdnsReplicaUnhealthy
+    annotations:
+      description: Run `mcdns status`, and check the Pod, its volume and its node.
+      runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+      summary: "replica {{ or $labels.pod $labels.instance }}: it is down or impaired (slow-updates)"
+    expr: >-
+      histogram_quantile(0.99, sum by (job, namespace, instance, pod, le)
       (rate(mcdns_update_seconds_bucket[10m]))) > 1
     for: 15m
     labels:
+      reason: slow-updates
+      scope: installation
       severity: warning
-  - alert: McdnsServerFailures
+      subject: replica {{ or $labels.pod $labels.instance }}
+  - alert: McdnsReplicaUnhealthy
     annotations:
-      description: Panel Answers by zone says which zone; `mcdns explain NAME` why.
-      summary: More than one answer in a hundred is SERVFAIL
-    expr: >-
-      sum by (job) (rate(mcdns_dns_answers_total{rcode="SERVFAIL"}[5m])) > 0.01 * sum
-      by (job) (rate(mcdns_dns_queries_total[5m]))
+      description: Run `mcdns status`, and check the Pod, its volume and its node.
+      runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+      summary: "replica {{ or $labels.pod $labels.instance }}: it is down or impaired (answers-unsent)"
+    expr: sum by (job, namespace, instance, pod) (rate(mcdns_dns_unsent_total[5m])) > 1
     for: 5m
     labels:
-      severity: critical
-  - alert: McdnsAnswersUnsent
-    annotations:
-      description: "Look at the node's network: full socket buffers, a filter, a missing route."
-      summary: Answers cannot be sent
-    expr: sum by (job, pod) (rate(mcdns_dns_unsent_total[5m])) > 1
-    for: 5m
-    labels:
+      reason: answers-unsent
+      scope: installation
       severity: warning
+      subject: replica {{ or $labels.pod $labels.instance }}
+  - alert: McdnsReplicaUnhealthy
+    annotations:
+      description: Run `mcdns status`, and check the Pod, its volume and its node.
+      runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+      summary: "job {{ $labels.job }}: it is down or impaired (probes-impossible)"
+    expr: sum by (job, namespace) (rate(mcdns_probes_total{result='local_error'}[5m])) > 0
+    for: 15m
+    labels:
+      reason: probes-impossible
+      scope: installation
+      severity: warning
+      subject: job {{ $labels.job }}
   - alert: McdnsFault
     annotations:
-      description: >-
-        Keep the log of the pod for a report, and restart it if `/readyz` names the
-        fault or threads are lost.
-      summary: A query or a task was lost to a fault of the program
+      description: Save the log of the Pod for a bug report, then delete the Pod.
+      runbook_url: docs/guides/alerts.md#mcdnsfault
+      summary: "replica {{ or $labels.pod $labels.instance }}: a bug in mcdns ended a query or a task (internal-error)"
     expr: >-
-      increase(mcdns_dns_panics_total[1h]) > 0 or mcdns_dns_lost_threads > 0 or
-      increase(mcdns_faults_total[1h]) > 0
+      max by (job, namespace, instance, pod) (increase(mcdns_dns_panics_total[1h]) >
+      0 or mcdns_dns_lost_threads > 0 or increase(mcdns_faults_total[1h]) > 0 or
+      mcdns_problem{reason='internal-error'})
     for: 0m
     labels:
+      reason: internal-error
+      scope: installation
       severity: critical
-  - alert: McdnsSecondariesUninformed
+      subject: replica {{ or $labels.pod $labels.instance }}
+  - alert: McdnsServerFailures
     annotations:
-      description: The log names them; `mcdns lookup APEX SOA --server ADDR` shows their serial.
-      summary: Secondaries do not acknowledge notifications
-    expr: increase(mcdns_notify_failed_total[30m]) > 3
-    for: 0m
-    labels:
-      severity: warning
-  - alert: McdnsNoWriter
-    annotations:
-      description: >-
-        Look at the Lease `mcdns` in the system namespace, and at whether the host's
-        API server answers.
-      summary: "No replica holds the Lease: answers go on, and nothing is written"
-    expr: max by (job) (mcdns_leader) == 0
-    for: 2m
-    labels:
-      severity: warning
-  - alert: McdnsWriterBehind
-    annotations:
-      description: "`mcdns_writes_total` by outcome tells what the API server says; Events on the objects name the next step."
-      summary: Statuses or DNSEndpoints wait for long to be written
-    expr: max by (job) (mcdns_writer_oldest_seconds) > 120
+      description: Run `mcdns status`, and `mcdns explain NAME` for a name that fails.
+      runbook_url: docs/guides/alerts.md#mcdnsserverfailures
+      summary: "job {{ $labels.job }}: more than 1% of the answers are SERVFAIL (servfail)"
+    expr: >-
+      sum by (job, namespace) (rate(mcdns_dns_answers_total{rcode='SERVFAIL'}[5m])) >
+      0.01 * sum by (job, namespace) (rate(mcdns_dns_queries_total[5m]))
     for: 5m
     labels:
-      severity: warning
-  - alert: McdnsPublishHeld
-    annotations:
-      description: "`mcdns plan` tells what; if it is meant, it prints the checksum that releases it."
-      summary: Much of a zone would vanish at a publisher, and waits for a person
-    expr: max by (job, publisher, zone) (mcdns_publish_held) > 0
-    for: 0m
-    labels:
+      reason: servfail
+      scope: installation
       severity: critical
-  - alert: McdnsPublisherFailing
+      subject: job {{ $labels.job }}
+  - alert: McdnsMemberDown
     annotations:
-      description: >-
-        The condition `Published.<publisher>` of the Domain has the words of the other
-        system.
-      summary: A publisher cannot be read or written; what stands there stays
-    expr: max by (job, publisher, zone) (mcdns_publish_failing) > 0
-    for: 10m
+      description: Run `mcdns clusters -o wide`. Repair the member, or cordon it.
+      runbook_url: docs/guides/alerts.md#mcdnsmemberdown
+      summary: "{{ $labels.subject }}: the member is down or cannot be read ({{ $labels.reason }})"
+    expr: >-
+      max by (job, namespace, check, subject, reason)
+      (mcdns_problem{check='members',severity='error'})
+    for: 5m
     labels:
-      severity: warning
-  - alert: McdnsMemberUnread
-    annotations:
-      description: "`mcdns clusters` and the conditions of the KubeFedCluster say why."
-      summary: A kind of objects of a cluster was never listed
-    expr: min by (job, cluster) (mcdns_source_synced) == 0
-    for: 10m
-    labels:
-      severity: warning
+      scope: installation
+      severity: critical
   - alert: McdnsMemberTokenExpiring
     annotations:
-      description: >-
-        Restore access to the member; see the Events of its KubeFedCluster. Once the
-        token has expired, run `mcdns join NAME` again; `--non-expiring-token` prevents
-        this.
-      summary: The token for a member was not renewed and will expire
+      description: Restore access to the member, or run `mcdns join {{$labels.cluster}}` again.
+      runbook_url: docs/guides/alerts.md#mcdnsmembertokenexpiring
+      summary: "cluster {{ $labels.cluster }}: its token was not renewed (token-expiring)"
     expr: >-
-      max by (job, cluster) (mcdns_member_token_expiry_timestamp_seconds) - time() <
-      clamp_max(max by (job, cluster) (mcdns_member_token_lifetime_seconds) / 2, 7 *
-      86400)
+      max by (job, namespace, cluster) (mcdns_member_token_expiry_timestamp_seconds)
+      - time() < clamp_max(max by (job, namespace, cluster)
+      (mcdns_member_token_lifetime_seconds) / 2, 7 * 86400)
     for: 15m
     labels:
+      reason: token-expiring
+      scope: installation
       severity: warning
-  - alert: McdnsSomebodyElseWrites
+      subject: cluster {{ $labels.cluster }}
+  - alert: McdnsDrainStuck
     annotations:
-      description: Turn the DNS controllers of KubeFed off; Events name the objects and the writer.
-      summary: Objects are not written because somebody else writes them too
-    expr: max by (job) (mcdns_writer_stopped) > 0
-    for: 5m
-    labels:
-      severity: warning
-  - alert: McdnsFailedOpen
-    annotations:
-      description: "`kubectl get trafficpolicies --all-namespaces --output wide` names the record. Check its backends, then the port and path of the check and the egress of the pods."
-      summary: >-
-        No IPv4 or no IPv6 address of a record passes its health check, so all of them
-        are served
-    expr: max by (job) (mcdns_traffic_records{state="failed_open"}) > 0
-    for: 1m
-    labels:
-      severity: critical
-  - alert: McdnsFailedOver
-    annotations:
-      description: >-
-        The Events of the TrafficPolicy name the record; `mcdns explain NAME` says why
-        each pool was removed.
-      summary: A record is served from a less preferred tier
-    expr: max by (job) (mcdns_traffic_records{state="failed_over"}) > 0
-    for: 2m
-    labels:
-      severity: warning
-  - alert: McdnsFailoverFlapping
-    annotations:
-      description: >-
-        Find the unstable backend in the Events of the TrafficPolicies, and raise
-        `successThreshold` or `failbackDelay`.
-      summary: Traffic keeps moving between tiers
+      description: Do not stop the cluster. Run `kubectl describe drains --all-namespaces`.
+      runbook_url: docs/guides/alerts.md#mcdnsdrainstuck
+      summary: "{{ $labels.subject }}: it cannot finish as written ({{ $labels.reason }})"
     expr: >-
-      max by (job) (increase(mcdns_traffic_transitions_total{kind="failback"}[30m]))
-      > 3 * clamp_min(max by (job) (mcdns_traffic_policies), 1)
-    for: 0m
+      max by (job, namespace, check, subject, reason)
+      (mcdns_problem{check='names',subject=~'Drain .*'})
+    for: 10m
     labels:
-      severity: warning
-  - alert: McdnsTargetsFailing
-    annotations:
-      description: /findings of the admin port lists each address with the reason.
-      summary: Addresses fail their health check and receive no traffic
-    expr: max by (job) (mcdns_probe_targets{verdict="failing"}) > 0
-    for: 15m
-    labels:
-      severity: warning
-  - alert: McdnsProbesImpossible
-    annotations:
-      description: >-
-        /findings of the pod gives the reason, such as a missing IPv6 route or too few
-        file descriptors.
-      summary: >-
-        A replica cannot send some probes, so their targets stay in its answers
-        unchecked
-    expr: sum by (job, pod) (rate(mcdns_probes_total{result="local_error"}[5m])) > 0
-    for: 15m
-    labels:
-      severity: warning
-  - alert: McdnsPeerUnreachable
-    annotations:
-      description: The log gives the reason. Check the peer, its certificate and the shared token.
-      summary: The probe results of a peer cannot be read, so it has no vote
-    expr: min by (job, peer) (mcdns_probe_peer_up) == 0
-    for: 5m
-    labels:
+      scope: installation
       severity: warning
   - alert: McdnsDrainStuck
     annotations:
-      description: >-
-        The conditions of the Drain name the invalid field, or the names that have no
-        healthy pool elsewhere.
-      summary: A drain cannot finish; do not stop its cluster
-    expr: max by (job, phase) (mcdns_drains{phase=~"NotStarted|Paused|Blocked"}) > 0
+      description: Do not stop the cluster. Run `kubectl describe drains --all-namespaces`.
+      runbook_url: docs/guides/alerts.md#mcdnsdrainstuck
+      summary: "a Drain in phase {{ $labels.phase }}: it cannot finish as written (stopped)"
+    expr: >-
+      max by (job, namespace, phase)
+      (mcdns_drains{phase=~'NotStarted|Paused|Blocked'}) > 0 unless on (job, namespace) mcdns_problem{check='names',subject=~'Drain .*'}
     for: 10m
     labels:
+      reason: stopped
+      scope: installation
       severity: warning
-  - alert: McdnsDrainWaiting
+      subject: a Drain in phase {{ $labels.phase }}
+  - alert: McdnsDrainStuck
     annotations:
-      description: >-
-        The condition `Drained` says whether it waits for a publisher or for a long TTL
-        to expire.
-      summary: A drain has moved its traffic but is not complete
-    expr: max by (job) (mcdns_drains{phase="Waiting"}) > 0
+      description: Do not stop the cluster. Run `kubectl describe drains --all-namespaces`.
+      runbook_url: docs/guides/alerts.md#mcdnsdrainstuck
+      summary: "a Drain in phase {{ $labels.phase }}: it cannot finish as written (waiting)"
+    expr: max by (job, namespace, phase) (mcdns_drains{phase='Waiting'}) > 0
     for: 30m
     labels:
+      reason: waiting
+      scope: installation
       severity: warning
+      subject: a Drain in phase {{ $labels.phase }}
   - alert: McdnsSiteDown
     annotations:
-      description: "`mcdns sites` says which. Its last report stays in force. If it runs, its tokens may have expired: run `mcdns link CONTEXT...`. Otherwise restore it, or unlink it if it is gone for good."
-      summary: A linked site is silent, has no leader or has never reported
-    expr: max by (job, site, role) (mcdns_site_up) == 0
+      description: Run `mcdns sites` here, and `mcdns status` at that site.
+      runbook_url: docs/guides/alerts.md#mcdnssitedown
+      summary: "Site {{ $labels.site }}: it is silent, has no leader or has never reported (site-down)"
+    expr: >-
+      max by (job, namespace, site, role) (mcdns_site_up) == 0 or on (job, namespace,
+      site) max by (job, namespace, site)
+      (label_replace(mcdns_problem{reason=~'site-(silent|token-rejected|report-missing)'}, 'site', '$1', 'subject', '.*[ /](.*)'))
     for: 2m
     labels:
+      reason: site-down
+      scope: installation
       severity: critical
-  - alert: McdnsSiteReportRefused
+      subject: Site {{ $labels.site }}
+  - alert: McdnsLinkImpaired
     annotations:
-      description: "`mcdns sites` gives the reason. For an agent, compare its clusters and namespaces with those of its Site."
-      summary: The report of a site is refused, so its changes have no effect
-    expr: max by (job, site) (mcdns_site_report_refused) > 0
-    for: 5m
-    labels:
-      severity: warning
-  - alert: McdnsSiteSettingsDiffer
-    annotations:
-      description: "`mcdns sites` names the topics. Install all servers with the same values."
-      summary: Server sites have different settings, so their answers may differ
-    expr: max by (job, site) (mcdns_site_differences) > 0
-    for: 30m
-    labels:
-      severity: warning
-  - alert: McdnsSiteConfigConflict
-    annotations:
-      description: "`mcdns findings` names the object and the winner. Make the copies equal, or delete the superseded one."
-      summary: A configuration object is out of force, because another site has a newer copy
-    expr: max by (job, site) (mcdns_site_config_conflicts) > 0
+      description: Run `mcdns status` and `mcdns sites` at each site.
+      runbook_url: docs/guides/alerts.md#mcdnslinkimpaired
+      summary: "{{ $labels.subject }}: a link fails, or the sites differ ({{ $labels.reason }})"
+    expr: >-
+      max by (job, namespace, check, subject, reason)
+      (mcdns_problem{check='links',severity='warning',reason!~'site-(silent|token-rejected|report-missing)'})
     for: 15m
     labels:
+      scope: installation
       severity: warning
-  - alert: McdnsSiteCopiesDiffer
+  - alert: McdnsLinkImpaired
     annotations:
-      description: "`mcdns findings` names the object and the sites. Apply the change at all sites, or revert it."
-      summary: >-
-        Sites use different copies of a configuration object, so their answers may
-        differ
-    expr: max by (job, site) (mcdns_site_config_diverged) > 0
-    for: 30m
-    labels:
-      severity: warning
-  - alert: McdnsSiteNoPublisher
-    annotations:
-      description: "`mcdns findings` at each server says why it cannot take the lease. A webhook provider needs a running coordinator."
-      summary: No site writes a zone to its publisher
-    expr: max by (job, publisher, zone) (mcdns_site_publishing) == 0
+      description: Run `mcdns status` and `mcdns sites` at each site.
+      runbook_url: docs/guides/alerts.md#mcdnslinkimpaired
+      summary: "peer {{ $labels.peer }}: a link fails, or the sites differ (peer-unreadable)"
+    expr: min by (job, namespace, peer) (mcdns_probe_peer_up) == 0
     for: 5m
     labels:
-      severity: critical
-  - alert: McdnsSiteLeaseFlapping
+      reason: peer-unreadable
+      scope: installation
+      severity: warning
+      subject: peer {{ $labels.peer }}
+  - alert: McdnsLinkImpaired
     annotations:
-      description: >-
-        Check the connections between the servers and to the provider. The logs have
-        `publishing lease lost`.
-      summary: The publishing lease of a zone keeps changing hands
-    expr: max by (job, publisher, zone) (changes(mcdns_site_publishing[30m])) > 5
+      description: Run `mcdns status` and `mcdns sites` at each site.
+      runbook_url: docs/guides/alerts.md#mcdnslinkimpaired
+      summary: "{{ $labels.zone }} at {{ $labels.publisher }}: a link fails, or the sites differ (lease-flapping)"
+    expr: >-
+      max by (job, namespace, publisher, zone) (changes(mcdns_site_publishing[30m]))
+      > 5
     for: 0m
     labels:
+      reason: lease-flapping
+      scope: installation
       severity: warning
-  - alert: McdnsDnssecNoKeys
+      subject: "{{ $labels.zone }} at {{ $labels.publisher }}"
+  - alert: McdnsWriterBehind
     annotations:
-      description: "`mcdns dnssec status` names the Secret or file and the cause. Restore it or the access to it; a new key would not match the DS at the parent."
-      summary: >-
-        A replica has no keys for a signed zone, and answers validating resolvers with
-        SERVFAIL
-    expr: min by (job, pod, zone) (mcdns_dnssec_keys) == 0
+      description: Check the host's API server, and read the Events of the Lease `mcdns`.
+      runbook_url: docs/guides/alerts.md#mcdnswriterbehind
+      summary: "job {{ $labels.job }}: statuses and DNSEndpoints are out of date (no-leader)"
+    expr: max by (job, namespace) (mcdns_leader) == 0
     for: 2m
     labels:
-      severity: critical
-  - alert: McdnsZoneStoreUnreadable
+      reason: no-leader
+      scope: installation
+      severity: warning
+      subject: job {{ $labels.job }}
+  - alert: McdnsWriterBehind
     annotations:
-      description: >-
-        /readyz of the pod names the ConfigMap, Secret or file and the cause. What was
-        read last stays in use.
-      summary: >-
-        The stored dynamic records or keys of a zone cannot be read, so updates or
-        rollovers fail
-    expr: min by (job, pod, zone, document) (mcdns_zone_store_up) == 0
+      description: Check the host's API server, and read the Events of the Lease `mcdns`.
+      runbook_url: docs/guides/alerts.md#mcdnswriterbehind
+      summary: "job {{ $labels.job }}: statuses and DNSEndpoints are out of date (backlog)"
+    expr: max by (job, namespace) (mcdns_writer_oldest_seconds) > 120
     for: 5m
     labels:
+      reason: backlog
+      scope: installation
       severity: warning
-  - alert: McdnsDynamicUpdatesFailing
+      subject: job {{ $labels.job }}
+  - alert: McdnsWriterBehind
     annotations:
-      description: >-
-        The log line `dynamic update rejected` gives the reason. Check the host and the
-        right to write the ConfigMap of the zone.
-      summary: Dynamic updates fail with SERVFAIL, so certificates may not be renewed
-    expr: >-
-      sum by (job, zone)
-      (increase(mcdns_dynamic_updates_total{rcode="SERVFAIL"}[30m])) > 3
+      description: Check the host's API server, and read the Events of the Lease `mcdns`.
+      runbook_url: docs/guides/alerts.md#mcdnswriterbehind
+      summary: "job {{ $labels.job }}: statuses and DNSEndpoints are out of date (other-writer)"
+    expr: max by (job, namespace) (mcdns_writer_stopped) > 0
+    for: 5m
+    labels:
+      reason: other-writer
+      scope: installation
+      severity: warning
+      subject: job {{ $labels.job }}
+  - alert: McdnsPublishHeld
+    annotations:
+      description: Run `mcdns plan`. Undo the change, or release it with its checksum.
+      runbook_url: docs/guides/alerts.md#mcdnspublishheld
+      summary: "{{ $labels.zone }} at {{ $labels.publisher }}: a mass deletion waits for confirmation (publish-held)"
+    expr: max by (job, namespace, publisher, zone) (mcdns_publish_held) > 0
     for: 0m
     labels:
+      reason: publish-held
+      scope: installation
+      severity: critical
+      subject: "{{ $labels.zone }} at {{ $labels.publisher }}"
+  - alert: McdnsPublisherFailing
+    annotations:
+      description: Run `mcdns status` for the error, and `mcdns plan` for the pending changes.
+      runbook_url: docs/guides/alerts.md#mcdnspublisherfailing
+      summary: "{{ $labels.subject }}: changes and failovers do not reach the provider ({{ $labels.reason }})"
+    expr: >-
+      max by (job, namespace, check, subject, reason)
+      (mcdns_problem{check=~'publish.*',severity='error',reason!='publish-held'})
+    for: 5m
+    labels:
+      scope: installation
+      severity: critical
+  - alert: McdnsPublisherFailing
+    annotations:
+      description: Run `mcdns status` for the error, and `mcdns plan` for the pending changes.
+      runbook_url: docs/guides/alerts.md#mcdnspublisherfailing
+      summary: "{{ $labels.zone }} at {{ $labels.publisher }}: changes and failovers do not reach the provider (no-site-publishes)"
+    expr: >-
+      max by (job, namespace, publisher, zone) (mcdns_site_publishing) == 0 unless on
+      (job, namespace)
+      mcdns_problem{check=~'publish.*',severity='error',reason!='publish-held'}
+    for: 5m
+    labels:
+      reason: no-site-publishes
+      scope: installation
+      severity: critical
+      subject: "{{ $labels.zone }} at {{ $labels.publisher }}"
+  - alert: McdnsSecondariesUninformed
+    annotations:
+      description: The log names them; `mcdns lookup APEX SOA --server ADDR` shows their serial.
+      runbook_url: docs/guides/alerts.md#mcdnssecondariesuninformed
+      summary: "job {{ $labels.job }}: secondaries do not acknowledge notifications (notify-failed)"
+    expr: max by (job, namespace) (increase(mcdns_notify_failed_total[30m])) > 3
+    for: 0m
+    labels:
+      reason: notify-failed
+      scope: installation
       severity: warning
-  - alert: McdnsDynamicRecordsNearLimit
+      subject: job {{ $labels.job }}
+  - alert: McdnsDelegationWrong
     annotations:
       description: >-
-        Delete unused records, such as old ACME challenges. At the limit, updates that
-        add records are refused.
-      summary: The dynamic records of a zone use more than 80 % of their size limit
+        Run `mcdns status`, and `mcdns check --delegation ZONE` from outside the
+        cluster.
+      runbook_url: docs/guides/alerts.md#mcdnsdelegationwrong
+      summary: "{{ $labels.subject }}: the parent zone, the name servers and the DNS Service do not match ({{ $labels.reason }})"
     expr: >-
-      max by (job, zone) (mcdns_dynamic_records_bytes /
+      max by (job, namespace, check, subject, reason)
+      (mcdns_problem{reason=~'delegation-.*|dns-service-.*|name-server',check!~'publish.*',severity='error'})
+    for: 2m
+    labels:
+      scope: installation
+      severity: critical
+  - alert: McdnsDelegationWrong
+    annotations:
+      description: >-
+        Run `mcdns status`, and `mcdns check --delegation ZONE` from outside the
+        cluster.
+      runbook_url: docs/guides/alerts.md#mcdnsdelegationwrong
+      summary: "{{ $labels.subject }}: the parent zone, the name servers and the DNS Service do not match ({{ $labels.reason }})"
+    expr: >-
+      max by (job, namespace, check, subject, reason)
+      (mcdns_problem{reason=~'delegation-.*|dns-service-.*|name-server',severity='warning'}) unless on (job,
+      namespace) mcdns_problem{reason=~'site-silent|dns-service-.*',severity='error'}
+    for: 15m
+    labels:
+      scope: installation
+      severity: warning
+  - alert: McdnsDelegationWrong
+    annotations:
+      description: >-
+        Run `mcdns status`, and `mcdns check --delegation ZONE` from outside the
+        cluster.
+      runbook_url: docs/guides/alerts.md#mcdnsdelegationwrong
+      summary: "zone {{ $labels.zone }}: the parent zone, the name servers and the DNS Service do not match (rollover-awaiting-ds)"
+    expr: >-
+      max by (job, namespace, zone) (mcdns_dnssec_rollover_phase{phase='AwaitingDs'})
+      > 0
+    for: 3d
+    labels:
+      reason: rollover-awaiting-ds
+      scope: installation
+      severity: warning
+      subject: zone {{ $labels.zone }}
+  - alert: McdnsSigningFailing
+    annotations:
+      description: Run `mcdns status` and `mcdns dnssec status`. Do not create a new key.
+      runbook_url: docs/guides/alerts.md#mcdnssigningfailing
+      summary: "{{ $labels.subject }}: its keys, stored records or signatures are unusable, or soon will be ({{ $labels.reason }})"
+    expr: >-
+      max by (job, namespace, check, subject, reason)
+      (mcdns_problem{check='signing',severity='error',reason!~'delegation-.*|signatures-expired'})
+    for: 2m
+    labels:
+      scope: installation
+      severity: critical
+  - alert: McdnsSigningFailing
+    annotations:
+      description: Run `mcdns status` and `mcdns dnssec status`. Do not create a new key.
+      runbook_url: docs/guides/alerts.md#mcdnssigningfailing
+      summary: "zone {{ $labels.zone }}: its keys, stored records or signatures are unusable, or soon will be (no-keys)"
+    expr: >-
+      min by (job, namespace, zone) (mcdns_dnssec_keys) == 0 unless on (job,
+      namespace)
+      mcdns_problem{check='signing',severity='error',reason!~'delegation-.*|signatures-expired'}
+    for: 2m
+    labels:
+      reason: no-keys
+      scope: installation
+      severity: critical
+      subject: zone {{ $labels.zone }}
+  - alert: McdnsSigningFailing
+    annotations:
+      description: Run `mcdns status` and `mcdns dnssec status`. Do not create a new key.
+      runbook_url: docs/guides/alerts.md#mcdnssigningfailing
+      summary: "zone {{ $labels.zone }}: its keys, stored records or signatures are unusable, or soon will be (signatures-expiring)"
+    expr: >-
+      min by (job, namespace, zone) (mcdns_dnssec_signature_expiry_timestamp_seconds)
+      - time() < 3 * 86400
+    for: 15m
+    labels:
+      reason: signatures-expiring
+      scope: installation
+      severity: critical
+      subject: zone {{ $labels.zone }}
+  - alert: McdnsDynamicUpdatesFailing
+    annotations:
+      description: Run `mcdns status`. The log gives the reason for each refusal.
+      runbook_url: docs/guides/alerts.md#mcdnsdynamicupdatesfailing
+      summary: "zone {{ $labels.zone }}: changes from clients are refused, or soon will be (servfail)"
+    expr: >-
+      sum by (job, namespace, zone)
+      (increase(mcdns_dynamic_updates_total{rcode='SERVFAIL'}[30m])) > 3
+    for: 0m
+    labels:
+      reason: servfail
+      scope: installation
+      severity: warning
+      subject: zone {{ $labels.zone }}
+  - alert: McdnsDynamicUpdatesFailing
+    annotations:
+      description: Run `mcdns status`. The log gives the reason for each refusal.
+      runbook_url: docs/guides/alerts.md#mcdnsdynamicupdatesfailing
+      summary: "zone {{ $labels.zone }}: changes from clients are refused, or soon will be (near-limit)"
+    expr: >-
+      max by (job, namespace, zone) (mcdns_dynamic_records_bytes /
       mcdns_dynamic_records_limit_bytes) > 0.8
     for: 15m
     labels:
+      reason: near-limit
+      scope: installation
       severity: warning
-  - alert: McdnsRolloverAwaitingDs
+      subject: zone {{ $labels.zone }}
+  - alert: McdnsDynamicUpdatesFailing
     annotations:
-      description: >-
-        Replace the DS at the parent with the one from `mcdns dnssec ds`. If that is
-        done, `mcdns dnssec status` says whether the leader can reach the parent.
-      summary: A key rollover has waited for the parent zone for three days
-    expr: max by (job, zone) (mcdns_dnssec_rollover_phase{phase="AwaitingDs"}) > 0
-    for: 3d
-    labels:
-      severity: warning
-  - alert: McdnsSignaturesExpiring
-    annotations:
-      description: >-
-        Sign the file again with a higher serial. Validating resolvers reject expired
-        signatures.
-      summary: Signatures of a master file expire within three days, or have expired
+      description: Run `mcdns status`. The log gives the reason for each refusal.
+      runbook_url: docs/guides/alerts.md#mcdnsdynamicupdatesfailing
+      summary: "the webhook: changes from clients are refused, or soon will be (webhook-{{ $labels.outcome }})"
     expr: >-
-      min by (job, zone) (mcdns_dnssec_signature_expiry_timestamp_seconds) - time() <
-      3 * 86400
+      sum by (job, namespace, outcome)
+      (increase(mcdns_webhook_calls_total{outcome=~'failed|full|held'}[10m])) > 0
     for: 15m
     labels:
+      reason: webhook-{{ $labels.outcome }}
+      scope: installation
+      severity: warning
+      subject: the webhook
+  - alert: McdnsVerdictError
+    annotations:
+      description: Run `mcdns status --scope installation`.
+      runbook_url: docs/guides/alerts.md#mcdnsverdicterror
+      summary: "{{ $labels.subject }}: the installation has an error ({{ $labels.reason }})"
+    expr: >-
+      max by (job, namespace, check, subject, reason)
+      (mcdns_problem{severity='error'} unless mcdns_problem{reason='server-not-ready'} unless
+      mcdns_problem{reason=~'state-.*'} unless mcdns_problem{reason='internal-error'} unless
+      mcdns_problem{check='members',severity='error'} unless mcdns_problem{check='names',subject=~'Drain
+      .*'} unless mcdns_problem{reason=~'site-(silent|token-rejected|report-missing)'}
+      unless mcdns_problem{reason='peer-unreadable'} unless
+      mcdns_problem{reason='publish-held'} unless
+      mcdns_problem{check=~'publish.*',severity='error',reason!='publish-held'} unless
+      mcdns_problem{reason=~'delegation-.*|dns-service-.*|name-server',check!~'publish.*',severity='error'} unless
+      mcdns_problem{check='signing',severity='error',reason!~'delegation-.*|signatures-expired'} unless
+      mcdns_problem{reason='signatures-expired'})
+    for: 10m
+    labels:
+      scope: installation
       severity: critical
+  - alert: McdnsVerdictError
+    annotations:
+      description: Run `mcdns status --scope installation`.
+      runbook_url: docs/guides/alerts.md#mcdnsverdicterror
+      summary: "job {{ $labels.job }}: the installation has an error (no-zones)"
+    expr: max by (job, namespace) (mcdns_zones) == 0
+    for: 2m
+    labels:
+      reason: no-zones
+      scope: installation
+      severity: critical
+      subject: job {{ $labels.job }}
+  - alert: McdnsVerdictError
+    annotations:
+      description: Run `mcdns status --scope installation`.
+      runbook_url: docs/guides/alerts.md#mcdnsverdicterror
+      summary: "{{ $labels.check }}: the installation has an error (check-failed)"
+    expr: >-
+      max by (job, namespace, check) (mcdns_verdict unless on (job, namespace,
+      instance, pod) mcdns_scope_verdict) > 1
+    for: 10m
+    labels:
+      reason: check-failed
+      scope: installation
+      severity: critical
+      subject: "{{ $labels.check }}"
+  - alert: McdnsVerdictWarning
+    annotations:
+      description: Run `mcdns status --scope installation`.
+      runbook_url: docs/guides/alerts.md#mcdnsverdictwarning
+      summary: "{{ $labels.subject }}: the installation has a warning ({{ $labels.reason }})"
+    expr: >-
+      max by (job, namespace, check, subject, reason)
+      (mcdns_problem{severity='warning'} unless mcdns_problem{reason='server-not-ready'} unless
+      mcdns_problem{reason=~'state-.*'} unless mcdns_problem{reason='internal-error'} unless
+      mcdns_problem{check='names',subject=~'Drain .*'} unless
+      mcdns_problem{reason=~'site-(silent|token-rejected|report-missing)'} unless
+      mcdns_problem{check='links',severity='warning',reason!~'site-(silent|token-rejected|report-missing)'} unless
+      mcdns_problem{reason='peer-unreadable'} unless mcdns_problem{reason='publish-held'} unless
+      mcdns_problem{reason=~'delegation-.*|dns-service-.*|name-server',severity='warning'}
+      unless mcdns_problem{reason='signatures-expired'}) unless on (job, namespace)
+      mcdns_problem{reason='no-zones'}
+    for: 15m
+    labels:
+      scope: installation
+      severity: warning
+  - alert: McdnsVerdictWarning
+    annotations:
+      description: Run `mcdns status --scope installation`.
+      runbook_url: docs/guides/alerts.md#mcdnsverdictwarning
+      summary: "job {{ $labels.job }}: the installation has a warning (problems-omitted)"
+    expr: max by (job, namespace) (mcdns_problems_omitted) > 0
+    for: 15m
+    labels:
+      reason: problems-omitted
+      scope: installation
+      severity: warning
+      subject: job {{ $labels.job }}
+  - alert: McdnsVerdictWarning
+    annotations:
+      description: Run `mcdns status --scope installation`.
+      runbook_url: docs/guides/alerts.md#mcdnsverdictwarning
+      summary: "job {{ $labels.job }}: the installation has a warning (flapping)"
+    expr: >-
+      max by (job, namespace)
+      (increase(mcdns_traffic_transitions_total{kind='failback'}[30m])) > 3 * clamp_min(max by (job, namespace) (mcdns_traffic_policies), 1)
+      unless on (job, namespace)
+      count_over_time((mcdns_workload_problem{reason='failed-over'} unless mcdns_workload_problem{reason='failed-over'} offset 1m)[30m:1m]) > 3
+    for: 5m
+    labels:
+      reason: flapping
+      scope: installation
+      severity: warning
+      subject: job {{ $labels.job }}

@@ -23,7 +23,8 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{- include "mcdns.labelsWith" (list . .Values.prometheusRule.labels) | nindent 4 }}
 spec:
-  {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
+  {{- $page := "docs/guides/alerts.md" }}
+  {{- .Files.Get "files/alerts.yaml" | replace $page (.Values.prometheusRule.runbookUrl | default $page) | nindent 2 }}
 {{- end }}
 {{- if .Values.dashboard.enabled }}
 ---

@@ -11,7 +11,7 @@ use crate::{
     process::{command, find, run, target},
 };
 
-/// Minimum length of the input. Samples are taken and rules are evaluated once a minute.
+/// Length of the input, which has a sample each minute.
 const MINUTES: u32 = 45;
 
 /// A selector without the `job` label, its healthy values and its failing values.
@@ -25,30 +25,142 @@ type Case = (&'static str, u32, &'static [Series]);
 
 /// A rate needs two samples, so an alert on a counter fires one minute after its `for`.
 const CASES: &[Case] = &[
-    ("McdnsAbsent", 5, &[("mcdns_zones", "0", "_")]),
-    ("McdnsVerdictError", 10, &[("mcdns_verdict{check='names'}", "1", "2")]),
-    ("McdnsLinkImpaired", 15, &[("mcdns_verdict{check='links'}", "0", "1")]),
-    ("McdnsNoZones", 2, &[("mcdns_zones{pod='a'}", "1", "0"), ("mcdns_zones{pod='b'}", "0", "0")]),
-    ("McdnsReplicasDisagree", 10, &[("mcdns_zones{pod='a'}", "2", "2"), ("mcdns_zones{pod='b'}", "2", "1")]),
-    ("McdnsStaleSource", 5, &[("mcdns_stale_sources", "0", "1")]),
     (
-        "McdnsErrors",
-        15,
-        &[("mcdns_findings{severity='error'}", "0", "1"), ("mcdns_findings{severity='warning'}", "3", "0")],
+        "McdnsWorkloadFailing",
+        2,
+        &[
+            ("mcdns_workload_problem{reason='all-checks-failing',severity='error'}", "_", "1"),
+            ("mcdns_verdict{check='names'}", "0", "2"),
+            ("mcdns_scope_verdict{scope='namespaces'}", "0", "2"),
+        ],
     ),
-    ("McdnsStateProblem", 10, &[("mcdns_state_problems", "0", "1")]),
+    ("McdnsWorkloadDegraded", 2, &[("mcdns_workload_problem{reason='failed-over',severity='warning'}", "_", "1")]),
+    ("McdnsWorkloadDegraded", 15, &[("mcdns_workload_problem{reason='check-failing',severity='warning'}", "_", "1")]),
     (
-        "McdnsWebhookRefusing",
+        "McdnsWorkloadDegraded",
+        6,
+        &[
+            (
+                "mcdns_workload_problem{reason='failed-over',severity='warning'}",
+                "_",
+                "1 stale 1 stale 1 stale 1 stale _",
+            ),
+            ("mcdns_traffic_transitions_total{kind='failback'}", "0", "0 1 1 2 2 3 4"),
+            ("mcdns_traffic_policies", "1", "1"),
+        ],
+    ),
+    (
+        "McdnsReplicaUnhealthy",
+        10,
+        &[("up{pod='b'}", "1", "0"), ("up{namespace='other'}", "0", "0"), ("mcdns_zones{pod='a'}", "1", "1")],
+    ),
+    (
+        "McdnsReplicaUnhealthy",
+        10,
+        &[
+            ("mcdns_problem{check='server',reason='state-damaged',severity='error'}", "_", "1"),
+            ("mcdns_state_problems", "0", "1"),
+        ],
+    ),
+    (
+        "McdnsMemberDown",
+        5,
+        &[
+            ("mcdns_problem{check='members',reason='member-unread',severity='error',pod='a'}", "_", "1"),
+            ("mcdns_problem{check='members',reason='member-unread',severity='error',pod='b'}", "_", "1"),
+        ],
+    ),
+    (
+        "McdnsDrainStuck",
+        10,
+        &[
+            ("mcdns_problem{check='names',reason='drain-blocked',severity='warning',subject='Drain a/b'}", "_", "1"),
+            ("mcdns_drains{phase='Blocked'}", "0", "1"),
+        ],
+    ),
+    (
+        "McdnsSiteDown",
+        2,
+        &[
+            ("mcdns_problem{check='links',reason='site-silent',severity='warning',subject='Site ohio'}", "_", "1"),
+            ("mcdns_site_up{site='ohio',role='server'}", "1", "0"),
+        ],
+    ),
+    ("McdnsSiteDown", 2, &[("mcdns_problem{check='links',reason='site-report-missing',severity='error'}", "_", "1")]),
+    (
+        "McdnsLinkImpaired",
+        15,
+        &[("mcdns_problem{check='links',reason='site-settings-differ',severity='warning'}", "_", "1")],
+    ),
+    (
+        "McdnsPublisherFailing",
+        5,
+        &[
+            ("mcdns_problem{check='publisher aws',reason='publisher-failing',severity='error'}", "_", "1"),
+            ("mcdns_site_publishing{site='ohio'}", "1", "0"),
+        ],
+    ),
+    (
+        "McdnsDelegationWrong",
+        2,
+        &[("mcdns_problem{check='signing',reason='delegation-ds',severity='error'}", "_", "1")],
+    ),
+    (
+        "McdnsDelegationWrong",
+        15,
+        &[("mcdns_problem{check='name servers',reason='delegation-lame',severity='warning'}", "_", "1")],
+    ),
+    (
+        "McdnsSigningFailing",
+        2,
+        &[
+            ("mcdns_problem{check='signing',reason='zone-store-damaged',severity='error'}", "_", "1"),
+            ("mcdns_dnssec_keys", "1", "0"),
+        ],
+    ),
+    (
+        "McdnsVerdictError",
+        10,
+        &[("mcdns_problem{check='links',reason='site-report-refused',severity='error'}", "_", "1")],
+    ),
+    (
+        "McdnsVerdictError",
+        10,
+        &[("mcdns_problem{check='names',reason='most-names-failing',severity='error'}", "_", "1")],
+    ),
+    (
+        "McdnsVerdictWarning",
+        15,
+        &[("mcdns_problem{check='server',reason='source-stale',severity='warning'}", "_", "1")],
+    ),
+    ("McdnsVerdictWarning", 15, &[("mcdns_problems_omitted{scope='namespaces'}", "0", "1")]),
+    (
+        "McdnsReplicaUnhealthy",
+        10,
+        &[("mcdns_problem{reason='server-not-ready',severity='error'}", "_", "1"), ("mcdns_zones", "1", "1")],
+    ),
+    (
+        "McdnsVerdictError",
+        2,
+        &[("mcdns_problem{reason='server-not-ready',severity='error'}", "_", "1"), ("mcdns_zones", "1", "0")],
+    ),
+    ("McdnsAbsent", 5, &[("mcdns_zones", "1", "_")]),
+    ("McdnsVerdictError", 10, &[("mcdns_verdict{check='names'}", "1", "2")]),
+    ("McdnsVerdictError", 2, &[("mcdns_zones{pod='a'}", "1", "0"), ("mcdns_zones{pod='b'}", "0", "0")]),
+    ("McdnsReplicaUnhealthy", 10, &[("mcdns_zones{pod='a'}", "2", "2"), ("mcdns_zones{pod='b'}", "2", "1")]),
+    ("McdnsReplicaUnhealthy", 10, &[("mcdns_state_problems", "0", "1")]),
+    (
+        "McdnsDynamicUpdatesFailing",
         16,
         &[
             ("mcdns_webhook_calls_total{outcome='failed'}", "4", "0+1"),
             ("mcdns_webhook_calls_total{outcome='ok'}", "0+1", "0+1"),
         ],
     ),
-    ("McdnsWebhookRefusing", 16, &[("mcdns_webhook_calls_total{outcome='full'}", "4", "0+1")]),
-    ("McdnsWebhookRefusing", 16, &[("mcdns_webhook_calls_total{outcome='held'}", "4", "0+1")]),
+    ("McdnsDynamicUpdatesFailing", 16, &[("mcdns_webhook_calls_total{outcome='full'}", "4", "0+1")]),
+    ("McdnsDynamicUpdatesFailing", 16, &[("mcdns_webhook_calls_total{outcome='held'}", "4", "0+1")]),
     (
-        "McdnsSlowUpdates",
+        "McdnsReplicaUnhealthy",
         16,
         &[
             ("mcdns_update_seconds_bucket{le='1'}", "0+995", "0+980"),
@@ -65,23 +177,14 @@ const CASES: &[Case] = &[
             ("mcdns_dns_answers_total{rcode='NOERROR'}", "0+991", "0+989"),
         ],
     ),
-    ("McdnsAnswersUnsent", 6, &[("mcdns_dns_unsent_total", "0+50", "0+600")]),
+    ("McdnsReplicaUnhealthy", 6, &[("mcdns_dns_unsent_total", "0+50", "0+600")]),
     ("McdnsFault", 2, &[("mcdns_dns_panics_total{transport='udp'}", "1", "0 0 1")]),
     ("McdnsFault", 2, &[("mcdns_dns_lost_threads", "0", "0 0 1")]),
     ("McdnsFault", 2, &[("mcdns_faults_total", "1", "0 0 1")]),
     ("McdnsSecondariesUninformed", 4, &[("mcdns_notify_failed_total", "0 0 2", "0+1")]),
-    ("McdnsNoWriter", 2, &[("mcdns_leader{pod='a'}", "1", "0"), ("mcdns_leader{pod='b'}", "0", "0")]),
+    ("McdnsWriterBehind", 2, &[("mcdns_leader{pod='a'}", "1", "0"), ("mcdns_leader{pod='b'}", "0", "0")]),
     ("McdnsWriterBehind", 5, &[("mcdns_writer_oldest_seconds", "120", "121")]),
     ("McdnsPublishHeld", 2, &[("mcdns_publish_held{publisher='aws',zone='example.com'}", "0", "0 0 1")]),
-    ("McdnsPublisherFailing", 10, &[("mcdns_publish_failing{publisher='aws',zone='example.com'}", "0", "1")]),
-    (
-        "McdnsMemberUnread",
-        10,
-        &[
-            ("mcdns_source_synced{cluster='c1',kind='Service'}", "1", "1"),
-            ("mcdns_source_synced{cluster='c1',kind='Node'}", "1", "0"),
-        ],
-    ),
     // The clock starts at 0. A token for one day alerts in its last 12 hours, and one for a year in its last week.
     (
         "McdnsMemberTokenExpiring",
@@ -99,26 +202,10 @@ const CASES: &[Case] = &[
             ("mcdns_member_token_lifetime_seconds{cluster='c1'}", "31536000", "31536000"),
         ],
     ),
-    ("McdnsSomebodyElseWrites", 5, &[("mcdns_writer_stopped", "0", "1")]),
+    ("McdnsWriterBehind", 5, &[("mcdns_writer_stopped", "0", "1")]),
     (
-        "McdnsFailedOpen",
-        1,
-        &[
-            ("mcdns_traffic_records{state='failed_open'}", "0", "1"),
-            ("mcdns_traffic_records{state='failed_over'}", "1", "0"),
-        ],
-    ),
-    (
-        "McdnsFailedOver",
-        2,
-        &[
-            ("mcdns_traffic_records{state='failed_over'}", "0", "1"),
-            ("mcdns_traffic_records{state='healthy'}", "1", "0"),
-        ],
-    ),
-    (
-        "McdnsFailoverFlapping",
-        7,
+        "McdnsVerdictWarning",
+        12,
         &[
             ("mcdns_traffic_transitions_total{kind='failback'}", "0 0 4", "0+1"),
             ("mcdns_traffic_transitions_total{kind='failover'}", "0+1", "0+1"),
@@ -127,20 +214,15 @@ const CASES: &[Case] = &[
     ),
     // One failback is not flapping, even if the last policy is deleted afterwards.
     (
-        "McdnsFailoverFlapping",
-        4,
+        "McdnsVerdictWarning",
+        9,
         &[
             ("mcdns_traffic_transitions_total{kind='failback'}", "0 0 1", "0+1"),
             ("mcdns_traffic_policies", "1 1 1 0", "1"),
         ],
     ),
     (
-        "McdnsTargetsFailing",
-        15,
-        &[("mcdns_probe_targets{verdict='failing'}", "0", "1"), ("mcdns_probe_targets{verdict='passing'}", "2", "1")],
-    ),
-    (
-        "McdnsProbesImpossible",
+        "McdnsReplicaUnhealthy",
         16,
         &[
             ("mcdns_probes_total{result='local_error'}", "4", "0+1"),
@@ -148,7 +230,7 @@ const CASES: &[Case] = &[
         ],
     ),
     (
-        "McdnsPeerUnreachable",
+        "McdnsLinkImpaired",
         5,
         &[
             ("mcdns_probe_peer_up{pod='a',peer='tokyo'}", "1", "1"),
@@ -162,32 +244,19 @@ const CASES: &[Case] = &[
     ),
     ("McdnsDrainStuck", 10, &[("mcdns_drains{phase='Paused'}", "0", "1")]),
     ("McdnsDrainStuck", 10, &[("mcdns_drains{phase='Blocked'}", "0", "1")]),
-    (
-        "McdnsDrainWaiting",
-        30,
-        &[("mcdns_drains{phase='Waiting'}", "0", "1"), ("mcdns_drains{phase='Moving'}", "1", "0")],
-    ),
+    ("McdnsDrainStuck", 30, &[("mcdns_drains{phase='Waiting'}", "0", "1"), ("mcdns_drains{phase='Moving'}", "1", "0")]),
     (
         "McdnsSiteDown",
         2,
         &[("mcdns_site_up{pod='a',site='ohio'}", "1", "0"), ("mcdns_site_up{pod='b',site='ohio'}", "0", "0")],
     ),
-    ("McdnsSiteReportRefused", 5, &[("mcdns_site_report_refused{site='ohio'}", "0", "1")]),
-    ("McdnsSiteCopiesDiffer", 30, &[("mcdns_site_config_diverged{site='ohio'}", "0", "1")]),
-    ("McdnsSiteSettingsDiffer", 30, &[("mcdns_site_differences{site='ohio'}", "0", "1")]),
-    ("McdnsSiteConfigConflict", 15, &[("mcdns_site_config_conflicts{site='ohio'}", "0", "1")]),
     (
-        "McdnsSiteNoPublisher",
+        "McdnsPublisherFailing",
         5,
         &[("mcdns_site_publishing{site='ohio'}", "1", "0"), ("mcdns_site_publishing{site='tokyo'}", "0", "0")],
     ),
-    ("McdnsSiteLeaseFlapping", 6, &[("mcdns_site_publishing{site='ohio'}", "1 0 1", "1 0 1 0 1 0 1")]),
-    ("McdnsDnssecNoKeys", 2, &[("mcdns_dnssec_keys{pod='a'}", "2", "1"), ("mcdns_dnssec_keys{pod='b'}", "1", "0")]),
-    (
-        "McdnsZoneStoreUnreadable",
-        5,
-        &[("mcdns_zone_store_up{document='keys'}", "1", "1"), ("mcdns_zone_store_up{document='records'}", "1", "0")],
-    ),
+    ("McdnsLinkImpaired", 6, &[("mcdns_site_publishing{site='ohio'}", "1 0 1", "1 0 1 0 1 0 1")]),
+    ("McdnsSigningFailing", 2, &[("mcdns_dnssec_keys{pod='a'}", "2", "1"), ("mcdns_dnssec_keys{pod='b'}", "1", "0")]),
     (
         "McdnsDynamicUpdatesFailing",
         4,
@@ -197,7 +266,7 @@ const CASES: &[Case] = &[
         ],
     ),
     (
-        "McdnsDynamicRecordsNearLimit",
+        "McdnsDynamicUpdatesFailing",
         15,
         &[
             ("mcdns_dynamic_records_bytes{zone='example.com'}", "419000", "420000"),
@@ -205,7 +274,7 @@ const CASES: &[Case] = &[
         ],
     ),
     (
-        "McdnsRolloverAwaitingDs",
+        "McdnsDelegationWrong",
         3 * 24 * 60,
         &[
             ("mcdns_dnssec_rollover_phase{phase='AwaitingDs'}", "0", "1"),
@@ -214,7 +283,7 @@ const CASES: &[Case] = &[
     ),
     // One replica that has not loaded the new file is enough.
     (
-        "McdnsSignaturesExpiring",
+        "McdnsSigningFailing",
         15,
         &[
             ("mcdns_dnssec_signature_expiry_timestamp_seconds{pod='a'}", "263000", "259000"),
@@ -223,21 +292,31 @@ const CASES: &[Case] = &[
     ),
 ];
 
-/// Runs all cases against the generated rules. The test file stays in the target directory for inspection.
+/// Runs all cases against the generated rules. The test files stay in the target directory for inspection.
 pub(crate) fn test_alerts(top: &Path) -> anyhow::Result<()> {
-    check_coverage(alerts::names(), CASES)?;
+    check_coverage(alerts::all().iter().map(|alert| alert.name), CASES)?;
     if find("promtool").is_none() {
         tools::debian::provide(top)?;
     }
-    let tests: Vec<Value> = CASES.iter().flat_map(test_groups).collect();
-    let text =
-        yaml::write(&json!({"rule_files": [top.join(RULES_FILE)], "evaluation_interval": "1m", "tests": tests}))?;
-    let folder = Path::new(&target(top)?).join("tmp");
-    let file = folder.join("alert-tests.yaml");
-    fs::create_dir_all(&folder)
-        .and_then(|()| fs::write(&file, text))
-        .with_context(|| format!("cannot write {}", file.display()))?;
-    run(command(top, "promtool", &["test", "rules"]).arg(file))
+    let folder = Path::new(&target(top)?).join("tmp/alert-tests");
+    let write = |name: &str, content: Value| {
+        let (file, text) = (folder.join(format!("{name}.yaml")), yaml::write(&content)?);
+        fs::create_dir_all(&folder)
+            .and_then(|()| fs::write(&file, text))
+            .with_context(|| format!("cannot write {}", file.display()))?;
+        anyhow::Ok(file)
+    };
+    // Evaluating all rules in every minute of every case would take over a minute.
+    let tests: Value = CASES.iter().map(single_alert_test).collect();
+    let mut files =
+        vec![write("all", json!({"rule_files": [top.join(RULES_FILE)], "evaluation_interval": "5m", "tests": tests}))?];
+    for alert in alerts::all() {
+        let rules: Value = alert.rules.iter().map(|rule| rule.render(&alert)).collect();
+        let rules = write(&format!("{}-rules", alert.name), json!({"groups": [{"name": "mcdns", "rules": rules}]}))?;
+        let tests: Value = CASES.iter().filter(|case| case.0 == alert.name).flat_map(timing_tests).collect();
+        files.push(write(alert.name, json!({"rule_files": [rules], "evaluation_interval": "1m", "tests": tests}))?);
+    }
+    run(command(top, "promtool", &["test", "rules"]).args(files))
 }
 
 /// Fails unless the rules and the cases name the same alerts.
@@ -251,25 +330,34 @@ fn check_coverage<'a>(rules: impl IntoIterator<Item = &'a str>, cases: &[Case]) 
 }
 
 /// With healthy input the alert is never even pending. With failing input it fires in the given minute, and no earlier.
-fn test_groups(&(alert, fires_at, series): &Case) -> [Value; 2] {
-    let expect = |state: &str, minute: u32, count: u32| {
-        let alerts = format!("ALERTS{{alertname='{alert}',alertstate=~'{state}'}}");
+fn timing_tests(&(alert, fires_at, series): &Case) -> [Value; 2] {
+    let healthy = series.iter().map(|(selector, values, _)| input(selector, values, MINUTES));
+    let failing = series.iter().map(|(selector, _, values)| input(selector, values, fires_at));
+    let firing = format!("alertname='{alert}',alertstate='firing'");
+    [
+        test_group(healthy, &format!("alertname='{alert}'"), &[(MINUTES, 0)]),
+        test_group(failing, &firing, &[(fires_at.saturating_sub(1), 0), (fires_at, 1)]),
+    ]
+}
+
+/// With all rules loaded, the failing input fires no second alert. Most inputs lack the series for `McdnsAbsent`.
+fn single_alert_test(&(alert, fires_at, series): &Case) -> Value {
+    let failing = series.iter().map(|(selector, _, values)| input(selector, values, MINUTES));
+    // promtool identifies a failed test only by its query, so the query names the alert.
+    let firing = format!("alertname!='McdnsAbsent',alertstate='firing',case!='{alert}'");
+    test_group(failing, &firing, &[(MINUTES, (alert != "McdnsAbsent" && fires_at <= MINUTES).into())])
+}
+
+/// `counts` says how many alerts with these label matchers there have been by each minute.
+fn test_group(input: impl Iterator<Item = Value>, matchers: &str, counts: &[(u32, u32)]) -> Value {
+    let checks = counts.iter().map(|(minute, count)| {
         json!({
-            "expr": format!("count(count_over_time({alerts}[1d])) or vector(0)"),
+            "expr": format!("count(count_over_time(ALERTS{{{matchers}}}[1d])) or vector(0)"),
             "eval_time": format!("{minute}m"),
             "exp_samples": [{"labels": "{}", "value": count}],
         })
-    };
-    let healthy: Vec<Value> = series.iter().map(|(selector, values, _)| input(selector, values, MINUTES)).collect();
-    let minutes = MINUTES.max(fires_at);
-    let failing: Vec<Value> = series.iter().map(|(selector, _, values)| input(selector, values, minutes)).collect();
-    [
-        ("healthy", healthy, vec![expect("pending|firing", MINUTES, 0)]),
-        ("failing", failing, vec![expect("firing", fires_at.saturating_sub(1), 0), expect("firing", fires_at, 1)]),
-    ]
-    .map(|(kind, input, checks)| {
-        json!({"name": format!("{alert}, {kind}"), "interval": "1m", "input_series": input, "promql_expr_test": checks})
-    })
+    });
+    json!({"interval": "1m", "input_series": input.collect::<Value>(), "promql_expr_test": checks.collect::<Value>()})
 }
 
 fn input(selector: &str, values: &str, minutes: u32) -> Value {

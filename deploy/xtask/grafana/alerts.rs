@@ -1,377 +1,384 @@
-//! The alert rules, a line each.
+//! The alerts: one for each thing that a person would do.
 
 use anyhow::Context;
 use serde_json::{Value, json};
 
-use super::{Families, holds};
+use super::{
+    Families, holds,
+    rule::{Alert, Rule},
+};
 
-/// A rule: name, expression, how long it must hold, severity, what happened and what to do.
-struct Alert {
-    name: &'static str,
-    expression: &'static str,
-    duration: &'static str,
-    severity: &'static str,
-    summary: &'static str,
-    what_to_do: &'static str,
+const JOB: &str = "job {{ $labels.job }}";
+const REPLICA: &str = "replica {{ or $labels.pod $labels.instance }}";
+const ZONE: &str = "zone {{ $labels.zone }}";
+const PUBLISHER: &str = "{{ $labels.zone }} at {{ $labels.publisher }}";
+const DRAIN: &str = "a Drain in phase {{ $labels.phase }}";
+
+const PUBLISHER_ERRORS: &str = "check=~'publish.*',severity='error',reason!='publish-held'";
+const SIGNING_ERRORS: &str = "check='signing',severity='error',reason!~'delegation-.*|signatures-expired'";
+const DRAIN_PROBLEMS: &str = "check='names',subject=~'Drain .*'";
+
+/// The workloads that have failed over more than three times in half an hour.
+const FLAPPING: &str = "count_over_time((mcdns_workload_problem{reason='failed-over'} \
+    unless mcdns_workload_problem{reason='failed-over'} offset 1m)[30m:1m]) > 3";
+
+pub(super) fn all() -> Vec<Alert> {
+    let mut alerts: Vec<Alert> =
+        [workloads(), servers(), clusters(), publishers(), zones()].into_iter().flatten().collect();
+    alerts.extend(remaining(&alerts));
+    alerts
 }
 
-const ALERTS: &[Alert] = &[
-    Alert {
-        name: "McdnsAbsent",
-        expression: "absent(mcdns_zones)",
-        duration: "5m",
-        severity: "critical",
-        summary: "No replica is scraped",
-        what_to_do: "Ask the name server with dig. If it answers, look at the ServiceMonitor and the NetworkPolicy; else at the pods.",
-    },
-    Alert {
-        name: "McdnsVerdictError",
-        expression: "max by (job, check) (mcdns_verdict) > 1",
-        duration: "10m",
-        severity: "critical",
-        summary: "A check of the installation has an error",
-        what_to_do: "`mcdns status` names the cause and the next command.",
-    },
-    Alert {
-        name: "McdnsLinkImpaired",
-        expression: "max by (job) (mcdns_verdict{check=\"links\"}) == 1",
-        duration: "15m",
-        severity: "warning",
-        summary: "A link works in one direction or not at all, or the sites differ",
-        what_to_do: "Run `mcdns status` at this site.",
-    },
-    Alert {
-        name: "McdnsNoZones",
-        expression: "max by (job) (mcdns_zones) == 0",
-        duration: "2m",
-        severity: "critical",
-        summary: "No replica has a zone to answer for",
-        what_to_do: "Ask /readyz and /findings of the admin port what is missing; look for Domains in the system namespace.",
-    },
-    Alert {
-        name: "McdnsReplicasDisagree",
-        expression: "max by (job) (mcdns_zones) != min by (job) (mcdns_zones)",
-        duration: "10m",
-        severity: "critical",
-        summary: "Replicas serve different numbers of zones",
-        what_to_do: "Compare /readyz of the pods: one of them has a source that the other cannot read.",
-    },
-    Alert {
-        name: "McdnsStaleSource",
-        expression: "max by (job, pod) (mcdns_stale_sources) > 0",
-        duration: "5m",
-        severity: "warning",
-        summary: "A source cannot be read; answers are its last known ones",
-        what_to_do: "/readyz of the pod names the source. Answers stay until it is back.",
-    },
-    Alert {
-        name: "McdnsErrors",
-        expression: "max by (job) (mcdns_findings{severity=\"error\"}) > 0",
-        duration: "15m",
-        severity: "warning",
-        summary: "Something that is wanted is not published",
-        what_to_do: "`kubectl get mcdns --all-namespaces` and /findings of the admin port say which object, why, and what to do.",
-    },
-    Alert {
-        name: "McdnsStateProblem",
-        expression: "max by (job, pod) (mcdns_state_problems) > 0",
-        duration: "10m",
-        severity: "warning",
-        summary: "The state directory cannot be written, or has a file that is damaged, missing or of a newer format",
-        what_to_do: "/readyz of the pod names the file and the cause. Check that the volume is healthy and not full. Repaired damage is reported until a restart.",
-    },
-    Alert {
-        name: "McdnsWebhookRefusing",
-        expression: "sum by (job, pod, outcome) (increase(mcdns_webhook_calls_total{outcome=~\"failed|full|held\"}[10m])) > 0",
-        duration: "15m",
-        severity: "warning",
-        summary: "The webhook keeps refusing changes from external-dns",
-        what_to_do: "The log of the pod gives the reason: storage fails (failed), a limit is reached (full), or all names would be deleted (held).",
-    },
-    Alert {
-        name: "McdnsSlowUpdates",
-        expression: "histogram_quantile(0.99, sum by (job, pod, le) (rate(mcdns_update_seconds_bucket[10m]))) > 1",
-        duration: "15m",
-        severity: "warning",
-        summary: "Changes take more than a second to become answers",
-        what_to_do: "Look at the processor time of the pod, and at how much changes (panel Changes).",
-    },
-    Alert {
-        name: "McdnsServerFailures",
-        expression: "sum by (job) (rate(mcdns_dns_answers_total{rcode=\"SERVFAIL\"}[5m])) > 0.01 * sum by (job) (rate(mcdns_dns_queries_total[5m]))",
-        duration: "5m",
-        severity: "critical",
-        summary: "More than one answer in a hundred is SERVFAIL",
-        what_to_do: "Panel Answers by zone says which zone; `mcdns explain NAME` why.",
-    },
-    Alert {
-        name: "McdnsAnswersUnsent",
-        expression: "sum by (job, pod) (rate(mcdns_dns_unsent_total[5m])) > 1",
-        duration: "5m",
-        severity: "warning",
-        summary: "Answers cannot be sent",
-        what_to_do: "Look at the node's network: full socket buffers, a filter, a missing route.",
-    },
-    Alert {
-        name: "McdnsFault",
-        expression: "increase(mcdns_dns_panics_total[1h]) > 0 or mcdns_dns_lost_threads > 0 or increase(mcdns_faults_total[1h]) > 0",
-        duration: "0m",
-        severity: "critical",
-        summary: "A query or a task was lost to a fault of the program",
-        what_to_do: "Keep the log of the pod for a report, and restart it if `/readyz` names the fault or threads are lost.",
-    },
-    Alert {
-        name: "McdnsSecondariesUninformed",
-        expression: "increase(mcdns_notify_failed_total[30m]) > 3",
-        duration: "0m",
-        severity: "warning",
-        summary: "Secondaries do not acknowledge notifications",
-        what_to_do: "The log names them; `mcdns lookup APEX SOA --server ADDR` shows their serial.",
-    },
-    Alert {
-        name: "McdnsNoWriter",
-        expression: "max by (job) (mcdns_leader) == 0",
-        duration: "2m",
-        severity: "warning",
-        summary: "No replica holds the Lease: answers go on, and nothing is written",
-        what_to_do: "Look at the Lease `mcdns` in the system namespace, and at whether the host's API server answers.",
-    },
-    Alert {
-        name: "McdnsWriterBehind",
-        expression: "max by (job) (mcdns_writer_oldest_seconds) > 120",
-        duration: "5m",
-        severity: "warning",
-        summary: "Statuses or DNSEndpoints wait for long to be written",
-        what_to_do: "`mcdns_writes_total` by outcome tells what the API server says; Events on the objects name the next step.",
-    },
-    Alert {
-        name: "McdnsPublishHeld",
-        expression: "max by (job, publisher, zone) (mcdns_publish_held) > 0",
-        duration: "0m",
-        severity: "critical",
-        summary: "Much of a zone would vanish at a publisher, and waits for a person",
-        what_to_do: "`mcdns plan` tells what; if it is meant, it prints the checksum that releases it.",
-    },
-    Alert {
-        name: "McdnsPublisherFailing",
-        expression: "max by (job, publisher, zone) (mcdns_publish_failing) > 0",
-        duration: "10m",
-        severity: "warning",
-        summary: "A publisher cannot be read or written; what stands there stays",
-        what_to_do: "The condition `Published.<publisher>` of the Domain has the words of the other system.",
-    },
-    Alert {
-        name: "McdnsMemberUnread",
-        expression: "min by (job, cluster) (mcdns_source_synced) == 0",
-        duration: "10m",
-        severity: "warning",
-        summary: "A kind of objects of a cluster was never listed",
-        what_to_do: "`mcdns clusters` and the conditions of the KubeFedCluster say why.",
-    },
-    Alert {
-        name: "McdnsMemberTokenExpiring",
-        expression: "max by (job, cluster) (mcdns_member_token_expiry_timestamp_seconds) - time() < clamp_max(max by (job, cluster) (mcdns_member_token_lifetime_seconds) / 2, 7 * 86400)",
-        duration: "15m",
-        severity: "warning",
-        summary: "The token for a member was not renewed and will expire",
-        what_to_do: "Restore access to the member; see the Events of its KubeFedCluster. Once the token has expired, run `mcdns join NAME` again; `--non-expiring-token` prevents this.",
-    },
-    Alert {
-        name: "McdnsSomebodyElseWrites",
-        expression: "max by (job) (mcdns_writer_stopped) > 0",
-        duration: "5m",
-        severity: "warning",
-        summary: "Objects are not written because somebody else writes them too",
-        what_to_do: "Turn the DNS controllers of KubeFed off; Events name the objects and the writer.",
-    },
-    Alert {
-        name: "McdnsFailedOpen",
-        expression: "max by (job) (mcdns_traffic_records{state=\"failed_open\"}) > 0",
-        duration: "1m",
-        severity: "critical",
-        summary: "No IPv4 or no IPv6 address of a record passes its health check, so all of them are served",
-        what_to_do: "`kubectl get trafficpolicies --all-namespaces --output wide` names the record. Check its backends, then the port and path of the check and the egress of the pods.",
-    },
-    Alert {
-        name: "McdnsFailedOver",
-        expression: "max by (job) (mcdns_traffic_records{state=\"failed_over\"}) > 0",
-        duration: "2m",
-        severity: "warning",
-        summary: "A record is served from a less preferred tier",
-        what_to_do: "The Events of the TrafficPolicy name the record; `mcdns explain NAME` says why each pool was removed.",
-    },
-    Alert {
-        name: "McdnsFailoverFlapping",
-        expression: "max by (job) (increase(mcdns_traffic_transitions_total{kind=\"failback\"}[30m])) > 3 * clamp_min(max by (job) (mcdns_traffic_policies), 1)",
-        duration: "0m",
-        severity: "warning",
-        summary: "Traffic keeps moving between tiers",
-        what_to_do: "Find the unstable backend in the Events of the TrafficPolicies, and raise `successThreshold` or `failbackDelay`.",
-    },
-    Alert {
-        name: "McdnsTargetsFailing",
-        expression: "max by (job) (mcdns_probe_targets{verdict=\"failing\"}) > 0",
-        duration: "15m",
-        severity: "warning",
-        summary: "Addresses fail their health check and receive no traffic",
-        what_to_do: "/findings of the admin port lists each address with the reason.",
-    },
-    Alert {
-        name: "McdnsProbesImpossible",
-        expression: "sum by (job, pod) (rate(mcdns_probes_total{result=\"local_error\"}[5m])) > 0",
-        duration: "15m",
-        severity: "warning",
-        summary: "A replica cannot send some probes, so their targets stay in its answers unchecked",
-        what_to_do: "/findings of the pod gives the reason, such as a missing IPv6 route or too few file descriptors.",
-    },
-    Alert {
-        name: "McdnsPeerUnreachable",
-        expression: "min by (job, peer) (mcdns_probe_peer_up) == 0",
-        duration: "5m",
-        severity: "warning",
-        summary: "The probe results of a peer cannot be read, so it has no vote",
-        what_to_do: "The log gives the reason. Check the peer, its certificate and the shared token.",
-    },
-    Alert {
-        name: "McdnsDrainStuck",
-        expression: "max by (job, phase) (mcdns_drains{phase=~\"NotStarted|Paused|Blocked\"}) > 0",
-        duration: "10m",
-        severity: "warning",
-        summary: "A drain cannot finish; do not stop its cluster",
-        what_to_do: "The conditions of the Drain name the invalid field, or the names that have no healthy pool elsewhere.",
-    },
-    Alert {
-        name: "McdnsDrainWaiting",
-        expression: "max by (job) (mcdns_drains{phase=\"Waiting\"}) > 0",
-        duration: "30m",
-        severity: "warning",
-        summary: "A drain has moved its traffic but is not complete",
-        what_to_do: "The condition `Drained` says whether it waits for a publisher or for a long TTL to expire.",
-    },
-    Alert {
-        name: "McdnsSiteDown",
-        expression: "max by (job, site, role) (mcdns_site_up) == 0",
-        duration: "2m",
-        severity: "critical",
-        summary: "A linked site is silent, has no leader or has never reported",
-        what_to_do: "`mcdns sites` says which. Its last report stays in force. If it runs, its tokens may have \
-                     expired: run `mcdns link CONTEXT...`. Otherwise restore it, or unlink it if it is gone for good.",
-    },
-    Alert {
-        name: "McdnsSiteReportRefused",
-        expression: "max by (job, site) (mcdns_site_report_refused) > 0",
-        duration: "5m",
-        severity: "warning",
-        summary: "The report of a site is refused, so its changes have no effect",
-        what_to_do: "`mcdns sites` gives the reason. For an agent, compare its clusters and namespaces with those of its Site.",
-    },
-    Alert {
-        name: "McdnsSiteSettingsDiffer",
-        expression: "max by (job, site) (mcdns_site_differences) > 0",
-        duration: "30m",
-        severity: "warning",
-        summary: "Server sites have different settings, so their answers may differ",
-        what_to_do: "`mcdns sites` names the topics. Install all servers with the same values.",
-    },
-    Alert {
-        name: "McdnsSiteConfigConflict",
-        expression: "max by (job, site) (mcdns_site_config_conflicts) > 0",
-        duration: "15m",
-        severity: "warning",
-        summary: "A configuration object is out of force, because another site has a newer copy",
-        what_to_do: "`mcdns findings` names the object and the winner. Make the copies equal, or delete the superseded one.",
-    },
-    Alert {
-        name: "McdnsSiteCopiesDiffer",
-        expression: "max by (job, site) (mcdns_site_config_diverged) > 0",
-        duration: "30m",
-        severity: "warning",
-        summary: "Sites use different copies of a configuration object, so their answers may differ",
-        what_to_do: "`mcdns findings` names the object and the sites. Apply the change at all sites, or revert it.",
-    },
-    Alert {
-        name: "McdnsSiteNoPublisher",
-        expression: "max by (job, publisher, zone) (mcdns_site_publishing) == 0",
-        duration: "5m",
-        severity: "critical",
-        summary: "No site writes a zone to its publisher",
-        what_to_do: "`mcdns findings` at each server says why it cannot take the lease. A webhook provider needs a running coordinator.",
-    },
-    Alert {
-        name: "McdnsSiteLeaseFlapping",
-        expression: "max by (job, publisher, zone) (changes(mcdns_site_publishing[30m])) > 5",
-        duration: "0m",
-        severity: "warning",
-        summary: "The publishing lease of a zone keeps changing hands",
-        what_to_do: "Check the connections between the servers and to the provider. The logs have `publishing lease lost`.",
-    },
-    Alert {
-        name: "McdnsDnssecNoKeys",
-        expression: "min by (job, pod, zone) (mcdns_dnssec_keys) == 0",
-        duration: "2m",
-        severity: "critical",
-        summary: "A replica has no keys for a signed zone, and answers validating resolvers with SERVFAIL",
-        what_to_do: "`mcdns dnssec status` names the Secret or file and the cause. Restore it or the access to it; a new key would not match the DS at the parent.",
-    },
-    Alert {
-        name: "McdnsZoneStoreUnreadable",
-        expression: "min by (job, pod, zone, document) (mcdns_zone_store_up) == 0",
-        duration: "5m",
-        severity: "warning",
-        summary: "The stored dynamic records or keys of a zone cannot be read, so updates or rollovers fail",
-        what_to_do: "/readyz of the pod names the ConfigMap, Secret or file and the cause. What was read last stays in use.",
-    },
-    Alert {
-        name: "McdnsDynamicUpdatesFailing",
-        expression: "sum by (job, zone) (increase(mcdns_dynamic_updates_total{rcode=\"SERVFAIL\"}[30m])) > 3",
-        duration: "0m",
-        severity: "warning",
-        summary: "Dynamic updates fail with SERVFAIL, so certificates may not be renewed",
-        what_to_do: "The log line `dynamic update rejected` gives the reason. Check the host and the right to write the ConfigMap of the zone.",
-    },
-    Alert {
-        name: "McdnsDynamicRecordsNearLimit",
-        expression: "max by (job, zone) (mcdns_dynamic_records_bytes / mcdns_dynamic_records_limit_bytes) > 0.8",
-        duration: "15m",
-        severity: "warning",
-        summary: "The dynamic records of a zone use more than 80 % of their size limit",
-        what_to_do: "Delete unused records, such as old ACME challenges. At the limit, updates that add records are refused.",
-    },
-    Alert {
-        name: "McdnsRolloverAwaitingDs",
-        expression: "max by (job, zone) (mcdns_dnssec_rollover_phase{phase=\"AwaitingDs\"}) > 0",
-        duration: "3d",
-        severity: "warning",
-        summary: "A key rollover has waited for the parent zone for three days",
-        what_to_do: "Replace the DS at the parent with the one from `mcdns dnssec ds`. If that is done, `mcdns dnssec status` says whether the leader can reach the parent.",
-    },
-    Alert {
-        name: "McdnsSignaturesExpiring",
-        expression: "min by (job, zone) (mcdns_dnssec_signature_expiry_timestamp_seconds) - time() < 3 * 86400",
-        duration: "15m",
-        severity: "critical",
-        summary: "Signatures of a master file expire within three days, or have expired",
-        what_to_do: "Sign the file again with a higher serial. Validating resolvers reject expired signatures.",
-    },
-];
-
-/// The names of all alerts.
-pub(super) fn names() -> impl Iterator<Item = &'static str> {
-    ALERTS.iter().map(|alert| alert.name)
-}
-
-/// `groups` of a file of rules, which is the `spec` of a `PrometheusRule` too.
+/// A rule file, which is also the `spec` of a `PrometheusRule`.
 pub(super) fn rules(families: &Families) -> anyhow::Result<Value> {
     let mut rules = Vec::new();
-    for alert in ALERTS {
-        holds(alert.expression, families).with_context(|| format!("alert {}", alert.name))?;
-        rules.push(json!({
-            "alert": alert.name,
-            "expr": alert.expression,
-            "for": alert.duration,
-            "labels": {"severity": alert.severity},
-            "annotations": {"summary": alert.summary, "description": alert.what_to_do},
-        }));
+    for alert in all() {
+        for rule in &alert.rules {
+            holds(&rule.expression(), families).with_context(|| format!("alert {}", alert.name))?;
+            rules.push(rule.render(&alert));
+        }
     }
     Ok(json!({"groups": [{"name": "mcdns", "rules": rules}]}))
+}
+
+fn workloads() -> Vec<Alert> {
+    vec![
+        Alert {
+            name: "McdnsWorkloadFailing",
+            summary: "it is down, or mcdns refuses it",
+            description: "Run `mcdns status -n {{$labels.namespace}}`.",
+            rules: vec![Rule::workloads("2m", "mcdns_workload_problem{severity='error'}")],
+        },
+        Alert {
+            name: "McdnsWorkloadDegraded",
+            summary: "it is not served as intended",
+            description: "Run `mcdns status -n {{$labels.namespace}}`.",
+            rules: vec![
+                Rule::workloads("15m", "mcdns_workload_problem{severity='warning',reason!='failed-over'}"),
+                Rule::workloads("2m", &format!("mcdns_workload_problem{{reason='failed-over'}} unless {FLAPPING}"))
+                    .reason("failed-over"),
+                Rule::workloads("0m", FLAPPING).reason("flapping"),
+            ],
+        },
+    ]
+}
+
+fn servers() -> Vec<Alert> {
+    vec![
+        Alert {
+            name: "McdnsAbsent",
+            summary: "no replica is scraped",
+            description: "Run `mcdns status`. If it is ok, check the ServiceMonitor and the NetworkPolicy.",
+            rules: vec![Rule::metric("5m", "mcdns", "absent", "absent(mcdns_zones)").critical()],
+        },
+        Alert {
+            name: "McdnsReplicaUnhealthy",
+            summary: "it is down or impaired",
+            description: "Run `mcdns status`, and check the Pod, its volume and its node.",
+            rules: vec![
+                Rule::metric("10m", REPLICA, "down", "max by ($pod) (up) == 0 and on ($site) mcdns_zones"),
+                Rule::metric("10m", JOB, "server-not-ready", "max by ($site) ($covered and on ($pod) mcdns_zones > 0)")
+                    .covers("reason='server-not-ready'")
+                    .unless(SIGNING_ERRORS)
+                    .critical(),
+                Rule::metric(
+                    "10m",
+                    REPLICA,
+                    "zones-missing",
+                    "max by ($pod) (mcdns_zones) < on ($site) group_left () max by ($site) (mcdns_zones)",
+                )
+                .critical(),
+                Rule::metric("10m", REPLICA, "state-directory", "max by ($pod) (mcdns_state_problems or $covered) > 0")
+                    .covers("reason=~'state-.*'"),
+                Rule::metric(
+                    "15m",
+                    REPLICA,
+                    "slow-updates",
+                    "histogram_quantile(0.99, sum by ($pod, le) (rate(mcdns_update_seconds_bucket[10m]))) > 1",
+                ),
+                Rule::metric("5m", REPLICA, "answers-unsent", "sum by ($pod) (rate(mcdns_dns_unsent_total[5m])) > 1"),
+                Rule::metric(
+                    "15m",
+                    JOB,
+                    "probes-impossible",
+                    "sum by ($site) (rate(mcdns_probes_total{result='local_error'}[5m])) > 0",
+                ),
+            ],
+        },
+        Alert {
+            name: "McdnsFault",
+            summary: "a bug in mcdns ended a query or a task",
+            description: "Save the log of the Pod for a bug report, then delete the Pod.",
+            rules: vec![
+                Rule::metric(
+                    "0m",
+                    REPLICA,
+                    "internal-error",
+                    "max by ($pod) (increase(mcdns_dns_panics_total[1h]) > 0 or mcdns_dns_lost_threads > 0 or \
+                     increase(mcdns_faults_total[1h]) > 0 or $covered)",
+                )
+                .covers("reason='internal-error'")
+                .critical(),
+            ],
+        },
+        Alert {
+            name: "McdnsServerFailures",
+            summary: "more than 1% of the answers are SERVFAIL",
+            description: "Run `mcdns status`, and `mcdns explain NAME` for a name that fails.",
+            rules: vec![
+                Rule::metric(
+                    "5m",
+                    JOB,
+                    "servfail",
+                    "sum by ($site) (rate(mcdns_dns_answers_total{rcode='SERVFAIL'}[5m])) > 0.01 * sum by ($site) \
+                     (rate(mcdns_dns_queries_total[5m]))",
+                )
+                .critical(),
+            ],
+        },
+    ]
+}
+
+fn clusters() -> Vec<Alert> {
+    vec![
+        Alert {
+            name: "McdnsMemberDown",
+            summary: "the member is down or cannot be read",
+            description: "Run `mcdns clusters -o wide`. Repair the member, or cordon it.",
+            rules: vec![Rule::problems("5m", "check='members',severity='error'").critical()],
+        },
+        Alert {
+            name: "McdnsMemberTokenExpiring",
+            summary: "its token was not renewed",
+            description: "Restore access to the member, or run `mcdns join {{$labels.cluster}}` again.",
+            rules: vec![Rule::metric(
+                "15m",
+                "cluster {{ $labels.cluster }}",
+                "token-expiring",
+                "max by ($site, cluster) (mcdns_member_token_expiry_timestamp_seconds) - time() < clamp_max(max \
+                     by ($site, cluster) (mcdns_member_token_lifetime_seconds) / 2, 7 * 86400)",
+            )],
+        },
+        Alert {
+            name: "McdnsDrainStuck",
+            summary: "it cannot finish as written",
+            description: "Do not stop the cluster. Run `kubectl describe drains --all-namespaces`.",
+            rules: vec![
+                Rule::problems("10m", DRAIN_PROBLEMS),
+                Rule::metric(
+                    "10m",
+                    DRAIN,
+                    "stopped",
+                    "max by ($site, phase) (mcdns_drains{phase=~'NotStarted|Paused|Blocked'}) > 0",
+                )
+                .unless(DRAIN_PROBLEMS),
+                Rule::metric("30m", DRAIN, "waiting", "max by ($site, phase) (mcdns_drains{phase='Waiting'}) > 0"),
+            ],
+        },
+        Alert {
+            name: "McdnsSiteDown",
+            summary: "it is silent, has no leader or has never reported",
+            description: "Run `mcdns sites` here, and `mcdns status` at that site.",
+            rules: vec![
+                Rule::metric(
+                    "2m",
+                    "Site {{ $labels.site }}",
+                    "site-down",
+                    "max by ($site, site, role) (mcdns_site_up) == 0 or on ($site, site) max by ($site, site) \
+                     (label_replace($covered, 'site', '$1', 'subject', '.*[ /](.*)'))",
+                )
+                .covers("reason=~'site-(silent|token-rejected|report-missing)'")
+                .critical(),
+            ],
+        },
+        Alert {
+            name: "McdnsLinkImpaired",
+            summary: "a link fails, or the sites differ",
+            description: "Run `mcdns status` and `mcdns sites` at each site.",
+            rules: vec![
+                Rule::problems(
+                    "15m",
+                    "check='links',severity='warning',reason!~'site-(silent|token-rejected|report-missing)'",
+                ),
+                Rule::metric(
+                    "5m",
+                    "peer {{ $labels.peer }}",
+                    "peer-unreadable",
+                    "min by ($site, peer) (mcdns_probe_peer_up) == 0",
+                )
+                .covers("reason='peer-unreadable'"),
+                Rule::metric(
+                    "0m",
+                    PUBLISHER,
+                    "lease-flapping",
+                    "max by ($site, publisher, zone) (changes(mcdns_site_publishing[30m])) > 5",
+                ),
+            ],
+        },
+    ]
+}
+
+fn publishers() -> Vec<Alert> {
+    vec![
+        Alert {
+            name: "McdnsWriterBehind",
+            summary: "statuses and DNSEndpoints are out of date",
+            description: "Check the host's API server, and read the Events of the Lease `mcdns`.",
+            rules: vec![
+                Rule::metric("2m", JOB, "no-leader", "max by ($site) (mcdns_leader) == 0"),
+                Rule::metric("5m", JOB, "backlog", "max by ($site) (mcdns_writer_oldest_seconds) > 120"),
+                Rule::metric("5m", JOB, "other-writer", "max by ($site) (mcdns_writer_stopped) > 0"),
+            ],
+        },
+        Alert {
+            name: "McdnsPublishHeld",
+            summary: "a mass deletion waits for confirmation",
+            description: "Run `mcdns plan`. Undo the change, or release it with its checksum.",
+            rules: vec![
+                Rule::metric(
+                    "0m",
+                    PUBLISHER,
+                    "publish-held",
+                    "max by ($site, publisher, zone) (mcdns_publish_held) > 0",
+                )
+                .covers("reason='publish-held'")
+                .critical(),
+            ],
+        },
+        Alert {
+            name: "McdnsPublisherFailing",
+            summary: "changes and failovers do not reach the provider",
+            description: "Run `mcdns status` for the error, and `mcdns plan` for the pending changes.",
+            rules: vec![
+                Rule::problems("5m", PUBLISHER_ERRORS).critical(),
+                Rule::metric(
+                    "5m",
+                    PUBLISHER,
+                    "no-site-publishes",
+                    "max by ($site, publisher, zone) (mcdns_site_publishing) == 0",
+                )
+                .unless(PUBLISHER_ERRORS)
+                .critical(),
+            ],
+        },
+        Alert {
+            name: "McdnsSecondariesUninformed",
+            summary: "secondaries do not acknowledge notifications",
+            description: "The log names them; `mcdns lookup APEX SOA --server ADDR` shows their serial.",
+            rules: vec![Rule::metric(
+                "0m",
+                JOB,
+                "notify-failed",
+                "max by ($site) (increase(mcdns_notify_failed_total[30m])) > 3",
+            )],
+        },
+    ]
+}
+
+fn zones() -> Vec<Alert> {
+    vec![
+        Alert {
+            name: "McdnsDelegationWrong",
+            summary: "the parent zone, the name servers and the DNS Service do not match",
+            description: "Run `mcdns status`, and `mcdns check --delegation ZONE` from outside the cluster.",
+            rules: vec![
+                Rule::problems(
+                    "2m",
+                    "reason=~'delegation-.*|dns-service-.*|name-server',check!~'publish.*',severity='error'",
+                )
+                .critical(),
+                Rule::problems("15m", "reason=~'delegation-.*|dns-service-.*|name-server',severity='warning'")
+                    .unless("reason=~'site-silent|dns-service-.*',severity='error'"),
+                Rule::metric(
+                    "3d",
+                    ZONE,
+                    "rollover-awaiting-ds",
+                    "max by ($site, zone) (mcdns_dnssec_rollover_phase{phase='AwaitingDs'}) > 0",
+                ),
+            ],
+        },
+        Alert {
+            name: "McdnsSigningFailing",
+            summary: "its keys, stored records or signatures are unusable, or soon will be",
+            description: "Run `mcdns status` and `mcdns dnssec status`. Do not create a new key.",
+            rules: vec![
+                Rule::problems("2m", SIGNING_ERRORS).critical(),
+                Rule::metric("2m", ZONE, "no-keys", "min by ($site, zone) (mcdns_dnssec_keys) == 0")
+                    .unless(SIGNING_ERRORS)
+                    .critical(),
+                Rule::metric(
+                    "15m",
+                    ZONE,
+                    "signatures-expiring",
+                    "min by ($site, zone) (mcdns_dnssec_signature_expiry_timestamp_seconds) - time() < 3 * 86400",
+                )
+                .covers("reason='signatures-expired'")
+                .critical(),
+            ],
+        },
+        Alert {
+            name: "McdnsDynamicUpdatesFailing",
+            summary: "changes from clients are refused, or soon will be",
+            description: "Run `mcdns status`. The log gives the reason for each refusal.",
+            rules: vec![
+                Rule::metric(
+                    "0m",
+                    ZONE,
+                    "servfail",
+                    "sum by ($site, zone) (increase(mcdns_dynamic_updates_total{rcode='SERVFAIL'}[30m])) > 3",
+                ),
+                Rule::metric(
+                    "15m",
+                    ZONE,
+                    "near-limit",
+                    "max by ($site, zone) (mcdns_dynamic_records_bytes / mcdns_dynamic_records_limit_bytes) > 0.8",
+                ),
+                Rule::metric(
+                    "15m",
+                    "the webhook",
+                    "webhook-{{ $labels.outcome }}",
+                    "sum by ($site, outcome) (increase(mcdns_webhook_calls_total{outcome=~'failed|full|held'}[10m])) \
+                     > 0",
+                ),
+            ],
+        },
+    ]
+}
+
+fn remaining(specific: &[Alert]) -> Vec<Alert> {
+    let description = "Run `mcdns status --scope installation`.";
+    // Failovers that are too short to be scraped show only in this counter.
+    let flapping = format!(
+        "max by ($site) (increase(mcdns_traffic_transitions_total{{kind='failback'}}[30m])) \
+         > 3 * clamp_min(max by ($site) (mcdns_traffic_policies), 1) unless on ($site) {FLAPPING}"
+    );
+    vec![
+        Alert {
+            name: "McdnsVerdictError",
+            summary: "the installation has an error",
+            description,
+            rules: vec![
+                Rule::other_problems("10m", "error", specific).critical(),
+                Rule::metric("2m", JOB, "no-zones", "max by ($site) (mcdns_zones) == 0").critical(),
+                // Replicas of earlier releases, which a failed upgrade leaves running, do not list their problems.
+                Rule::metric(
+                    "10m",
+                    "{{ $labels.check }}",
+                    "check-failed",
+                    "max by ($site, check) (mcdns_verdict unless on ($pod) mcdns_scope_verdict) > 1",
+                )
+                .critical(),
+            ],
+        },
+        Alert {
+            name: "McdnsVerdictWarning",
+            summary: "the installation has a warning",
+            description,
+            rules: vec![
+                Rule::other_problems("15m", "warning", specific).unless("reason='no-zones'"),
+                Rule::metric("15m", JOB, "problems-omitted", "max by ($site) (mcdns_problems_omitted) > 0"),
+                Rule::metric("5m", JOB, "flapping", &flapping),
+            ],
+        },
+    ]
 }

@@ -1,141 +1,117 @@
 //! The dashboard as Grafana imports it.
 
-use std::{collections::BTreeSet, fmt::Write as _};
+use std::fmt::Write as _;
 
 use anyhow::Context;
 use serde_json::{Value, json};
 
 use super::{
-    Families, Family, holds, named,
-    panels::{ROWS, Shape},
+    Families, holds,
+    panels::{OVERVIEW, Panel, ROWS, Shape},
 };
 use crate::generate::yaml;
 
 /// Grafana's grid is 24 wide.
 const WIDTH: u32 = 24;
-/// Height of lines over time, and of a number.
-const TALL: u32 = 8;
-const SHORT: u32 = 4;
-/// The row for metrics that no panel of the table names.
-const REST: &str = "Everything else";
 
-/// One panel before it has a place.
-struct Wanted {
-    title: String,
-    shape: Shape,
-    unit: &'static str,
-    /// Expressions with their legends.
-    queries: Vec<(String, String)>,
-}
-
-/// Panels in their places.
+/// Gives panels their IDs and positions.
 #[derive(Default)]
 struct Grid {
-    panels: Vec<Value>,
+    last_id: u32,
     x: u32,
     y: u32,
     /// Height of the line that is being filled.
     line: u32,
 }
 
-/// The whole file: a panel on each line, so that a change of one shows as one.
+/// The whole file.
 pub(super) fn json(families: &Families) -> anyhow::Result<String> {
     let mut grid = Grid::default();
-    let mut used = BTreeSet::new();
+    let mut panels = grid.place_all(OVERVIEW, families)?;
     for row in ROWS {
-        grid.heading(row.title);
-        for panel in row.panels {
-            for (query, _) in panel.queries {
-                holds(query, families).with_context(|| format!("panel `{}`", panel.title))?;
-                used.extend(named(query));
-            }
-            let queries = panel.queries.iter().map(|(query, legend)| ((*query).to_owned(), (*legend).to_owned()));
-            let wanted = Wanted {
-                title: panel.title.to_owned(),
-                shape: panel.shape,
-                unit: panel.unit,
-                queries: queries.collect(),
-            };
-            grid.put(&wanted);
-        }
+        let mut heading = grid.place(json!({"type": "row", "title": row.title, "collapsed": true}), WIDTH, 1);
+        let y = grid.y;
+        heading["panels"] = grid.place_all(row.panels, families)?.into();
+        // The panels of a collapsed row take no space.
+        (grid.x, grid.y, grid.line) = (WIDTH, y, 1);
+        panels.push(heading);
     }
-    let rest: Vec<Wanted> =
-        families.iter().filter(|(name, _)| !used.contains(*name)).map(|(name, family)| plain(name, family)).collect();
-    if !rest.is_empty() {
-        grid.heading(REST);
-        for wanted in &rest {
-            grid.put(wanted);
-        }
-    }
-    written(&grid.panels)
-}
-
-/// A panel for a metric that nobody has thought about: rates of counters, a quantile of histograms, values of others.
-fn plain(name: &str, family: &Family) -> Wanted {
-    let by = if family.labels.is_empty() { "pod".to_owned() } else { family.labels.join(", ") };
-    let legend =
-        if family.labels.is_empty() { vec!["pod"] } else { family.labels.iter().map(String::as_str).collect() };
-    let legend = legend.iter().map(|label| format!("{{{{{label}}}}}")).collect::<Vec<_>>().join(" ");
-    let (query, unit, legend) = if name.ends_with("_total") {
-        (format!("sum by ({by}) (rate({name}{{$sel}}[$rate]))"), "cps", legend)
-    } else if family.help.starts_with("histogram") {
-        let unit = if name.ends_with("_seconds") { "s" } else { "none" };
-        (format!("histogram_quantile(0.99, sum by (le) (rate({name}_bucket{{$sel}}[$rate])))"), unit, "99 %".to_owned())
-    } else {
-        (format!("max by ({by}) ({name}{{$sel}})"), "none", legend)
-    };
-    Wanted { title: family.help.clone(), shape: Shape::Lines, unit, queries: vec![(query, legend)] }
+    written(&panels)
 }
 
 impl Grid {
-    fn heading(&mut self, title: &str) {
-        (self.x, self.y, self.line) = (0, self.y + self.line, 0);
-        let place = json!({"x": 0, "y": self.y, "w": WIDTH, "h": 1});
-        self.push(json!({"type": "row", "title": title, "collapsed": false, "panels": [], "gridPos": place}));
-        self.y += 1;
+    fn place_all(&mut self, panels: &[Panel], families: &Families) -> anyhow::Result<Vec<Value>> {
+        let place = |panel: &Panel| {
+            for (query, _) in panel.queries {
+                holds(query, families).with_context(|| format!("panel `{}`", panel.title))?;
+            }
+            let (width, height) = match panel.shape {
+                Shape::Stat | Shape::Alarm | Shape::Verdict => (4, 4),
+                Shape::Lines => (8, 8),
+                Shape::Table => (12, 8),
+            };
+            Ok(self.place(render(panel), width, height))
+        };
+        panels.iter().map(place).collect()
     }
 
-    fn put(&mut self, wanted: &Wanted) {
-        let (width, height) = if wanted.shape == Shape::Lines { (8, TALL) } else { (4, SHORT) };
+    fn place(&mut self, mut panel: Value, width: u32, height: u32) -> Value {
         if self.x + width > WIDTH {
             (self.x, self.y, self.line) = (0, self.y + self.line, 0);
         }
-        let place = json!({"x": self.x, "y": self.y, "w": width, "h": height});
+        self.last_id += 1;
+        panel["id"] = json!(self.last_id);
+        panel["gridPos"] = json!({"x": self.x, "y": self.y, "w": width, "h": height});
         self.x += width;
         self.line = self.line.max(height);
-        let targets: Vec<Value> = wanted
-            .queries
-            .iter()
-            .zip('A'..='Z')
-            .map(|((query, legend), id)| {
-                let expression =
-                    query.replace("$sel", "job=~\"$job\",pod=~\"$pod\"").replace("$rate", "$__rate_interval");
-                json!({"refId": id.to_string(), "expr": expression, "legendFormat": legend})
-            })
-            .collect();
-        let mut defaults = json!({"unit": wanted.unit});
-        let kind = if wanted.shape == Shape::Lines { "timeseries" } else { "stat" };
-        if wanted.shape == Shape::Alarm {
-            defaults["thresholds"] = json!({"mode": "absolute", "steps": [
-                {"color": "green", "value": null}, {"color": "red", "value": 1},
-            ]});
-        }
-        self.push(json!({
-            "type": kind,
-            "title": wanted.title,
-            "datasource": {"type": "prometheus", "uid": "$datasource"},
-            "fieldConfig": {"defaults": defaults, "overrides": []},
-            "gridPos": place,
-            "targets": targets,
-        }));
-    }
-
-    fn push(&mut self, mut panel: Value) {
-        panel["id"] = json!(self.panels.len() + 1);
-        self.panels.push(panel);
+        panel
     }
 }
 
+fn render(panel: &Panel) -> Value {
+    let targets = panel.queries.iter().zip('A'..='Z').map(|((query, legend), id)| {
+        let expression = query.replace("$sel", "job=~\"$job\",pod=~\"$pod\"").replace("$rate", "$__rate_interval");
+        // With a range query, a number would keep its last value after all replicas are gone.
+        json!({"refId": id, "expr": expression, "legendFormat": legend, "instant": panel.shape != Shape::Lines})
+    });
+    let mut rendered = json!({
+        "type": "stat",
+        "title": panel.title,
+        "datasource": {"type": "prometheus", "uid": "$datasource"},
+        "fieldConfig": {"defaults": {"unit": panel.unit}, "overrides": []},
+        "targets": targets.collect::<Value>(),
+    });
+    let (defaults, neutral) = (&mut rendered["fieldConfig"]["defaults"], json!({"color": "text", "value": null}));
+    defaults["thresholds"] = json!({"mode": "absolute", "steps": [neutral]});
+    match panel.shape {
+        Shape::Stat => {}
+        Shape::Alarm => defaults["thresholds"]["steps"] = json!([neutral, {"color": "red", "value": 1}]),
+        Shape::Verdict => {
+            defaults["mappings"] = json!([{"type": "value", "options": {
+                "0": {"text": "ok", "color": "green"},
+                "1": {"text": "warning", "color": "orange"},
+                "2": {"text": "error", "color": "red"},
+            }}]);
+        }
+        Shape::Lines => rendered["type"] = json!("timeseries"),
+        Shape::Table => {
+            defaults["noValue"] = json!("none");
+            rendered["type"] = json!("table");
+            rendered["targets"][0]["format"] = json!("table");
+            rendered["transformations"] = json!([
+                {"id": "organize", "options": {
+                    "excludeByName": {"Time": true, "Value": true},
+                    "indexByName": {"workload_namespace": 0, "workload": 1, "subject": 2, "reason": 3, "severity": 4},
+                    "renameByName": {"workload_namespace": "namespace", "workload_kind": "kind"},
+                }},
+                {"id": "sortBy", "options": {"sort": [{"field": "severity"}]}},
+            ]);
+        }
+    }
+    rendered
+}
+
+/// Puts each panel on a line of its own, for readable diffs.
 fn written(panels: &[Value]) -> anyhow::Result<String> {
     let choice = |name: &str, label: &str| {
         json!({
@@ -165,6 +141,10 @@ fn written(panels: &[Value]) -> anyhow::Result<String> {
     }
     let lines: Vec<String> =
         panels.iter().map(|panel| serde_json::to_string(&yaml::sorted(panel))).collect::<Result<_, _>>()?;
-    writeln!(text, "  \"panels\": [\n    {}\n  ]\n}}", lines.join(",\n    "))?;
+    let mut lines = lines.join(",\n    ");
+    for before in ['[', ','] {
+        lines = lines.replace(&format!("{before}{{\"datasource\""), &format!("{before}\n      {{\"datasource\""));
+    }
+    writeln!(text, "  \"panels\": [\n    {lines}\n  ]\n}}")?;
     Ok(text)
 }

@@ -1,16 +1,16 @@
 //! The Grafana dashboard and the alert rules, made from two tables and held against the metrics of the program.
 //!
 //! What the program exposes stands in the manual's table of metrics, which a test of the root package holds against a
-//! running program. So a dashboard that names a metric that is in the manual names one that is there. The other way
-//! round, every metric of the manual is on the dashboard: one that no panel names gets a plain one in the last row.
+//! running program. So a dashboard that names a metric that is in the manual names one that is there.
 //!
-//! To add a panel or an alert, add a line to `panels::ROWS` or `alerts::ALERTS` and run `cargo xtask generate`.
-//! An alert also needs a test case in `alert_cases::CASES`.
+//! To add a panel or an alert, edit `panels` or `alerts` and run `cargo xtask generate`.
+//! An alert also needs a test case in `alert_cases::CASES`, and a section in the runbook.
 
 mod alert_cases;
 mod alerts;
 mod dashboard;
 mod panels;
+mod rule;
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -23,18 +23,14 @@ pub(crate) use alert_cases::test_alerts;
 /// The generated Prometheus rules.
 const RULES_FILE: &str = "deploy/grafana/alerts.yaml";
 
+/// The page with a section for each alert.
+const RUNBOOK: &str = "docs/guides/alerts.md";
+
 /// The page with the table of metrics.
 const MANUAL: &str = "docs/reference/metrics.md";
 
-/// A metric of the manual.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Family {
-    labels: Vec<String>,
-    help: String,
-}
-
-/// Metrics by name.
-type Families = BTreeMap<String, Family>;
+/// The labels of each metric.
+type Families = BTreeMap<String, Vec<String>>;
 
 /// The files of both, where people take them from and where the chart does.
 pub(crate) fn made(top: &Path) -> anyhow::Result<Vec<Made>> {
@@ -57,10 +53,10 @@ fn families(manual: &str) -> anyhow::Result<Families> {
     let rows = manual.lines().filter(|line| line.starts_with("| `mcdns_"));
     let family = |row: &str| {
         let cells: Vec<&str> = row.trim_matches('|').split('|').map(str::trim).collect();
-        let [name, labels, help] = cells[..] else { return None };
+        let [name, labels, _] = cells[..] else { return None };
         let labels = labels.split(',').map(|label| label.trim().trim_matches('`').to_owned());
         let labels = labels.filter(|label| !label.is_empty()).collect();
-        Some((name.trim_matches('`').to_owned(), Family { labels, help: help.replace('`', "") }))
+        Some((name.trim_matches('`').to_owned(), labels))
     };
     let families: Option<Families> = rows.map(family).collect();
     let families = families.with_context(|| format!("a row of metrics in {MANUAL} has not three cells"))?;
@@ -86,7 +82,7 @@ fn holds(expression: &str, families: &Families) -> anyhow::Result<()> {
     let mut labels = vec!["le", "job", "instance", "pod", "namespace"];
     for name in &names {
         let family = families.get(name).with_context(|| format!("`{expression}`: there is no metric {name}"))?;
-        labels.extend(family.labels.iter().map(String::as_str));
+        labels.extend(family.iter().map(String::as_str));
     }
     for list in expression.split("by (").skip(1).filter_map(|rest| rest.split(')').next()) {
         for label in list.split(',').map(str::trim) {
@@ -107,9 +103,8 @@ mod tests {
     #[test]
     fn the_table_of_the_manual_is_read() {
         let families = families(TABLE).expect("a table");
-        assert_eq!(families["mcdns_answers_total"].labels, ["transport", "rcode"]);
-        assert_eq!(families["mcdns_answers_total"].help, "answers by RCODE");
-        assert!(families["mcdns_up_seconds"].labels.is_empty());
+        assert_eq!(families["mcdns_answers_total"], ["transport", "rcode"]);
+        assert!(families["mcdns_up_seconds"].is_empty());
         assert!(super::families("| `mcdns_x` | broken |").is_err());
     }
 
@@ -124,17 +119,13 @@ mod tests {
     }
 
     #[test]
-    fn every_metric_of_the_manual_has_a_panel_and_no_other_is_named() {
-        let top = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        let made = made(&top).expect("a dashboard");
-        let manual = fs::read_to_string(top.join(MANUAL)).expect("the manual");
-        for name in families(&manual).expect("metrics").keys() {
-            assert!(named(&made[0].text).contains(name), "{name} has no panel");
-        }
+    fn the_dashboard_opens_with_the_verdicts_and_collapses_the_details() {
+        let made = made(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).expect("a dashboard");
         let dashboard: serde_json::Value = serde_json::from_str(&made[0].text).expect("JSON");
         let panels = dashboard["panels"].as_array().expect("panels");
-        let mut ids: Vec<_> = panels.iter().map(|panel| panel["id"].as_u64()).collect();
-        ids.dedup();
-        assert_eq!(ids.len(), panels.len(), "each panel has a number of its own");
+        assert_eq!(named(&panels[0].to_string()), ["mcdns_scope_verdict"]);
+        assert!(panels.iter().filter(|panel| panel["collapsed"] != true).count() <= 15);
+        let all = panels.iter().flat_map(|one| [one].into_iter().chain(one["panels"].as_array().into_iter().flatten()));
+        assert!(all.zip(1..).all(|(panel, id)| panel["id"] == id), "each panel has an ID of its own");
     }
 }

@@ -1,8 +1,7 @@
 //! The panels of the dashboard, a line each.
 //!
 //! `$sel` in an expression stands for the labels that the reader has chosen (`job`, `pod`), `$rate` for the time that
-//! rates are taken over. A shape is `Stat` (a number), `Alarm` (a number that is bad above zero) or `Lines`. A unit is
-//! called as Grafana calls it. To add a panel, add a line: title, shape, unit, expressions with their legends.
+//! rates are taken over. Units have Grafana's names.
 
 /// A row of panels with its heading.
 pub(super) struct Row {
@@ -21,12 +20,19 @@ pub(super) struct Panel {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shape {
+    /// A number.
     Stat,
+    /// A number that is bad above zero.
     Alarm,
+    /// 0, 1 or 2, shown as ok, warning or error.
+    Verdict,
+    /// Values over time.
     Lines,
+    /// The labels of the current series.
+    Table,
 }
 
-use Shape::{Alarm, Lines, Stat};
+use Shape::{Alarm, Lines, Stat, Table, Verdict};
 
 macro_rules! panel {
     ($title:literal, $shape:expr, $unit:literal, $($query:literal => $legend:literal),+ $(,)?) => {
@@ -34,38 +40,59 @@ macro_rules! panel {
     };
 }
 
+/// The panels that the dashboard opens with.
+pub(super) const OVERVIEW: &[Panel] = &[
+    panel!("Installation", Verdict, "none",
+        "max(mcdns_scope_verdict{$sel,scope='installation'})" => "",
+    ),
+    panel!("Namespaces", Verdict, "none",
+        "max(mcdns_scope_verdict{$sel,scope='namespaces'})" => "",
+    ),
+    panel!("Replicas", Stat, "none",
+        "count(mcdns_build_info{$sel})" => "",
+    ),
+    panel!("Zones", Stat, "none",
+        "min(mcdns_zones{$sel})" => "",
+    ),
+    panel!("Records", Stat, "none",
+        "max(mcdns_records{$sel})" => "",
+    ),
+    panel!("Problems not listed", Alarm, "none",
+        "sum(max by (scope) (mcdns_problems_omitted{$sel}))" => "",
+    ),
+    panel!("Problems of the installation", Table, "none",
+        "max by (job, check, subject, reason, severity) (mcdns_problem{$sel})" => "",
+    ),
+    panel!("Failing workloads", Table, "none",
+        "max by (workload_namespace, workload_kind, workload, reason, severity) (mcdns_workload_problem{$sel})" => "",
+    ),
+    panel!("Steered answers by cluster", Lines, "reqps",
+        "sum by (pool) (rate(mcdns_dns_steered_answers_total{$sel}[$rate]))" => "{{pool}}",
+    ),
+    panel!("Queries by transport", Lines, "reqps",
+        "sum by (transport) (rate(mcdns_dns_queries_total{$sel}[$rate]))" => "{{transport}}",
+    ),
+    panel!("Answers by RCODE", Lines, "reqps",
+        "sum by (rcode) (rate(mcdns_dns_answers_total{$sel}[$rate]))" => "{{rcode}}",
+    ),
+    panel!("Reachable members", Lines, "none",
+        "min by (cluster) (mcdns_member_probe_ok{$sel})" => "{{cluster}}",
+    ),
+    panel!("Publishers in sync", Lines, "none",
+        "max by (publisher, zone) (mcdns_publish_in_sync{$sel} and mcdns_publish_leading{$sel} == 1)" => "{{publisher}} {{zone}}",
+    ),
+    panel!("Published changes", Lines, "cps",
+        "sum by (publisher, zone) (rate(mcdns_publish_changes_total{$sel}[$rate]))" => "{{publisher}} {{zone}}",
+    ),
+];
+
+/// The collapsed rows below them.
 pub(super) const ROWS: &[Row] = &[
-    Row {
-        title: "Is it working",
-        panels: &[
-            panel!("Zones", Stat, "none",
-                "min(mcdns_zones{$sel})" => "",
-            ),
-            panel!("Records", Stat, "none",
-                "max(mcdns_records{$sel})" => "",
-            ),
-            panel!("Errors found", Alarm, "none",
-                "max(mcdns_findings{$sel,severity='error'})" => "",
-            ),
-            panel!("Stale sources", Alarm, "none",
-                "max(mcdns_stale_sources{$sel})" => "",
-            ),
-            panel!("Problems of state", Alarm, "none",
-                "max(mcdns_state_problems{$sel})" => "",
-            ),
-            panel!("Lost threads", Alarm, "none",
-                "sum(mcdns_dns_lost_threads{$sel})" => "",
-            ),
-        ],
-    },
     Row {
         title: "Clusters",
         panels: &[
             panel!("Writer", Stat, "none",
                 "sum(mcdns_leader{$sel})" => "",
-            ),
-            panel!("Probes of members", Lines, "none",
-                "min by (cluster) (mcdns_member_probe_ok{$sel})" => "{{cluster}}",
             ),
             panel!("Silence of watches", Lines, "s",
                 "max by (cluster) (mcdns_source_silence_seconds{$sel})" => "{{cluster}}",
@@ -95,9 +122,6 @@ pub(super) const ROWS: &[Row] = &[
             ),
             panel!("Records failed open", Alarm, "none",
                 "max(mcdns_traffic_records{$sel,state='failed_open'})" => "",
-            ),
-            panel!("Answers by cluster", Lines, "reqps",
-                "sum by (pool) (rate(mcdns_dns_steered_answers_total{$sel}[$rate]))" => "{{pool}}",
             ),
             panel!("Failovers and recoveries", Lines, "none",
                 "max by (kind) (increase(mcdns_traffic_transitions_total{$sel}[$rate]))" => "{{kind}}",
@@ -139,12 +163,6 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         title: "Publishers",
         panels: &[
-            panel!("In sync", Lines, "none",
-                "max by (publisher, zone) (mcdns_publish_in_sync{$sel})" => "{{publisher}} {{zone}}",
-            ),
-            panel!("Changes that were made", Lines, "cps",
-                "sum by (publisher, zone) (rate(mcdns_publish_changes_total{$sel}[$rate]))" => "{{publisher}} {{zone}}",
-            ),
             panel!("Backlog", Lines, "s",
                 "max by (publisher, zone) (mcdns_publish_backlog_seconds{$sel})" => "{{publisher}} {{zone}}",
             ),
@@ -158,12 +176,6 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         title: "Answers",
         panels: &[
-            panel!("Queries by transport", Lines, "reqps",
-                "sum by (transport) (rate(mcdns_dns_queries_total{$sel}[$rate]))" => "{{transport}}",
-            ),
-            panel!("Answers by RCODE", Lines, "reqps",
-                "sum by (rcode) (rate(mcdns_dns_answers_total{$sel}[$rate]))" => "{{rcode}}",
-            ),
             panel!("Answers by zone", Lines, "reqps",
                 "sum by (zone, outcome) (rate(mcdns_dns_zone_answers_total{$sel}[$rate]))" => "{{zone}} {{outcome}}",
             ),

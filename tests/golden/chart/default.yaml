@@ -241,6 +241,28 @@ metadata:
     app.kubernetes.io/part-of: mcdns
     app.kubernetes.io/version: "0.1.2"
     helm.sh/chart: mcdns-0.1.2
+  name: mcdns-self-check
+  namespace: kube-federation-system
+rules:
+- apiGroups:
+  - ""
+  resourceNames:
+  - mcdns
+  resources:
+  - services
+  verbs:
+  - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mcdns
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -352,6 +374,27 @@ rules:
   - create
   - update
   - delete
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mcdns
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
+  name: mcdns-self-check
+  namespace: kube-federation-system
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: mcdns-self-check
+subjects:
+- kind: ServiceAccount
+  name: mcdns
+  namespace: kube-federation-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -491,6 +534,8 @@ spec:
         env:
         - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
           value: 10s
+        - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
+          value: kube-federation-system/mcdns
         image: mcdns:0.1.2
         imagePullPolicy: IfNotPresent
         lifecycle:

@@ -113,103 +113,70 @@ data:
       "title": "mcdns",
       "uid": "mcdns",
       "panels": [
-        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":0},"id":1,"panels":[],"title":"Is it working","type":"row"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":0,"y":1},"id":2,"targets":[{"expr":"min(mcdns_zones{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"","refId":"A"}],"title":"Zones","type":"stat"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":4,"y":1},"id":3,"targets":[{"expr":"max(mcdns_records{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"","refId":"A"}],"title":"Records","type":"stat"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null},{"color":"red","value":1}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":8,"y":1},"id":4,"targets":[{"expr":"max(mcdns_findings{job=~\"$job\",pod=~\"$pod\",severity='error'})","legendFormat":"","refId":"A"}],"title":"Errors found","type":"stat"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null},{"color":"red","value":1}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":12,"y":1},"id":5,"targets":[{"expr":"max(mcdns_stale_sources{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"","refId":"A"}],"title":"Stale sources","type":"stat"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null},{"color":"red","value":1}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":16,"y":1},"id":6,"targets":[{"expr":"max(mcdns_state_problems{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"","refId":"A"}],"title":"Problems of state","type":"stat"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null},{"color":"red","value":1}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":20,"y":1},"id":7,"targets":[{"expr":"sum(mcdns_dns_lost_threads{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"","refId":"A"}],"title":"Lost threads","type":"stat"},
-        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":5},"id":8,"panels":[],"title":"Clusters","type":"row"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":0,"y":6},"id":9,"targets":[{"expr":"sum(mcdns_leader{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"","refId":"A"}],"title":"Writer","type":"stat"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":4,"y":6},"id":10,"targets":[{"expr":"min by (cluster) (mcdns_member_probe_ok{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}}","refId":"A"}],"title":"Probes of members","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":12,"y":6},"id":11,"targets":[{"expr":"max by (cluster) (mcdns_source_silence_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}}","refId":"A"}],"title":"Silence of watches","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":14},"id":12,"targets":[{"expr":"sum by (cluster) (rate(mcdns_source_events_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{cluster}}","refId":"A"}],"title":"Changes told by clusters","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":14},"id":13,"targets":[{"expr":"sum by (cluster, kind) (rate(mcdns_source_errors_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"Failed lists and watches","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":14},"id":14,"targets":[{"expr":"sum by (kind, outcome) (rate(mcdns_writes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{kind}} {{outcome}}","refId":"A"}],"title":"Writes","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":22},"id":15,"targets":[{"expr":"max by (urgency) (mcdns_writer_waiting{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{urgency}}","refId":"A"}],"title":"Waiting to be written","type":"timeseries"},
-        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":30},"id":16,"panels":[],"title":"Traffic management","type":"row"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":0,"y":31},"id":17,"targets":[{"expr":"max(mcdns_traffic_policies{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"","refId":"A"}],"title":"Policies","type":"stat"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null},{"color":"red","value":1}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":4,"y":31},"id":18,"targets":[{"expr":"max(mcdns_traffic_records{job=~\"$job\",pod=~\"$pod\",state='failed_over'})","legendFormat":"","refId":"A"}],"title":"Records failed over","type":"stat"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null},{"color":"red","value":1}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":8,"y":31},"id":19,"targets":[{"expr":"max(mcdns_traffic_records{job=~\"$job\",pod=~\"$pod\",state='failed_open'})","legendFormat":"","refId":"A"}],"title":"Records failed open","type":"stat"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"reqps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":12,"y":31},"id":20,"targets":[{"expr":"sum by (pool) (rate(mcdns_dns_steered_answers_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pool}}","refId":"A"}],"title":"Answers by cluster","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":39},"id":21,"targets":[{"expr":"max by (kind) (increase(mcdns_traffic_transitions_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{kind}}","refId":"A"}],"title":"Failovers and recoveries","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":39},"id":22,"targets":[{"expr":"max by (phase) (mcdns_drains{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{phase}}","refId":"A"}],"title":"Drains","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":39},"id":23,"targets":[{"expr":"max by (verdict) (mcdns_probe_targets{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{verdict}}","refId":"A"},{"expr":"max(mcdns_probe_held_down{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"held down","refId":"B"}],"title":"Probed targets","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":47},"id":24,"targets":[{"expr":"sum by (protocol, result) (rate(mcdns_probes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{protocol}} {{result}}","refId":"A"}],"title":"Health checks","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":47},"id":25,"targets":[{"expr":"histogram_quantile(0.99, sum by (protocol, le) (rate(mcdns_probe_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","legendFormat":"{{protocol}}","refId":"A"}],"title":"Duration of health checks, 99 %","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":47},"id":26,"targets":[{"expr":"min by (peer) (mcdns_probe_peer_up{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{peer}}","refId":"A"}],"title":"Reachable peers","type":"timeseries"},
-        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":55},"id":27,"panels":[],"title":"Sites","type":"row"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":56},"id":28,"targets":[{"expr":"max by (site) (mcdns_site_up{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}","refId":"A"}],"title":"Sites with a current report","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":56},"id":29,"targets":[{"expr":"max by (site, publisher, zone) (mcdns_site_publishing{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}: {{zone}} to {{publisher}}","refId":"A"}],"title":"Who publishes","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":56},"id":30,"targets":[{"expr":"max by (site) (mcdns_site_differences{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}: settings","refId":"A"},{"expr":"max by (site) (mcdns_site_config_conflicts{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}: superseded objects","refId":"B"},{"expr":"max by (site) (mcdns_site_config_diverged{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}: diverged objects","refId":"C"}],"title":"Differences between sites","type":"timeseries"},
-        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":64},"id":31,"panels":[],"title":"Publishers","type":"row"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":65},"id":32,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_in_sync{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"In sync","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":65},"id":33,"targets":[{"expr":"sum by (publisher, zone) (rate(mcdns_publish_changes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"Changes that were made","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":65},"id":34,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_backlog_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"Backlog","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":73},"id":35,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_held{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"held: {{publisher}} {{zone}}","refId":"A"},{"expr":"max by (publisher, zone) (mcdns_publish_quarantined{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"refused: {{publisher}} {{zone}}","refId":"B"},{"expr":"max by (publisher, zone) (mcdns_publish_skipped{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"left out: {{publisher}} {{zone}}","refId":"C"}],"title":"Held, refused and left out","type":"timeseries"},
-        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":81},"id":36,"panels":[],"title":"Answers","type":"row"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"reqps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":82},"id":37,"targets":[{"expr":"sum by (transport) (rate(mcdns_dns_queries_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{transport}}","refId":"A"}],"title":"Queries by transport","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"reqps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":82},"id":38,"targets":[{"expr":"sum by (rcode) (rate(mcdns_dns_answers_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{rcode}}","refId":"A"}],"title":"Answers by RCODE","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"reqps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":82},"id":39,"targets":[{"expr":"sum by (zone, outcome) (rate(mcdns_dns_zone_answers_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{zone}} {{outcome}}","refId":"A"}],"title":"Answers by zone","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"reqps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":90},"id":40,"targets":[{"expr":"sum by (type) (rate(mcdns_dns_answers_by_type_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{type}}","refId":"A"}],"title":"Answers by type","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":90},"id":41,"targets":[{"expr":"histogram_quantile(0.5, sum by (le) (rate(mcdns_dns_answer_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","legendFormat":"median","refId":"A"},{"expr":"histogram_quantile(0.99, sum by (le) (rate(mcdns_dns_answer_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","legendFormat":"99 %","refId":"B"}],"title":"Time to answer, inside the server","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"reqps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":90},"id":42,"targets":[{"expr":"sum(rate(mcdns_dns_dropped_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"dropped","refId":"A"},{"expr":"sum(rate(mcdns_dns_truncated_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"truncated","refId":"B"},{"expr":"sum(rate(mcdns_dns_unsent_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"not sent","refId":"C"},{"expr":"sum by (action) (rate(mcdns_rate_limited_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"rate limit: {{action}}","refId":"D"},{"expr":"sum(rate(mcdns_dns_panics_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"lost to a fault","refId":"E"}],"title":"Not answered as asked","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"Bps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":98},"id":43,"targets":[{"expr":"sum by (transport) (rate(mcdns_dns_answered_bytes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{transport}}","refId":"A"}],"title":"Octets of answers","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"bytes"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":98},"id":44,"targets":[{"expr":"histogram_quantile(0.5, sum by (le) (rate(mcdns_dns_answer_bytes_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","legendFormat":"median","refId":"A"},{"expr":"histogram_quantile(0.99, sum by (le) (rate(mcdns_dns_answer_bytes_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","legendFormat":"99 %","refId":"B"}],"title":"Size of an answer","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":98},"id":45,"targets":[{"expr":"sum by (transport) (rate(mcdns_dns_connections_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{transport}}","refId":"A"},{"expr":"sum by (transport) (rate(mcdns_dns_connections_refused_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{transport}} refused","refId":"B"}],"title":"Connections","type":"timeseries"},
-        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":106},"id":46,"panels":[],"title":"From change to answer","type":"row"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":107},"id":47,"targets":[{"expr":"histogram_quantile(0.5, sum by (le) (rate(mcdns_update_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","legendFormat":"median","refId":"A"},{"expr":"histogram_quantile(0.99, sum by (le) (rate(mcdns_update_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","legendFormat":"99 %","refId":"B"}],"title":"From observations to the snapshot","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":107},"id":48,"targets":[{"expr":"sum(rate(mcdns_updates_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"batches of observations","refId":"A"},{"expr":"sum(rate(mcdns_changed_names_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"names","refId":"B"}],"title":"Changes","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":107},"id":49,"targets":[{"expr":"max by (severity) (mcdns_findings{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{severity}}","refId":"A"}],"title":"Findings","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":115},"id":50,"targets":[{"expr":"max by (pod) (mcdns_generation{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Generation by pod","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":115},"id":51,"targets":[{"expr":"max by (pod) (mcdns_state_waiting{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Changes that are not on disk","type":"timeseries"},
-        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":123},"id":52,"panels":[],"title":"Secondaries","type":"row"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":124},"id":53,"targets":[{"expr":"sum by (answer) (rate(mcdns_transfers_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{answer}}","refId":"A"}],"title":"Transfers","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":124},"id":54,"targets":[{"expr":"sum by (pod) (mcdns_transfers_under_way{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Transfers under way","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":124},"id":55,"targets":[{"expr":"sum(rate(mcdns_notify_sent_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"sent","refId":"A"},{"expr":"sum(rate(mcdns_notify_acknowledged_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"acknowledged","refId":"B"},{"expr":"sum(rate(mcdns_notify_failed_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"failed","refId":"C"}],"title":"Notifications","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":132},"id":56,"targets":[{"expr":"sum by (error) (rate(mcdns_tsig_failures_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{error}}","refId":"A"}],"title":"Refused signatures","type":"timeseries"},
-        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":140},"id":57,"panels":[],"title":"Dynamic updates and DNSSEC","type":"row"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":141},"id":58,"targets":[{"expr":"sum by (zone, rcode) (rate(mcdns_dynamic_updates_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{zone}} {{rcode}}","refId":"A"}],"title":"Dynamic updates","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"percentunit"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":141},"id":59,"targets":[{"expr":"max by (zone) (mcdns_dynamic_records_bytes{job=~\"$job\",pod=~\"$pod\"} / mcdns_dynamic_records_limit_bytes{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{zone}}","refId":"A"}],"title":"Dynamic records, share of the limit","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":141},"id":60,"targets":[{"expr":"min by (zone, document) (mcdns_zone_store_up{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{zone}} {{document}}","refId":"A"}],"title":"Stored records and keys are readable","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":149},"id":61,"targets":[{"expr":"sum by (zone) (rate(mcdns_dnssec_signatures_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{zone}}","refId":"A"}],"title":"Signatures made","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":149},"id":62,"targets":[{"expr":"min by (zone) (mcdns_dnssec_keys{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{zone}} keys","refId":"A"},{"expr":"max by (zone, phase) (mcdns_dnssec_rollover_phase{job=~\"$job\",pod=~\"$pod\"}) > 0","legendFormat":"{{zone}} {{phase}}","refId":"B"}],"title":"Keys and rollovers","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":149},"id":63,"targets":[{"expr":"min by (zone) (mcdns_dnssec_signature_expiry_timestamp_seconds{job=~\"$job\",pod=~\"$pod\"}) - time()","legendFormat":"{{zone}}","refId":"A"}],"title":"Time until signatures of master files expire","type":"timeseries"},
-        {"collapsed":false,"gridPos":{"h":1,"w":24,"x":0,"y":157},"id":64,"panels":[],"title":"Everything else","type":"row"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":158},"id":65,"targets":[{"expr":"max by (version, commit) (mcdns_build_info{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{version}} {{commit}}","refId":"A"}],"title":"Always 1; the labels identify the build","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":158},"id":66,"targets":[{"expr":"sum by (transport) (rate(mcdns_dns_transfers_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{transport}}","refId":"A"}],"title":"Answers in several messages, that is, zone transfers","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":158},"id":67,"targets":[{"expr":"max by (pod) (mcdns_dnstap_connected{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"1 while a dnstap receiver is connected","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":166},"id":68,"targets":[{"expr":"sum by (pod) (rate(mcdns_dnstap_dropped_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"Queries not delivered to the dnstap receiver","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":166},"id":69,"targets":[{"expr":"sum by (pod) (rate(mcdns_dnstap_queries_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"Queries sent to the dnstap receiver","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":166},"id":70,"targets":[{"expr":"sum by (outcome) (rate(mcdns_events_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{outcome}}","refId":"A"}],"title":"Kubernetes Events, by outcome","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":174},"id":71,"targets":[{"expr":"sum by (pod) (rate(mcdns_faults_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"Faults of the program outside of queries","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":174},"id":72,"targets":[{"expr":"max by (cluster) (mcdns_member_token_expiry_timestamp_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}}","refId":"A"}],"title":"When the token in a member's Secret expires, in Unix time","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":174},"id":73,"targets":[{"expr":"max by (cluster) (mcdns_member_token_lifetime_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}}","refId":"A"}],"title":"Lifetime of the token in a member's Secret","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":182},"id":74,"targets":[{"expr":"sum by (publisher, zone) (rate(mcdns_publish_calls_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"Calls that change records","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":182},"id":75,"targets":[{"expr":"sum by (publisher, zone) (rate(mcdns_publish_comparisons_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"Comparisons of the whole zone","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":182},"id":76,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_failing{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"1 while the last call failed","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":190},"id":77,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_leading{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"1 while this replica writes the zone","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":190},"id":78,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_names{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"Names published by mcdns","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":190},"id":79,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_pending{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"Names waiting to be compared","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":198},"id":80,"targets":[{"expr":"sum by (pod) (rate(mcdns_query_log_dropped_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"Queries dropped by the query log","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":198},"id":81,"targets":[{"expr":"sum by (pod) (rate(mcdns_query_log_queries_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"Queries written to the query log","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":198},"id":82,"targets":[{"expr":"max by (site) (mcdns_site_coordinator{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}","refId":"A"}],"title":"1 for the coordinator","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":206},"id":83,"targets":[{"expr":"max by (site) (mcdns_site_report_age_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}","refId":"A"}],"title":"Age of a site's last report; an idle site writes none","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":206},"id":84,"targets":[{"expr":"max by (site) (mcdns_site_report_refused{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{site}}","refId":"A"}],"title":"1 while a site's newest report is refused","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":206},"id":85,"targets":[{"expr":"sum by (pod) (rate(mcdns_site_unsettled_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{pod}}","refId":"A"}],"title":"Merges of site reports that stopped with work left","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":214},"id":86,"targets":[{"expr":"max by (pod) (mcdns_source_clusters{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Members that are observed","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":214},"id":87,"targets":[{"expr":"sum by (cluster, kind) (rate(mcdns_source_lists_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"Full lists of all objects","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":214},"id":88,"targets":[{"expr":"max by (cluster, kind) (mcdns_source_objects{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"Known objects","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":222},"id":89,"targets":[{"expr":"sum by (cluster, kind) (rate(mcdns_source_resumes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"Watches resumed without a new list","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":222},"id":90,"targets":[{"expr":"max by (cluster, kind) (mcdns_source_synced{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"1 once all objects of a kind have been listed","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":222},"id":91,"targets":[{"expr":"max by (check) (mcdns_verdict{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{check}}","refId":"A"}],"title":"The verdict of each check: 0 ok, 1 warning, 2 error","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":230},"id":92,"targets":[{"expr":"sum by (path, outcome) (rate(mcdns_webhook_calls_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","legendFormat":"{{path}} {{outcome}}","refId":"A"}],"title":"Calls from external-dns, by outcome","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":230},"id":93,"targets":[{"expr":"max by (pod) (mcdns_webhook_refused_endpoints{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Endpoints refused in the last request from external-dns","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":230},"id":94,"targets":[{"expr":"histogram_quantile(0.99, sum by (le) (rate(mcdns_write_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","legendFormat":"99 %","refId":"A"}],"title":"histogram: Time to compare and write an object","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":238},"id":95,"targets":[{"expr":"max by (pod) (mcdns_writer_in_flight{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Objects that are being written","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":238},"id":96,"targets":[{"expr":"max by (pod) (mcdns_writer_oldest_seconds{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Age of the oldest waiting object","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":238},"id":97,"targets":[{"expr":"max by (pod) (mcdns_writer_stopped{job=~\"$job\",pod=~\"$pod\"})","legendFormat":"{{pod}}","refId":"A"}],"title":"Objects left alone because another client keeps changing them","type":"timeseries"}
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"mappings":[{"options":{"0":{"color":"green","text":"ok"},"1":{"color":"orange","text":"warning"},"2":{"color":"red","text":"error"}},"type":"value"}],"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":0,"y":0},"id":1,"targets":[{"expr":"max(mcdns_scope_verdict{job=~\"$job\",pod=~\"$pod\",scope='installation'})","instant":true,"legendFormat":"","refId":"A"}],"title":"Installation","type":"stat"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"mappings":[{"options":{"0":{"color":"green","text":"ok"},"1":{"color":"orange","text":"warning"},"2":{"color":"red","text":"error"}},"type":"value"}],"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":4,"y":0},"id":2,"targets":[{"expr":"max(mcdns_scope_verdict{job=~\"$job\",pod=~\"$pod\",scope='namespaces'})","instant":true,"legendFormat":"","refId":"A"}],"title":"Namespaces","type":"stat"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":8,"y":0},"id":3,"targets":[{"expr":"count(mcdns_build_info{job=~\"$job\",pod=~\"$pod\"})","instant":true,"legendFormat":"","refId":"A"}],"title":"Replicas","type":"stat"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":12,"y":0},"id":4,"targets":[{"expr":"min(mcdns_zones{job=~\"$job\",pod=~\"$pod\"})","instant":true,"legendFormat":"","refId":"A"}],"title":"Zones","type":"stat"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":16,"y":0},"id":5,"targets":[{"expr":"max(mcdns_records{job=~\"$job\",pod=~\"$pod\"})","instant":true,"legendFormat":"","refId":"A"}],"title":"Records","type":"stat"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null},{"color":"red","value":1}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":20,"y":0},"id":6,"targets":[{"expr":"sum(max by (scope) (mcdns_problems_omitted{job=~\"$job\",pod=~\"$pod\"}))","instant":true,"legendFormat":"","refId":"A"}],"title":"Problems not listed","type":"stat"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"noValue":"none","thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":12,"x":0,"y":4},"id":7,"targets":[{"expr":"max by (job, check, subject, reason, severity) (mcdns_problem{job=~\"$job\",pod=~\"$pod\"})","format":"table","instant":true,"legendFormat":"","refId":"A"}],"title":"Problems of the installation","transformations":[{"id":"organize","options":{"excludeByName":{"Time":true,"Value":true},"indexByName":{"reason":3,"severity":4,"subject":2,"workload":1,"workload_namespace":0},"renameByName":{"workload_kind":"kind","workload_namespace":"namespace"}}},{"id":"sortBy","options":{"sort":[{"field":"severity"}]}}],"type":"table"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"noValue":"none","thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":12,"x":12,"y":4},"id":8,"targets":[{"expr":"max by (workload_namespace, workload_kind, workload, reason, severity) (mcdns_workload_problem{job=~\"$job\",pod=~\"$pod\"})","format":"table","instant":true,"legendFormat":"","refId":"A"}],"title":"Failing workloads","transformations":[{"id":"organize","options":{"excludeByName":{"Time":true,"Value":true},"indexByName":{"reason":3,"severity":4,"subject":2,"workload":1,"workload_namespace":0},"renameByName":{"workload_kind":"kind","workload_namespace":"namespace"}}},{"id":"sortBy","options":{"sort":[{"field":"severity"}]}}],"type":"table"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"reqps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":12},"id":9,"targets":[{"expr":"sum by (pool) (rate(mcdns_dns_steered_answers_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{pool}}","refId":"A"}],"title":"Steered answers by cluster","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"reqps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":12},"id":10,"targets":[{"expr":"sum by (transport) (rate(mcdns_dns_queries_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{transport}}","refId":"A"}],"title":"Queries by transport","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"reqps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":12},"id":11,"targets":[{"expr":"sum by (rcode) (rate(mcdns_dns_answers_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{rcode}}","refId":"A"}],"title":"Answers by RCODE","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":20},"id":12,"targets":[{"expr":"min by (cluster) (mcdns_member_probe_ok{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{cluster}}","refId":"A"}],"title":"Reachable members","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":20},"id":13,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_in_sync{job=~\"$job\",pod=~\"$pod\"} and mcdns_publish_leading{job=~\"$job\",pod=~\"$pod\"} == 1)","instant":false,"legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"Publishers in sync","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":20},"id":14,"targets":[{"expr":"sum by (publisher, zone) (rate(mcdns_publish_changes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"Published changes","type":"timeseries"},
+        {"collapsed":true,"gridPos":{"h":1,"w":24,"x":0,"y":28},"id":15,"panels":[
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":0,"y":29},"id":16,"targets":[{"expr":"sum(mcdns_leader{job=~\"$job\",pod=~\"$pod\"})","instant":true,"legendFormat":"","refId":"A"}],"title":"Writer","type":"stat"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":4,"y":29},"id":17,"targets":[{"expr":"max by (cluster) (mcdns_source_silence_seconds{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{cluster}}","refId":"A"}],"title":"Silence of watches","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":12,"y":29},"id":18,"targets":[{"expr":"sum by (cluster) (rate(mcdns_source_events_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{cluster}}","refId":"A"}],"title":"Changes told by clusters","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":37},"id":19,"targets":[{"expr":"sum by (cluster, kind) (rate(mcdns_source_errors_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{cluster}} {{kind}}","refId":"A"}],"title":"Failed lists and watches","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":37},"id":20,"targets":[{"expr":"sum by (kind, outcome) (rate(mcdns_writes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{kind}} {{outcome}}","refId":"A"}],"title":"Writes","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":37},"id":21,"targets":[{"expr":"max by (urgency) (mcdns_writer_waiting{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{urgency}}","refId":"A"}],"title":"Waiting to be written","type":"timeseries"}],"title":"Clusters","type":"row"},
+        {"collapsed":true,"gridPos":{"h":1,"w":24,"x":0,"y":29},"id":22,"panels":[
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":0,"y":30},"id":23,"targets":[{"expr":"max(mcdns_traffic_policies{job=~\"$job\",pod=~\"$pod\"})","instant":true,"legendFormat":"","refId":"A"}],"title":"Policies","type":"stat"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null},{"color":"red","value":1}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":4,"y":30},"id":24,"targets":[{"expr":"max(mcdns_traffic_records{job=~\"$job\",pod=~\"$pod\",state='failed_over'})","instant":true,"legendFormat":"","refId":"A"}],"title":"Records failed over","type":"stat"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null},{"color":"red","value":1}]},"unit":"none"},"overrides":[]},"gridPos":{"h":4,"w":4,"x":8,"y":30},"id":25,"targets":[{"expr":"max(mcdns_traffic_records{job=~\"$job\",pod=~\"$pod\",state='failed_open'})","instant":true,"legendFormat":"","refId":"A"}],"title":"Records failed open","type":"stat"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":12,"y":30},"id":26,"targets":[{"expr":"max by (kind) (increase(mcdns_traffic_transitions_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{kind}}","refId":"A"}],"title":"Failovers and recoveries","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":38},"id":27,"targets":[{"expr":"max by (phase) (mcdns_drains{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{phase}}","refId":"A"}],"title":"Drains","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":38},"id":28,"targets":[{"expr":"max by (verdict) (mcdns_probe_targets{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{verdict}}","refId":"A"},{"expr":"max(mcdns_probe_held_down{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"held down","refId":"B"}],"title":"Probed targets","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":38},"id":29,"targets":[{"expr":"sum by (protocol, result) (rate(mcdns_probes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{protocol}} {{result}}","refId":"A"}],"title":"Health checks","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":46},"id":30,"targets":[{"expr":"histogram_quantile(0.99, sum by (protocol, le) (rate(mcdns_probe_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","instant":false,"legendFormat":"{{protocol}}","refId":"A"}],"title":"Duration of health checks, 99 %","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":46},"id":31,"targets":[{"expr":"min by (peer) (mcdns_probe_peer_up{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{peer}}","refId":"A"}],"title":"Reachable peers","type":"timeseries"}],"title":"Traffic management","type":"row"},
+        {"collapsed":true,"gridPos":{"h":1,"w":24,"x":0,"y":30},"id":32,"panels":[
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":31},"id":33,"targets":[{"expr":"max by (site) (mcdns_site_up{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{site}}","refId":"A"}],"title":"Sites with a current report","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":31},"id":34,"targets":[{"expr":"max by (site, publisher, zone) (mcdns_site_publishing{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{site}}: {{zone}} to {{publisher}}","refId":"A"}],"title":"Who publishes","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":31},"id":35,"targets":[{"expr":"max by (site) (mcdns_site_differences{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{site}}: settings","refId":"A"},{"expr":"max by (site) (mcdns_site_config_conflicts{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{site}}: superseded objects","refId":"B"},{"expr":"max by (site) (mcdns_site_config_diverged{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{site}}: diverged objects","refId":"C"}],"title":"Differences between sites","type":"timeseries"}],"title":"Sites","type":"row"},
+        {"collapsed":true,"gridPos":{"h":1,"w":24,"x":0,"y":31},"id":36,"panels":[
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":32},"id":37,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_backlog_seconds{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{publisher}} {{zone}}","refId":"A"}],"title":"Backlog","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":32},"id":38,"targets":[{"expr":"max by (publisher, zone) (mcdns_publish_held{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"held: {{publisher}} {{zone}}","refId":"A"},{"expr":"max by (publisher, zone) (mcdns_publish_quarantined{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"refused: {{publisher}} {{zone}}","refId":"B"},{"expr":"max by (publisher, zone) (mcdns_publish_skipped{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"left out: {{publisher}} {{zone}}","refId":"C"}],"title":"Held, refused and left out","type":"timeseries"}],"title":"Publishers","type":"row"},
+        {"collapsed":true,"gridPos":{"h":1,"w":24,"x":0,"y":32},"id":39,"panels":[
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"reqps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":33},"id":40,"targets":[{"expr":"sum by (zone, outcome) (rate(mcdns_dns_zone_answers_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{zone}} {{outcome}}","refId":"A"}],"title":"Answers by zone","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"reqps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":33},"id":41,"targets":[{"expr":"sum by (type) (rate(mcdns_dns_answers_by_type_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{type}}","refId":"A"}],"title":"Answers by type","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":33},"id":42,"targets":[{"expr":"histogram_quantile(0.5, sum by (le) (rate(mcdns_dns_answer_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","instant":false,"legendFormat":"median","refId":"A"},{"expr":"histogram_quantile(0.99, sum by (le) (rate(mcdns_dns_answer_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","instant":false,"legendFormat":"99 %","refId":"B"}],"title":"Time to answer, inside the server","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"reqps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":41},"id":43,"targets":[{"expr":"sum(rate(mcdns_dns_dropped_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"dropped","refId":"A"},{"expr":"sum(rate(mcdns_dns_truncated_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"truncated","refId":"B"},{"expr":"sum(rate(mcdns_dns_unsent_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"not sent","refId":"C"},{"expr":"sum by (action) (rate(mcdns_rate_limited_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"rate limit: {{action}}","refId":"D"},{"expr":"sum(rate(mcdns_dns_panics_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"lost to a fault","refId":"E"}],"title":"Not answered as asked","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"Bps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":41},"id":44,"targets":[{"expr":"sum by (transport) (rate(mcdns_dns_answered_bytes_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{transport}}","refId":"A"}],"title":"Octets of answers","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"bytes"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":41},"id":45,"targets":[{"expr":"histogram_quantile(0.5, sum by (le) (rate(mcdns_dns_answer_bytes_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","instant":false,"legendFormat":"median","refId":"A"},{"expr":"histogram_quantile(0.99, sum by (le) (rate(mcdns_dns_answer_bytes_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","instant":false,"legendFormat":"99 %","refId":"B"}],"title":"Size of an answer","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":49},"id":46,"targets":[{"expr":"sum by (transport) (rate(mcdns_dns_connections_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{transport}}","refId":"A"},{"expr":"sum by (transport) (rate(mcdns_dns_connections_refused_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{transport}} refused","refId":"B"}],"title":"Connections","type":"timeseries"}],"title":"Answers","type":"row"},
+        {"collapsed":true,"gridPos":{"h":1,"w":24,"x":0,"y":33},"id":47,"panels":[
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":34},"id":48,"targets":[{"expr":"histogram_quantile(0.5, sum by (le) (rate(mcdns_update_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","instant":false,"legendFormat":"median","refId":"A"},{"expr":"histogram_quantile(0.99, sum by (le) (rate(mcdns_update_seconds_bucket{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval])))","instant":false,"legendFormat":"99 %","refId":"B"}],"title":"From observations to the snapshot","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":34},"id":49,"targets":[{"expr":"sum(rate(mcdns_updates_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"batches of observations","refId":"A"},{"expr":"sum(rate(mcdns_changed_names_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"names","refId":"B"}],"title":"Changes","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":34},"id":50,"targets":[{"expr":"max by (severity) (mcdns_findings{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{severity}}","refId":"A"}],"title":"Findings","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":42},"id":51,"targets":[{"expr":"max by (pod) (mcdns_generation{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{pod}}","refId":"A"}],"title":"Generation by pod","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":42},"id":52,"targets":[{"expr":"max by (pod) (mcdns_state_waiting{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{pod}}","refId":"A"}],"title":"Changes that are not on disk","type":"timeseries"}],"title":"From change to answer","type":"row"},
+        {"collapsed":true,"gridPos":{"h":1,"w":24,"x":0,"y":34},"id":53,"panels":[
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":35},"id":54,"targets":[{"expr":"sum by (answer) (rate(mcdns_transfers_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{answer}}","refId":"A"}],"title":"Transfers","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":35},"id":55,"targets":[{"expr":"sum by (pod) (mcdns_transfers_under_way{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{pod}}","refId":"A"}],"title":"Transfers under way","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":35},"id":56,"targets":[{"expr":"sum(rate(mcdns_notify_sent_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"sent","refId":"A"},{"expr":"sum(rate(mcdns_notify_acknowledged_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"acknowledged","refId":"B"},{"expr":"sum(rate(mcdns_notify_failed_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"failed","refId":"C"}],"title":"Notifications","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":43},"id":57,"targets":[{"expr":"sum by (error) (rate(mcdns_tsig_failures_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{error}}","refId":"A"}],"title":"Refused signatures","type":"timeseries"}],"title":"Secondaries","type":"row"},
+        {"collapsed":true,"gridPos":{"h":1,"w":24,"x":0,"y":35},"id":58,"panels":[
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":36},"id":59,"targets":[{"expr":"sum by (zone, rcode) (rate(mcdns_dynamic_updates_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{zone}} {{rcode}}","refId":"A"}],"title":"Dynamic updates","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"percentunit"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":36},"id":60,"targets":[{"expr":"max by (zone) (mcdns_dynamic_records_bytes{job=~\"$job\",pod=~\"$pod\"} / mcdns_dynamic_records_limit_bytes{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{zone}}","refId":"A"}],"title":"Dynamic records, share of the limit","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":36},"id":61,"targets":[{"expr":"min by (zone, document) (mcdns_zone_store_up{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{zone}} {{document}}","refId":"A"}],"title":"Stored records and keys are readable","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"cps"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":0,"y":44},"id":62,"targets":[{"expr":"sum by (zone) (rate(mcdns_dnssec_signatures_total{job=~\"$job\",pod=~\"$pod\"}[$__rate_interval]))","instant":false,"legendFormat":"{{zone}}","refId":"A"}],"title":"Signatures made","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"none"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":8,"y":44},"id":63,"targets":[{"expr":"min by (zone) (mcdns_dnssec_keys{job=~\"$job\",pod=~\"$pod\"})","instant":false,"legendFormat":"{{zone}} keys","refId":"A"},{"expr":"max by (zone, phase) (mcdns_dnssec_rollover_phase{job=~\"$job\",pod=~\"$pod\"}) > 0","instant":false,"legendFormat":"{{zone}} {{phase}}","refId":"B"}],"title":"Keys and rollovers","type":"timeseries"},
+          {"datasource":{"type":"prometheus","uid":"$datasource"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"text","value":null}]},"unit":"s"},"overrides":[]},"gridPos":{"h":8,"w":8,"x":16,"y":44},"id":64,"targets":[{"expr":"min by (zone) (mcdns_dnssec_signature_expiry_timestamp_seconds{job=~\"$job\",pod=~\"$pod\"}) - time()","instant":false,"legendFormat":"{{zone}}","refId":"A"}],"title":"Time until signatures of master files expire","type":"timeseries"}],"title":"Dynamic updates and DNSSEC","type":"row"}
       ]
     }
 kind: ConfigMap
@@ -366,6 +333,28 @@ metadata:
     app.kubernetes.io/part-of: mcdns
     app.kubernetes.io/version: "0.1.2"
     helm.sh/chart: mcdns-0.1.2
+  name: mcdns-self-check
+  namespace: kube-federation-system
+rules:
+- apiGroups:
+  - ""
+  resourceNames:
+  - mcdns
+  resources:
+  - services
+  verbs:
+  - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mcdns
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -477,6 +466,27 @@ rules:
   - create
   - update
   - delete
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/instance: mcdns
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: mcdns
+    app.kubernetes.io/part-of: mcdns
+    app.kubernetes.io/version: "0.1.2"
+    helm.sh/chart: mcdns-0.1.2
+  name: mcdns-self-check
+  namespace: kube-federation-system
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: mcdns-self-check
+subjects:
+- kind: ServiceAccount
+  name: mcdns
+  namespace: kube-federation-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -616,6 +626,8 @@ spec:
         env:
         - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
           value: 10s
+        - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
+          value: kube-federation-system/mcdns
         image: mcdns:0.1.2
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -723,410 +735,630 @@ spec:
   groups:
   - name: mcdns
     rules:
+    - alert: McdnsWorkloadFailing
+      annotations:
+        description: Run `mcdns status -n {{$labels.namespace}}`.
+        runbook_url: docs/guides/alerts.md#mcdnsworkloadfailing
+        summary: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}: it is down, or mcdns refuses it ({{ $labels.reason }})"
+      expr: >-
+        max by (job, namespace, workload_kind, workload, reason)
+        (label_replace(mcdns_workload_problem{severity='error'}, 'namespace', '$1', 'workload_namespace',
+        '(.*)'))
+      for: 2m
+      labels:
+        scope: namespace
+        severity: warning
+        subject: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}"
+    - alert: McdnsWorkloadDegraded
+      annotations:
+        description: Run `mcdns status -n {{$labels.namespace}}`.
+        runbook_url: docs/guides/alerts.md#mcdnsworkloaddegraded
+        summary: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}: it is not served as intended ({{ $labels.reason }})"
+      expr: >-
+        max by (job, namespace, workload_kind, workload, reason)
+        (label_replace(mcdns_workload_problem{severity='warning',reason!='failed-over'}, 'namespace', '$1',
+        'workload_namespace', '(.*)'))
+      for: 15m
+      labels:
+        scope: namespace
+        severity: warning
+        subject: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}"
+    - alert: McdnsWorkloadDegraded
+      annotations:
+        description: Run `mcdns status -n {{$labels.namespace}}`.
+        runbook_url: docs/guides/alerts.md#mcdnsworkloaddegraded
+        summary: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}: it is not served as intended (failed-over)"
+      expr: >-
+        max by (job, namespace, workload_kind, workload, reason)
+        (label_replace(mcdns_workload_problem{reason='failed-over'} unless
+        count_over_time((mcdns_workload_problem{reason='failed-over'} unless mcdns_workload_problem{reason='failed-over'}
+        offset 1m)[30m:1m]) > 3, 'namespace', '$1', 'workload_namespace', '(.*)'))
+      for: 2m
+      labels:
+        reason: failed-over
+        scope: namespace
+        severity: warning
+        subject: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}"
+    - alert: McdnsWorkloadDegraded
+      annotations:
+        description: Run `mcdns status -n {{$labels.namespace}}`.
+        runbook_url: docs/guides/alerts.md#mcdnsworkloaddegraded
+        summary: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}: it is not served as intended (flapping)"
+      expr: >-
+        max by (job, namespace, workload_kind, workload, reason)
+        (label_replace(count_over_time((mcdns_workload_problem{reason='failed-over'} unless
+        mcdns_workload_problem{reason='failed-over'} offset 1m)[30m:1m]) > 3, 'namespace', '$1',
+        'workload_namespace', '(.*)'))
+      for: 0m
+      labels:
+        reason: flapping
+        scope: namespace
+        severity: warning
+        subject: "{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}"
     - alert: McdnsAbsent
       annotations:
-        description: >-
-          Ask the name server with dig. If it answers, look at the ServiceMonitor and the
-          NetworkPolicy; else at the pods.
-        summary: No replica is scraped
+        description: Run `mcdns status`. If it is ok, check the ServiceMonitor and the NetworkPolicy.
+        runbook_url: docs/guides/alerts.md#mcdnsabsent
+        summary: "mcdns: no replica is scraped (absent)"
       expr: absent(mcdns_zones)
       for: 5m
       labels:
+        reason: absent
+        scope: installation
         severity: critical
-    - alert: McdnsVerdictError
+        subject: mcdns
+    - alert: McdnsReplicaUnhealthy
       annotations:
-        description: "`mcdns status` names the cause and the next command."
-        summary: A check of the installation has an error
-      expr: max by (job, check) (mcdns_verdict) > 1
-      for: 10m
-      labels:
-        severity: critical
-    - alert: McdnsLinkImpaired
-      annotations:
-        description: Run `mcdns status` at this site.
-        summary: A link works in one direction or not at all, or the sites differ
-      expr: max by (job) (mcdns_verdict{check="links"}) == 1
-      for: 15m
-      labels:
-        severity: warning
-    - alert: McdnsNoZones
-      annotations:
-        description: >-
-          Ask /readyz and /findings of the admin port what is missing; look for Domains
-          in the system namespace.
-        summary: No replica has a zone to answer for
-      expr: max by (job) (mcdns_zones) == 0
-      for: 2m
-      labels:
-        severity: critical
-    - alert: McdnsReplicasDisagree
-      annotations:
-        description: "Compare /readyz of the pods: one of them has a source that the other cannot read."
-        summary: Replicas serve different numbers of zones
-      expr: max by (job) (mcdns_zones) != min by (job) (mcdns_zones)
-      for: 10m
-      labels:
-        severity: critical
-    - alert: McdnsStaleSource
-      annotations:
-        description: /readyz of the pod names the source. Answers stay until it is back.
-        summary: A source cannot be read; answers are its last known ones
-      expr: max by (job, pod) (mcdns_stale_sources) > 0
-      for: 5m
-      labels:
-        severity: warning
-    - alert: McdnsErrors
-      annotations:
-        description: "`kubectl get mcdns --all-namespaces` and /findings of the admin port say which object, why, and what to do."
-        summary: Something that is wanted is not published
-      expr: max by (job) (mcdns_findings{severity="error"}) > 0
-      for: 15m
-      labels:
-        severity: warning
-    - alert: McdnsStateProblem
-      annotations:
-        description: >-
-          /readyz of the pod names the file and the cause. Check that the volume is
-          healthy and not full. Repaired damage is reported until a restart.
-        summary: >-
-          The state directory cannot be written, or has a file that is damaged, missing
-          or of a newer format
-      expr: max by (job, pod) (mcdns_state_problems) > 0
-      for: 10m
-      labels:
-        severity: warning
-    - alert: McdnsWebhookRefusing
-      annotations:
-        description: "The log of the pod gives the reason: storage fails (failed), a limit is reached (full), or all names would be deleted (held)."
-        summary: The webhook keeps refusing changes from external-dns
+        description: Run `mcdns status`, and check the Pod, its volume and its node.
+        runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+        summary: "replica {{ or $labels.pod $labels.instance }}: it is down or impaired (down)"
       expr: >-
-        sum by (job, pod, outcome)
-        (increase(mcdns_webhook_calls_total{outcome=~"failed|full|held"}[10m])) > 0
-      for: 15m
+        max by (job, namespace, instance, pod) (up) == 0 and on (job, namespace)
+        mcdns_zones
+      for: 10m
       labels:
+        reason: down
+        scope: installation
         severity: warning
-    - alert: McdnsSlowUpdates
+        subject: replica {{ or $labels.pod $labels.instance }}
+    - alert: McdnsReplicaUnhealthy
       annotations:
-        description: Look at the processor time of the pod, and at how much changes (panel Changes).
-        summary: Changes take more than a second to become answers
+        description: Run `mcdns status`, and check the Pod, its volume and its node.
+        runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+        summary: "job {{ $labels.job }}: it is down or impaired (server-not-ready)"
       expr: >-
-        histogram_quantile(0.99, sum by (job, pod, le)
+        max by (job, namespace) (mcdns_problem{reason='server-not-ready'} and on (job,
+        namespace, instance, pod) mcdns_zones > 0) unless on (job, namespace)
+        mcdns_problem{check='signing',severity='error',reason!~'delegation-.*|signatures-expired'}
+      for: 10m
+      labels:
+        reason: server-not-ready
+        scope: installation
+        severity: critical
+        subject: job {{ $labels.job }}
+    - alert: McdnsReplicaUnhealthy
+      annotations:
+        description: Run `mcdns status`, and check the Pod, its volume and its node.
+        runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+        summary: "replica {{ or $labels.pod $labels.instance }}: it is down or impaired (zones-missing)"
+      expr: >-
+        max by (job, namespace, instance, pod) (mcdns_zones) < on (job, namespace)
+        group_left () max by (job, namespace) (mcdns_zones)
+      for: 10m
+      labels:
+        reason: zones-missing
+        scope: installation
+        severity: critical
+        subject: replica {{ or $labels.pod $labels.instance }}
+    - alert: McdnsReplicaUnhealthy
+      annotations:
+        description: Run `mcdns status`, and check the Pod, its volume and its node.
+        runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+        summary: "replica {{ or $labels.pod $labels.instance }}: it is down or impaired (state-directory)"
+      expr: >-
+        max by (job, namespace, instance, pod) (mcdns_state_problems or
+        mcdns_problem{reason=~'state-.*'}) > 0
+      for: 10m
+      labels:
+        reason: state-directory
+        scope: installation
+        severity: warning
+        subject: replica {{ or $labels.pod $labels.instance }}
+    - alert: McdnsReplicaUnhealthy
+      annotations:
+        description: Run `mcdns status`, and check the Pod, its volume and its node.
+        runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+        summary: "replica {{ or $labels.pod $labels.instance }}: it is down or impaired (slow-updates)"
+      expr: >-
+        histogram_quantile(0.99, sum by (job, namespace, instance, pod, le)
         (rate(mcdns_update_seconds_bucket[10m]))) > 1
       for: 15m
       labels:
+        reason: slow-updates
+        scope: installation
         severity: warning
-    - alert: McdnsServerFailures
+        subject: replica {{ or $labels.pod $labels.instance }}
+    - alert: McdnsReplicaUnhealthy
       annotations:
-        description: Panel Answers by zone says which zone; `mcdns explain NAME` why.
-        summary: More than one answer in a hundred is SERVFAIL
-      expr: >-
-        sum by (job) (rate(mcdns_dns_answers_total{rcode="SERVFAIL"}[5m])) > 0.01 * sum
-        by (job) (rate(mcdns_dns_queries_total[5m]))
+        description: Run `mcdns status`, and check the Pod, its volume and its node.
+        runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+        summary: "replica {{ or $labels.pod $labels.instance }}: it is down or impaired (answers-unsent)"
+      expr: sum by (job, namespace, instance, pod) (rate(mcdns_dns_unsent_total[5m])) > 1
       for: 5m
       labels:
-        severity: critical
-    - alert: McdnsAnswersUnsent
-      annotations:
-        description: "Look at the node's network: full socket buffers, a filter, a missing route."
-        summary: Answers cannot be sent
-      expr: sum by (job, pod) (rate(mcdns_dns_unsent_total[5m])) > 1
-      for: 5m
-      labels:
+        reason: answers-unsent
+        scope: installation
         severity: warning
+        subject: replica {{ or $labels.pod $labels.instance }}
+    - alert: McdnsReplicaUnhealthy
+      annotations:
+        description: Run `mcdns status`, and check the Pod, its volume and its node.
+        runbook_url: docs/guides/alerts.md#mcdnsreplicaunhealthy
+        summary: "job {{ $labels.job }}: it is down or impaired (probes-impossible)"
+      expr: sum by (job, namespace) (rate(mcdns_probes_total{result='local_error'}[5m])) > 0
+      for: 15m
+      labels:
+        reason: probes-impossible
+        scope: installation
+        severity: warning
+        subject: job {{ $labels.job }}
     - alert: McdnsFault
       annotations:
-        description: >-
-          Keep the log of the pod for a report, and restart it if `/readyz` names the
-          fault or threads are lost.
-        summary: A query or a task was lost to a fault of the program
+        description: Save the log of the Pod for a bug report, then delete the Pod.
+        runbook_url: docs/guides/alerts.md#mcdnsfault
+        summary: "replica {{ or $labels.pod $labels.instance }}: a bug in mcdns ended a query or a task (internal-error)"
       expr: >-
-        increase(mcdns_dns_panics_total[1h]) > 0 or mcdns_dns_lost_threads > 0 or
-        increase(mcdns_faults_total[1h]) > 0
+        max by (job, namespace, instance, pod) (increase(mcdns_dns_panics_total[1h]) >
+        0 or mcdns_dns_lost_threads > 0 or increase(mcdns_faults_total[1h]) > 0 or
+        mcdns_problem{reason='internal-error'})
       for: 0m
       labels:
+        reason: internal-error
+        scope: installation
         severity: critical
-    - alert: McdnsSecondariesUninformed
+        subject: replica {{ or $labels.pod $labels.instance }}
+    - alert: McdnsServerFailures
       annotations:
-        description: The log names them; `mcdns lookup APEX SOA --server ADDR` shows their serial.
-        summary: Secondaries do not acknowledge notifications
-      expr: increase(mcdns_notify_failed_total[30m]) > 3
-      for: 0m
-      labels:
-        severity: warning
-    - alert: McdnsNoWriter
-      annotations:
-        description: >-
-          Look at the Lease `mcdns` in the system namespace, and at whether the host's
-          API server answers.
-        summary: "No replica holds the Lease: answers go on, and nothing is written"
-      expr: max by (job) (mcdns_leader) == 0
-      for: 2m
-      labels:
-        severity: warning
-    - alert: McdnsWriterBehind
-      annotations:
-        description: "`mcdns_writes_total` by outcome tells what the API server says; Events on the objects name the next step."
-        summary: Statuses or DNSEndpoints wait for long to be written
-      expr: max by (job) (mcdns_writer_oldest_seconds) > 120
+        description: Run `mcdns status`, and `mcdns explain NAME` for a name that fails.
+        runbook_url: docs/guides/alerts.md#mcdnsserverfailures
+        summary: "job {{ $labels.job }}: more than 1% of the answers are SERVFAIL (servfail)"
+      expr: >-
+        sum by (job, namespace) (rate(mcdns_dns_answers_total{rcode='SERVFAIL'}[5m])) >
+        0.01 * sum by (job, namespace) (rate(mcdns_dns_queries_total[5m]))
       for: 5m
       labels:
-        severity: warning
-    - alert: McdnsPublishHeld
-      annotations:
-        description: "`mcdns plan` tells what; if it is meant, it prints the checksum that releases it."
-        summary: Much of a zone would vanish at a publisher, and waits for a person
-      expr: max by (job, publisher, zone) (mcdns_publish_held) > 0
-      for: 0m
-      labels:
+        reason: servfail
+        scope: installation
         severity: critical
-    - alert: McdnsPublisherFailing
+        subject: job {{ $labels.job }}
+    - alert: McdnsMemberDown
       annotations:
-        description: >-
-          The condition `Published.<publisher>` of the Domain has the words of the other
-          system.
-        summary: A publisher cannot be read or written; what stands there stays
-      expr: max by (job, publisher, zone) (mcdns_publish_failing) > 0
-      for: 10m
+        description: Run `mcdns clusters -o wide`. Repair the member, or cordon it.
+        runbook_url: docs/guides/alerts.md#mcdnsmemberdown
+        summary: "{{ $labels.subject }}: the member is down or cannot be read ({{ $labels.reason }})"
+      expr: >-
+        max by (job, namespace, check, subject, reason)
+        (mcdns_problem{check='members',severity='error'})
+      for: 5m
       labels:
-        severity: warning
-    - alert: McdnsMemberUnread
-      annotations:
-        description: "`mcdns clusters` and the conditions of the KubeFedCluster say why."
-        summary: A kind of objects of a cluster was never listed
-      expr: min by (job, cluster) (mcdns_source_synced) == 0
-      for: 10m
-      labels:
-        severity: warning
+        scope: installation
+        severity: critical
     - alert: McdnsMemberTokenExpiring
       annotations:
-        description: >-
-          Restore access to the member; see the Events of its KubeFedCluster. Once the
-          token has expired, run `mcdns join NAME` again; `--non-expiring-token` prevents
-          this.
-        summary: The token for a member was not renewed and will expire
+        description: Restore access to the member, or run `mcdns join {{$labels.cluster}}` again.
+        runbook_url: docs/guides/alerts.md#mcdnsmembertokenexpiring
+        summary: "cluster {{ $labels.cluster }}: its token was not renewed (token-expiring)"
       expr: >-
-        max by (job, cluster) (mcdns_member_token_expiry_timestamp_seconds) - time() <
-        clamp_max(max by (job, cluster) (mcdns_member_token_lifetime_seconds) / 2, 7 *
-        86400)
+        max by (job, namespace, cluster) (mcdns_member_token_expiry_timestamp_seconds)
+        - time() < clamp_max(max by (job, namespace, cluster)
+        (mcdns_member_token_lifetime_seconds) / 2, 7 * 86400)
       for: 15m
       labels:
+        reason: token-expiring
+        scope: installation
         severity: warning
-    - alert: McdnsSomebodyElseWrites
+        subject: cluster {{ $labels.cluster }}
+    - alert: McdnsDrainStuck
       annotations:
-        description: Turn the DNS controllers of KubeFed off; Events name the objects and the writer.
-        summary: Objects are not written because somebody else writes them too
-      expr: max by (job) (mcdns_writer_stopped) > 0
-      for: 5m
-      labels:
-        severity: warning
-    - alert: McdnsFailedOpen
-      annotations:
-        description: "`kubectl get trafficpolicies --all-namespaces --output wide` names the record. Check its backends, then the port and path of the check and the egress of the pods."
-        summary: >-
-          No IPv4 or no IPv6 address of a record passes its health check, so all of them
-          are served
-      expr: max by (job) (mcdns_traffic_records{state="failed_open"}) > 0
-      for: 1m
-      labels:
-        severity: critical
-    - alert: McdnsFailedOver
-      annotations:
-        description: >-
-          The Events of the TrafficPolicy name the record; `mcdns explain NAME` says why
-          each pool was removed.
-        summary: A record is served from a less preferred tier
-      expr: max by (job) (mcdns_traffic_records{state="failed_over"}) > 0
-      for: 2m
-      labels:
-        severity: warning
-    - alert: McdnsFailoverFlapping
-      annotations:
-        description: >-
-          Find the unstable backend in the Events of the TrafficPolicies, and raise
-          `successThreshold` or `failbackDelay`.
-        summary: Traffic keeps moving between tiers
+        description: Do not stop the cluster. Run `kubectl describe drains --all-namespaces`.
+        runbook_url: docs/guides/alerts.md#mcdnsdrainstuck
+        summary: "{{ $labels.subject }}: it cannot finish as written ({{ $labels.reason }})"
       expr: >-
-        max by (job) (increase(mcdns_traffic_transitions_total{kind="failback"}[30m]))
-        > 3 * clamp_min(max by (job) (mcdns_traffic_policies), 1)
-      for: 0m
+        max by (job, namespace, check, subject, reason)
+        (mcdns_problem{check='names',subject=~'Drain .*'})
+      for: 10m
       labels:
-        severity: warning
-    - alert: McdnsTargetsFailing
-      annotations:
-        description: /findings of the admin port lists each address with the reason.
-        summary: Addresses fail their health check and receive no traffic
-      expr: max by (job) (mcdns_probe_targets{verdict="failing"}) > 0
-      for: 15m
-      labels:
-        severity: warning
-    - alert: McdnsProbesImpossible
-      annotations:
-        description: >-
-          /findings of the pod gives the reason, such as a missing IPv6 route or too few
-          file descriptors.
-        summary: >-
-          A replica cannot send some probes, so their targets stay in its answers
-          unchecked
-      expr: sum by (job, pod) (rate(mcdns_probes_total{result="local_error"}[5m])) > 0
-      for: 15m
-      labels:
-        severity: warning
-    - alert: McdnsPeerUnreachable
-      annotations:
-        description: The log gives the reason. Check the peer, its certificate and the shared token.
-        summary: The probe results of a peer cannot be read, so it has no vote
-      expr: min by (job, peer) (mcdns_probe_peer_up) == 0
-      for: 5m
-      labels:
+        scope: installation
         severity: warning
     - alert: McdnsDrainStuck
       annotations:
-        description: >-
-          The conditions of the Drain name the invalid field, or the names that have no
-          healthy pool elsewhere.
-        summary: A drain cannot finish; do not stop its cluster
-      expr: max by (job, phase) (mcdns_drains{phase=~"NotStarted|Paused|Blocked"}) > 0
+        description: Do not stop the cluster. Run `kubectl describe drains --all-namespaces`.
+        runbook_url: docs/guides/alerts.md#mcdnsdrainstuck
+        summary: "a Drain in phase {{ $labels.phase }}: it cannot finish as written (stopped)"
+      expr: >-
+        max by (job, namespace, phase)
+        (mcdns_drains{phase=~'NotStarted|Paused|Blocked'}) > 0 unless on (job, namespace) mcdns_problem{check='names',subject=~'Drain .*'}
       for: 10m
       labels:
+        reason: stopped
+        scope: installation
         severity: warning
-    - alert: McdnsDrainWaiting
+        subject: a Drain in phase {{ $labels.phase }}
+    - alert: McdnsDrainStuck
       annotations:
-        description: >-
-          The condition `Drained` says whether it waits for a publisher or for a long TTL
-          to expire.
-        summary: A drain has moved its traffic but is not complete
-      expr: max by (job) (mcdns_drains{phase="Waiting"}) > 0
+        description: Do not stop the cluster. Run `kubectl describe drains --all-namespaces`.
+        runbook_url: docs/guides/alerts.md#mcdnsdrainstuck
+        summary: "a Drain in phase {{ $labels.phase }}: it cannot finish as written (waiting)"
+      expr: max by (job, namespace, phase) (mcdns_drains{phase='Waiting'}) > 0
       for: 30m
       labels:
+        reason: waiting
+        scope: installation
         severity: warning
+        subject: a Drain in phase {{ $labels.phase }}
     - alert: McdnsSiteDown
       annotations:
-        description: "`mcdns sites` says which. Its last report stays in force. If it runs, its tokens may have expired: run `mcdns link CONTEXT...`. Otherwise restore it, or unlink it if it is gone for good."
-        summary: A linked site is silent, has no leader or has never reported
-      expr: max by (job, site, role) (mcdns_site_up) == 0
+        description: Run `mcdns sites` here, and `mcdns status` at that site.
+        runbook_url: docs/guides/alerts.md#mcdnssitedown
+        summary: "Site {{ $labels.site }}: it is silent, has no leader or has never reported (site-down)"
+      expr: >-
+        max by (job, namespace, site, role) (mcdns_site_up) == 0 or on (job, namespace,
+        site) max by (job, namespace, site)
+        (label_replace(mcdns_problem{reason=~'site-(silent|token-rejected|report-missing)'}, 'site', '$1', 'subject', '.*[ /](.*)'))
       for: 2m
       labels:
+        reason: site-down
+        scope: installation
         severity: critical
-    - alert: McdnsSiteReportRefused
+        subject: Site {{ $labels.site }}
+    - alert: McdnsLinkImpaired
       annotations:
-        description: "`mcdns sites` gives the reason. For an agent, compare its clusters and namespaces with those of its Site."
-        summary: The report of a site is refused, so its changes have no effect
-      expr: max by (job, site) (mcdns_site_report_refused) > 0
-      for: 5m
-      labels:
-        severity: warning
-    - alert: McdnsSiteSettingsDiffer
-      annotations:
-        description: "`mcdns sites` names the topics. Install all servers with the same values."
-        summary: Server sites have different settings, so their answers may differ
-      expr: max by (job, site) (mcdns_site_differences) > 0
-      for: 30m
-      labels:
-        severity: warning
-    - alert: McdnsSiteConfigConflict
-      annotations:
-        description: "`mcdns findings` names the object and the winner. Make the copies equal, or delete the superseded one."
-        summary: A configuration object is out of force, because another site has a newer copy
-      expr: max by (job, site) (mcdns_site_config_conflicts) > 0
+        description: Run `mcdns status` and `mcdns sites` at each site.
+        runbook_url: docs/guides/alerts.md#mcdnslinkimpaired
+        summary: "{{ $labels.subject }}: a link fails, or the sites differ ({{ $labels.reason }})"
+      expr: >-
+        max by (job, namespace, check, subject, reason)
+        (mcdns_problem{check='links',severity='warning',reason!~'site-(silent|token-rejected|report-missing)'})
       for: 15m
       labels:
+        scope: installation
         severity: warning
-    - alert: McdnsSiteCopiesDiffer
+    - alert: McdnsLinkImpaired
       annotations:
-        description: "`mcdns findings` names the object and the sites. Apply the change at all sites, or revert it."
-        summary: >-
-          Sites use different copies of a configuration object, so their answers may
-          differ
-      expr: max by (job, site) (mcdns_site_config_diverged) > 0
-      for: 30m
-      labels:
-        severity: warning
-    - alert: McdnsSiteNoPublisher
-      annotations:
-        description: "`mcdns findings` at each server says why it cannot take the lease. A webhook provider needs a running coordinator."
-        summary: No site writes a zone to its publisher
-      expr: max by (job, publisher, zone) (mcdns_site_publishing) == 0
+        description: Run `mcdns status` and `mcdns sites` at each site.
+        runbook_url: docs/guides/alerts.md#mcdnslinkimpaired
+        summary: "peer {{ $labels.peer }}: a link fails, or the sites differ (peer-unreadable)"
+      expr: min by (job, namespace, peer) (mcdns_probe_peer_up) == 0
       for: 5m
       labels:
-        severity: critical
-    - alert: McdnsSiteLeaseFlapping
+        reason: peer-unreadable
+        scope: installation
+        severity: warning
+        subject: peer {{ $labels.peer }}
+    - alert: McdnsLinkImpaired
       annotations:
-        description: >-
-          Check the connections between the servers and to the provider. The logs have
-          `publishing lease lost`.
-        summary: The publishing lease of a zone keeps changing hands
-      expr: max by (job, publisher, zone) (changes(mcdns_site_publishing[30m])) > 5
+        description: Run `mcdns status` and `mcdns sites` at each site.
+        runbook_url: docs/guides/alerts.md#mcdnslinkimpaired
+        summary: "{{ $labels.zone }} at {{ $labels.publisher }}: a link fails, or the sites differ (lease-flapping)"
+      expr: >-
+        max by (job, namespace, publisher, zone) (changes(mcdns_site_publishing[30m]))
+        > 5
       for: 0m
       labels:
+        reason: lease-flapping
+        scope: installation
         severity: warning
-    - alert: McdnsDnssecNoKeys
+        subject: "{{ $labels.zone }} at {{ $labels.publisher }}"
+    - alert: McdnsWriterBehind
       annotations:
-        description: "`mcdns dnssec status` names the Secret or file and the cause. Restore it or the access to it; a new key would not match the DS at the parent."
-        summary: >-
-          A replica has no keys for a signed zone, and answers validating resolvers with
-          SERVFAIL
-      expr: min by (job, pod, zone) (mcdns_dnssec_keys) == 0
+        description: Check the host's API server, and read the Events of the Lease `mcdns`.
+        runbook_url: docs/guides/alerts.md#mcdnswriterbehind
+        summary: "job {{ $labels.job }}: statuses and DNSEndpoints are out of date (no-leader)"
+      expr: max by (job, namespace) (mcdns_leader) == 0
       for: 2m
       labels:
-        severity: critical
-    - alert: McdnsZoneStoreUnreadable
+        reason: no-leader
+        scope: installation
+        severity: warning
+        subject: job {{ $labels.job }}
+    - alert: McdnsWriterBehind
       annotations:
-        description: >-
-          /readyz of the pod names the ConfigMap, Secret or file and the cause. What was
-          read last stays in use.
-        summary: >-
-          The stored dynamic records or keys of a zone cannot be read, so updates or
-          rollovers fail
-      expr: min by (job, pod, zone, document) (mcdns_zone_store_up) == 0
+        description: Check the host's API server, and read the Events of the Lease `mcdns`.
+        runbook_url: docs/guides/alerts.md#mcdnswriterbehind
+        summary: "job {{ $labels.job }}: statuses and DNSEndpoints are out of date (backlog)"
+      expr: max by (job, namespace) (mcdns_writer_oldest_seconds) > 120
       for: 5m
       labels:
+        reason: backlog
+        scope: installation
         severity: warning
-    - alert: McdnsDynamicUpdatesFailing
+        subject: job {{ $labels.job }}
+    - alert: McdnsWriterBehind
       annotations:
-        description: >-
-          The log line `dynamic update rejected` gives the reason. Check the host and the
-          right to write the ConfigMap of the zone.
-        summary: Dynamic updates fail with SERVFAIL, so certificates may not be renewed
-      expr: >-
-        sum by (job, zone)
-        (increase(mcdns_dynamic_updates_total{rcode="SERVFAIL"}[30m])) > 3
+        description: Check the host's API server, and read the Events of the Lease `mcdns`.
+        runbook_url: docs/guides/alerts.md#mcdnswriterbehind
+        summary: "job {{ $labels.job }}: statuses and DNSEndpoints are out of date (other-writer)"
+      expr: max by (job, namespace) (mcdns_writer_stopped) > 0
+      for: 5m
+      labels:
+        reason: other-writer
+        scope: installation
+        severity: warning
+        subject: job {{ $labels.job }}
+    - alert: McdnsPublishHeld
+      annotations:
+        description: Run `mcdns plan`. Undo the change, or release it with its checksum.
+        runbook_url: docs/guides/alerts.md#mcdnspublishheld
+        summary: "{{ $labels.zone }} at {{ $labels.publisher }}: a mass deletion waits for confirmation (publish-held)"
+      expr: max by (job, namespace, publisher, zone) (mcdns_publish_held) > 0
       for: 0m
       labels:
+        reason: publish-held
+        scope: installation
+        severity: critical
+        subject: "{{ $labels.zone }} at {{ $labels.publisher }}"
+    - alert: McdnsPublisherFailing
+      annotations:
+        description: Run `mcdns status` for the error, and `mcdns plan` for the pending changes.
+        runbook_url: docs/guides/alerts.md#mcdnspublisherfailing
+        summary: "{{ $labels.subject }}: changes and failovers do not reach the provider ({{ $labels.reason }})"
+      expr: >-
+        max by (job, namespace, check, subject, reason)
+        (mcdns_problem{check=~'publish.*',severity='error',reason!='publish-held'})
+      for: 5m
+      labels:
+        scope: installation
+        severity: critical
+    - alert: McdnsPublisherFailing
+      annotations:
+        description: Run `mcdns status` for the error, and `mcdns plan` for the pending changes.
+        runbook_url: docs/guides/alerts.md#mcdnspublisherfailing
+        summary: "{{ $labels.zone }} at {{ $labels.publisher }}: changes and failovers do not reach the provider (no-site-publishes)"
+      expr: >-
+        max by (job, namespace, publisher, zone) (mcdns_site_publishing) == 0 unless on
+        (job, namespace)
+        mcdns_problem{check=~'publish.*',severity='error',reason!='publish-held'}
+      for: 5m
+      labels:
+        reason: no-site-publishes
+        scope: installation
+        severity: critical
+        subject: "{{ $labels.zone }} at {{ $labels.publisher }}"
+    - alert: McdnsSecondariesUninformed
+      annotations:
+        description: The log names them; `mcdns lookup APEX SOA --server ADDR` shows their serial.
+        runbook_url: docs/guides/alerts.md#mcdnssecondariesuninformed
+        summary: "job {{ $labels.job }}: secondaries do not acknowledge notifications (notify-failed)"
+      expr: max by (job, namespace) (increase(mcdns_notify_failed_total[30m])) > 3
+      for: 0m
+      labels:
+        reason: notify-failed
+        scope: installation
         severity: warning
-    - alert: McdnsDynamicRecordsNearLimit
+        subject: job {{ $labels.job }}
+    - alert: McdnsDelegationWrong
       annotations:
         description: >-
-          Delete unused records, such as old ACME challenges. At the limit, updates that
-          add records are refused.
-        summary: The dynamic records of a zone use more than 80 % of their size limit
+          Run `mcdns status`, and `mcdns check --delegation ZONE` from outside the
+          cluster.
+        runbook_url: docs/guides/alerts.md#mcdnsdelegationwrong
+        summary: "{{ $labels.subject }}: the parent zone, the name servers and the DNS Service do not match ({{ $labels.reason }})"
       expr: >-
-        max by (job, zone) (mcdns_dynamic_records_bytes /
+        max by (job, namespace, check, subject, reason)
+        (mcdns_problem{reason=~'delegation-.*|dns-service-.*|name-server',check!~'publish.*',severity='error'})
+      for: 2m
+      labels:
+        scope: installation
+        severity: critical
+    - alert: McdnsDelegationWrong
+      annotations:
+        description: >-
+          Run `mcdns status`, and `mcdns check --delegation ZONE` from outside the
+          cluster.
+        runbook_url: docs/guides/alerts.md#mcdnsdelegationwrong
+        summary: "{{ $labels.subject }}: the parent zone, the name servers and the DNS Service do not match ({{ $labels.reason }})"
+      expr: >-
+        max by (job, namespace, check, subject, reason)
+        (mcdns_problem{reason=~'delegation-.*|dns-service-.*|name-server',severity='warning'}) unless on (job,
+        namespace) mcdns_problem{reason=~'site-silent|dns-service-.*',severity='error'}
+      for: 15m
+      labels:
+        scope: installation
+        severity: warning
+    - alert: McdnsDelegationWrong
+      annotations:
+        description: >-
+          Run `mcdns status`, and `mcdns check --delegation ZONE` from outside the
+          cluster.
+        runbook_url: docs/guides/alerts.md#mcdnsdelegationwrong
+        summary: "zone {{ $labels.zone }}: the parent zone, the name servers and the DNS Service do not match (rollover-awaiting-ds)"
+      expr: >-
+        max by (job, namespace, zone) (mcdns_dnssec_rollover_phase{phase='AwaitingDs'})
+        > 0
+      for: 3d
+      labels:
+        reason: rollover-awaiting-ds
+        scope: installation
+        severity: warning
+        subject: zone {{ $labels.zone }}
+    - alert: McdnsSigningFailing
+      annotations:
+        description: Run `mcdns status` and `mcdns dnssec status`. Do not create a new key.
+        runbook_url: docs/guides/alerts.md#mcdnssigningfailing
+        summary: "{{ $labels.subject }}: its keys, stored records or signatures are unusable, or soon will be ({{ $labels.reason }})"
+      expr: >-
+        max by (job, namespace, check, subject, reason)
+        (mcdns_problem{check='signing',severity='error',reason!~'delegation-.*|signatures-expired'})
+      for: 2m
+      labels:
+        scope: installation
+        severity: critical
+    - alert: McdnsSigningFailing
+      annotations:
+        description: Run `mcdns status` and `mcdns dnssec status`. Do not create a new key.
+        runbook_url: docs/guides/alerts.md#mcdnssigningfailing
+        summary: "zone {{ $labels.zone }}: its keys, stored records or signatures are unusable, or soon will be (no-keys)"
+      expr: >-
+        min by (job, namespace, zone) (mcdns_dnssec_keys) == 0 unless on (job,
+        namespace)
+        mcdns_problem{check='signing',severity='error',reason!~'delegation-.*|signatures-expired'}
+      for: 2m
+      labels:
+        reason: no-keys
+        scope: installation
+        severity: critical
+        subject: zone {{ $labels.zone }}
+    - alert: McdnsSigningFailing
+      annotations:
+        description: Run `mcdns status` and `mcdns dnssec status`. Do not create a new key.
+        runbook_url: docs/guides/alerts.md#mcdnssigningfailing
+        summary: "zone {{ $labels.zone }}: its keys, stored records or signatures are unusable, or soon will be (signatures-expiring)"
+      expr: >-
+        min by (job, namespace, zone) (mcdns_dnssec_signature_expiry_timestamp_seconds)
+        - time() < 3 * 86400
+      for: 15m
+      labels:
+        reason: signatures-expiring
+        scope: installation
+        severity: critical
+        subject: zone {{ $labels.zone }}
+    - alert: McdnsDynamicUpdatesFailing
+      annotations:
+        description: Run `mcdns status`. The log gives the reason for each refusal.
+        runbook_url: docs/guides/alerts.md#mcdnsdynamicupdatesfailing
+        summary: "zone {{ $labels.zone }}: changes from clients are refused, or soon will be (servfail)"
+      expr: >-
+        sum by (job, namespace, zone)
+        (increase(mcdns_dynamic_updates_total{rcode='SERVFAIL'}[30m])) > 3
+      for: 0m
+      labels:
+        reason: servfail
+        scope: installation
+        severity: warning
+        subject: zone {{ $labels.zone }}
+    - alert: McdnsDynamicUpdatesFailing
+      annotations:
+        description: Run `mcdns status`. The log gives the reason for each refusal.
+        runbook_url: docs/guides/alerts.md#mcdnsdynamicupdatesfailing
+        summary: "zone {{ $labels.zone }}: changes from clients are refused, or soon will be (near-limit)"
+      expr: >-
+        max by (job, namespace, zone) (mcdns_dynamic_records_bytes /
         mcdns_dynamic_records_limit_bytes) > 0.8
       for: 15m
       labels:
+        reason: near-limit
+        scope: installation
         severity: warning
-    - alert: McdnsRolloverAwaitingDs
+        subject: zone {{ $labels.zone }}
+    - alert: McdnsDynamicUpdatesFailing
       annotations:
-        description: >-
-          Replace the DS at the parent with the one from `mcdns dnssec ds`. If that is
-          done, `mcdns dnssec status` says whether the leader can reach the parent.
-        summary: A key rollover has waited for the parent zone for three days
-      expr: max by (job, zone) (mcdns_dnssec_rollover_phase{phase="AwaitingDs"}) > 0
-      for: 3d
-      labels:
-        severity: warning
-    - alert: McdnsSignaturesExpiring
-      annotations:
-        description: >-
-          Sign the file again with a higher serial. Validating resolvers reject expired
-          signatures.
-        summary: Signatures of a master file expire within three days, or have expired
+        description: Run `mcdns status`. The log gives the reason for each refusal.
+        runbook_url: docs/guides/alerts.md#mcdnsdynamicupdatesfailing
+        summary: "the webhook: changes from clients are refused, or soon will be (webhook-{{ $labels.outcome }})"
       expr: >-
-        min by (job, zone) (mcdns_dnssec_signature_expiry_timestamp_seconds) - time() <
-        3 * 86400
+        sum by (job, namespace, outcome)
+        (increase(mcdns_webhook_calls_total{outcome=~'failed|full|held'}[10m])) > 0
       for: 15m
       labels:
+        reason: webhook-{{ $labels.outcome }}
+        scope: installation
+        severity: warning
+        subject: the webhook
+    - alert: McdnsVerdictError
+      annotations:
+        description: Run `mcdns status --scope installation`.
+        runbook_url: docs/guides/alerts.md#mcdnsverdicterror
+        summary: "{{ $labels.subject }}: the installation has an error ({{ $labels.reason }})"
+      expr: >-
+        max by (job, namespace, check, subject, reason)
+        (mcdns_problem{severity='error'} unless mcdns_problem{reason='server-not-ready'} unless
+        mcdns_problem{reason=~'state-.*'} unless mcdns_problem{reason='internal-error'} unless
+        mcdns_problem{check='members',severity='error'} unless mcdns_problem{check='names',subject=~'Drain
+        .*'} unless mcdns_problem{reason=~'site-(silent|token-rejected|report-missing)'}
+        unless mcdns_problem{reason='peer-unreadable'} unless
+        mcdns_problem{reason='publish-held'} unless
+        mcdns_problem{check=~'publish.*',severity='error',reason!='publish-held'} unless
+        mcdns_problem{reason=~'delegation-.*|dns-service-.*|name-server',check!~'publish.*',severity='error'} unless
+        mcdns_problem{check='signing',severity='error',reason!~'delegation-.*|signatures-expired'} unless
+        mcdns_problem{reason='signatures-expired'})
+      for: 10m
+      labels:
+        scope: installation
         severity: critical
+    - alert: McdnsVerdictError
+      annotations:
+        description: Run `mcdns status --scope installation`.
+        runbook_url: docs/guides/alerts.md#mcdnsverdicterror
+        summary: "job {{ $labels.job }}: the installation has an error (no-zones)"
+      expr: max by (job, namespace) (mcdns_zones) == 0
+      for: 2m
+      labels:
+        reason: no-zones
+        scope: installation
+        severity: critical
+        subject: job {{ $labels.job }}
+    - alert: McdnsVerdictError
+      annotations:
+        description: Run `mcdns status --scope installation`.
+        runbook_url: docs/guides/alerts.md#mcdnsverdicterror
+        summary: "{{ $labels.check }}: the installation has an error (check-failed)"
+      expr: >-
+        max by (job, namespace, check) (mcdns_verdict unless on (job, namespace,
+        instance, pod) mcdns_scope_verdict) > 1
+      for: 10m
+      labels:
+        reason: check-failed
+        scope: installation
+        severity: critical
+        subject: "{{ $labels.check }}"
+    - alert: McdnsVerdictWarning
+      annotations:
+        description: Run `mcdns status --scope installation`.
+        runbook_url: docs/guides/alerts.md#mcdnsverdictwarning
+        summary: "{{ $labels.subject }}: the installation has a warning ({{ $labels.reason }})"
+      expr: >-
+        max by (job, namespace, check, subject, reason)
+        (mcdns_problem{severity='warning'} unless mcdns_problem{reason='server-not-ready'} unless
+        mcdns_problem{reason=~'state-.*'} unless mcdns_problem{reason='internal-error'} unless
+        mcdns_problem{check='names',subject=~'Drain .*'} unless
+        mcdns_problem{reason=~'site-(silent|token-rejected|report-missing)'} unless
+        mcdns_problem{check='links',severity='warning',reason!~'site-(silent|token-rejected|report-missing)'} unless
+        mcdns_problem{reason='peer-unreadable'} unless mcdns_problem{reason='publish-held'} unless
+        mcdns_problem{reason=~'delegation-.*|dns-service-.*|name-server',severity='warning'}
+        unless mcdns_problem{reason='signatures-expired'}) unless on (job, namespace)
+        mcdns_problem{reason='no-zones'}
+      for: 15m
+      labels:
+        scope: installation
+        severity: warning
+    - alert: McdnsVerdictWarning
+      annotations:
+        description: Run `mcdns status --scope installation`.
+        runbook_url: docs/guides/alerts.md#mcdnsverdictwarning
+        summary: "job {{ $labels.job }}: the installation has a warning (problems-omitted)"
+      expr: max by (job, namespace) (mcdns_problems_omitted) > 0
+      for: 15m
+      labels:
+        reason: problems-omitted
+        scope: installation
+        severity: warning
+        subject: job {{ $labels.job }}
+    - alert: McdnsVerdictWarning
+      annotations:
+        description: Run `mcdns status --scope installation`.
+        runbook_url: docs/guides/alerts.md#mcdnsverdictwarning
+        summary: "job {{ $labels.job }}: the installation has a warning (flapping)"
+      expr: >-
+        max by (job, namespace)
+        (increase(mcdns_traffic_transitions_total{kind='failback'}[30m])) > 3 * clamp_min(max by (job, namespace) (mcdns_traffic_policies), 1)
+        unless on (job, namespace)
+        count_over_time((mcdns_workload_problem{reason='failed-over'} unless mcdns_workload_problem{reason='failed-over'} offset 1m)[30m:1m]) > 3
+      for: 5m
+      labels:
+        reason: flapping
+        scope: installation
+        severity: warning
+        subject: job {{ $labels.job }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

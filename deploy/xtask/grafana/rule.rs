@@ -1,0 +1,119 @@
+//! The conditions of alerts, and their form in a Prometheus rule file.
+
+use serde_json::{Value, json};
+
+use super::RUNBOOK;
+
+/// Something that a person has to do. The runbook has a section with its name.
+pub(super) struct Alert {
+    pub(super) name: &'static str,
+    /// What is wrong with the subject.
+    pub(super) summary: &'static str,
+    /// The first step.
+    pub(super) description: &'static str,
+    pub(super) rules: Vec<Rule>,
+}
+
+/// One condition of an alert. It is a warning unless it is made [critical](Rule::critical).
+pub(super) struct Rule {
+    /// `$site` stands for the target labels that all replicas share, and `$pod` for those of one replica.
+    expression: String,
+    wait: &'static str,
+    severity: &'static str,
+    scope: &'static str,
+    /// Templates of these labels, unless the expression yields them.
+    subject: Option<&'static str>,
+    reason: Option<&'static str>,
+    /// Matchers for the series of `mcdns_problem` that this rule reports.
+    covered: Option<&'static str>,
+}
+
+impl Rule {
+    fn new(wait: &'static str, expression: String) -> Self {
+        Self {
+            expression,
+            wait,
+            severity: "warning",
+            scope: "installation",
+            subject: None,
+            reason: None,
+            covered: None,
+        }
+    }
+
+    /// Fires for each problem of the installation that has these label matchers.
+    pub(super) fn problems(wait: &'static str, matchers: &'static str) -> Self {
+        Self::each_problem(wait, &problem(matchers)).covers(matchers)
+    }
+
+    /// Fires for each problem of this severity that none of `alerts` covers, so that a new reason is never silent.
+    pub(super) fn other_problems(wait: &'static str, severity: &str, alerts: &[Alert]) -> Self {
+        let own = format!("severity='{severity}'");
+        let covered = alerts.iter().flat_map(|alert| &alert.rules).filter_map(|rule| rule.covered);
+        let covered = covered.filter(|matchers| matchers.contains(&own) || !matchers.contains("severity="));
+        let series: Vec<String> = [problem(&own)].into_iter().chain(covered.map(problem)).collect();
+        Self::each_problem(wait, &series.join(" unless "))
+    }
+
+    fn each_problem(wait: &'static str, series: &str) -> Self {
+        Self::new(wait, format!("max by ($site, check, subject, reason) ({series})"))
+    }
+
+    /// Fires for each workload in `series`. Its namespace replaces the target label, because Alertmanager routes by that.
+    pub(super) fn workloads(wait: &'static str, series: &str) -> Self {
+        let series = format!("label_replace({series}, 'namespace', '$1', 'workload_namespace', '(.*)')");
+        Self {
+            scope: "namespace",
+            subject: Some("{{ $labels.workload_kind }} {{ $labels.namespace }}/{{ $labels.workload }}"),
+            ..Self::new(wait, format!("max by (job, namespace, workload_kind, workload, reason) ({series})"))
+        }
+    }
+
+    /// Fires for each result of an expression.
+    pub(super) fn metric(wait: &'static str, subject: &'static str, reason: &'static str, expression: &str) -> Self {
+        Self { subject: Some(subject), ..Self::new(wait, expression.to_owned()) }.reason(reason)
+    }
+
+    pub(super) fn reason(self, reason: &'static str) -> Self {
+        Self { reason: Some(reason), ..self }
+    }
+
+    pub(super) fn critical(self) -> Self {
+        Self { severity: "critical", ..self }
+    }
+
+    /// Declares that this rule fires whenever such a problem exists.
+    pub(super) fn covers(self, matchers: &'static str) -> Self {
+        Self { covered: Some(matchers), ..self }
+    }
+
+    /// Keeps the rule quiet while the site has such a problem, whose own alert says more.
+    pub(super) fn unless(self, matchers: &str) -> Self {
+        Self { expression: format!("{} unless on ($site) {}", self.expression, problem(matchers)), ..self }
+    }
+
+    /// The expression in Prometheus's syntax. `$covered` becomes the problems that the rule covers.
+    pub(super) fn expression(&self) -> String {
+        let expression = self.expression.replace("$covered", &self.covered.map(problem).unwrap_or_default());
+        expression.replace("$pod", "$site, instance, pod").replace("$site", "job, namespace")
+    }
+
+    pub(super) fn render(&self, alert: &Alert) -> Value {
+        let mut labels = json!({"severity": self.severity, "scope": self.scope});
+        // The templates of annotations see only the labels of the expression.
+        let [subject, reason] = [("subject", self.subject), ("reason", self.reason)].map(|(label, template)| {
+            let Some(template) = template else { return ["{{ $labels.", label, " }}"].concat() };
+            labels[label] = json!(template);
+            template.to_owned()
+        });
+        json!({"alert": alert.name, "expr": self.expression(), "for": self.wait, "labels": labels, "annotations": {
+            "summary": format!("{subject}: {} ({reason})", alert.summary),
+            "description": alert.description,
+            "runbook_url": format!("{RUNBOOK}#{}", alert.name.to_lowercase()),
+        }})
+    }
+}
+
+fn problem(matchers: &str) -> String {
+    format!("mcdns_problem{{{matchers}}}")
+}
