@@ -22,6 +22,8 @@ use crate::{
 
 /// The tests that need network namespaces. They run only by name.
 const SITE_PROOFS: &str = "site_proofs::";
+/// The test of the alerts with Prometheus. It runs only by name.
+const ALERTS: &str = "alerts::";
 /// The tests on a real node. They run only if a name starts with this.
 const NODE: &str = "node::";
 
@@ -80,6 +82,11 @@ impl Options {
         Self { names: vec![SITE_PROOFS.to_owned()], at_once: Some(1), ..Self::default() }
     }
 
+    /// The options of the step `alerts`.
+    pub(crate) fn alerts() -> Self {
+        Self { names: vec![ALERTS.to_owned()], ..Self::default() }
+    }
+
     /// The options of the step `node`.
     pub(crate) fn node() -> Self {
         Self { names: vec![NODE.to_owned()], at_once: Some(2), ..Self::default() }
@@ -93,6 +100,7 @@ impl Options {
     fn skipped(&self) -> impl Iterator<Item = &'static str> {
         let groups = [
             (SITE_PROOFS, false),
+            (ALERTS, false),
             ("traces::", self.traces),
             ("velero::", self.velero),
             ("karmada::", self.karmada),

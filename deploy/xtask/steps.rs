@@ -64,6 +64,8 @@ pub(crate) enum Step {
     E2e,
     /// Lose and partition the regions of linked sites, in network namespaces.
     Sites,
+    /// Cause faults at two linked sites, and compare the alerts of a real Prometheus with a table.
+    Alerts,
     /// Run the image and the chart on clusters with a real kubelet. Needs root.
     Node,
     /// Compare instructions per query with the recorded count.
@@ -173,6 +175,7 @@ impl Step {
             }
             Self::E2e => e2e::run(top, &e2e::Options::full()?).map(add),
             Self::Sites => e2e::run(top, &e2e::Options::site_proofs()).map(add),
+            Self::Alerts => e2e::run(top, &e2e::Options::alerts()).map(add),
             Self::Node => e2e::run(top, &e2e::Options::node()).map(add),
             Self::Instructions => instructions::check(top, false),
             Self::Image => dist::build(top, &dist::Options { check: true, binary: None }),

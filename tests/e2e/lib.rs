@@ -40,6 +40,7 @@ pub mod nsupdate;
 pub mod objects;
 pub mod peers;
 pub mod programs;
+pub mod prometheus;
 pub mod recorder;
 pub mod server;
 pub mod sites;

@@ -149,7 +149,7 @@ impl Wanted {
 
     /// The same at another loopback address.
     #[track_caller]
-    pub fn start_at(self, address: Ipv4Addr) -> Mcdns {
+    pub fn start_at(self, address: impl Into<IpAddr> + Copy) -> Mcdns {
         let log = self.folder.join("log");
         let [server, admin] = [(); 2].map(|()| SocketAddr::from((address, free_address().port())));
         let mut mcdns = Mcdns { server, admin, process: None, log, wanted: self };
@@ -182,10 +182,24 @@ impl Mcdns {
         self.process.as_mut().expect("a program").signal(signal);
     }
 
+    /// Starts another replica with the same settings, at the same address.
+    #[must_use]
+    #[track_caller]
+    pub fn replicate(&self) -> Self {
+        let folder = self.wanted.folder.join("replica");
+        fs::create_dir(&folder).expect("a new folder");
+        Wanted { folder, ..self.wanted.clone() }.start_at(self.server.ip())
+    }
+
+    /// Changes these settings for its next start.
+    pub fn configure(&mut self, more: &Value) {
+        merge(&mut self.wanted.settings, more);
+    }
+
     /// Changes these settings and has it reload them.
     #[track_caller]
     pub fn reload(&mut self, more: &Value) {
-        merge(&mut self.wanted.settings, more);
+        self.configure(more);
         self.wanted.write_settings();
         self.signal(Signal::HUP);
     }
