@@ -86,8 +86,15 @@ impl Inspector<'_> {
             finding.finding.severity = Severity::Error;
         }
         finding.finding.help.get_or_insert_with(|| "`mcdns clusters -o wide` shows why".to_owned());
-        finding.cause =
-            lost_cluster(&pools).or_else(|| self.unread_cluster(key).filter(|_| finding.reason == NoUsableTarget));
+        // A lost or cordoned cluster must not hide that the workload has failed in another one.
+        let own_faults = [PoolFault::Unready, PoolFault::CheckFailing, PoolFault::Blocked];
+        let own = pools.iter().find_map(|pool| Some((&pool.name, pool.fault.filter(|one| own_faults.contains(one))?)));
+        let lost = lost_cluster(&pools);
+        if let Some((pool, fault)) = own.filter(|_| lost.is_some() || pools.len() < state.usage.pools.len()) {
+            finding.finding.message = format!("{}; {pool} {}", finding.message, fault.describe());
+        }
+        let unread = || self.unread_cluster(key).filter(|_| finding.reason == NoUsableTarget);
+        finding.cause = lost.or_else(unread).filter(|_| own.is_none());
         Some(())
     }
 

@@ -189,12 +189,13 @@ impl Inspector<'_> {
             Some(target).filter(|key| records.is_empty() && !unread.get_or_init(list_unread).contains(*key))
         {
             let (message, help) = if key.workload().is_some() {
-                let help = "the policy must be in the workload's namespace, and the workload selected by a source";
+                let help =
+                    "check the spelling; the workload must be in the policy's namespace, and selected by a source";
                 (format!("no enabled source has found {key}"), help.to_owned())
             } else {
                 let workload = WorkloadRef { kind: key.workload_kind(), name: key.name.clone() };
                 let help = if self.records_of_target(&RecordId::of_workload(&workload, None)).is_empty() {
-                    "name a record in the policy's own namespace".to_owned()
+                    "check the spelling; the record must be in the policy's namespace".to_owned()
                 } else {
                     format!("to cover the discovered {workload}, write `kind: {}`", workload.kind.as_str())
                 };

@@ -38,7 +38,7 @@ fn in_state(spec: Option<TrafficPolicy>, states: &str) -> Federation {
                 "lost" => federation.load(vec![cluster_at(name, place, ConditionStatus::False)]),
                 "cordoned" => federation.engine.request_cordon(&name.into(), true, now),
                 "drained" => federation.engine.set_local_drain(&name.into(), Some(Drain::new(name.into())), now),
-                other => panic!("unknown state {other}"),
+                other => unreachable!("unknown state {other}"),
             };
         }
     }
@@ -76,6 +76,7 @@ fn problems(federation: &Federation) -> String {
 #[case("lost up", "pool-down<a", "pool-down<a")]
 #[case("lost+failing up", "pool-down<a", "check-failing<a failed-over<a")]
 #[case("lost deleted", "all-clusters-unready!<a", "all-clusters-unready<a")]
+#[case("lost unready", "all-clusters-unready!", "all-clusters-unready")]
 #[case("cordoned up", "", "")]
 #[case("lost+cordoned+failing up", "", "")]
 #[case("drained up", "", "")]
@@ -88,6 +89,12 @@ fn each_state_has_its_problem(#[case] states: &str, #[case] plain: &str, #[case]
         let findings = federation.engine.inspect().diagnose();
         assert!(findings.iter().all(|one| one.severity != Severity::Error), "an outage fails no check of the input");
     }
+}
+
+#[rstest]
+fn unready_pods_are_named_beside_a_missing_cluster(#[values("lost unready", "cordoned unready")] states: &str) {
+    let all = in_state(None, states).engine.inspect().problems();
+    assert!(all.iter().any(|one| one.message.ends_with("; b has no ready endpoint")), "{all:?}");
 }
 
 #[test]
