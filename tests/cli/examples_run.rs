@@ -70,7 +70,9 @@ fn examples_that_ask_the_running_program_end_with_0() {
 #[test]
 fn examples_without_files_end_with_0() {
     let alone = |example: &&String| {
-        !example.contains('/') && ["settings", "completions"].iter().any(|command| example.starts_with(command))
+        !example.contains('/')
+            && !example.contains("--context")
+            && ["settings", "completions"].iter().any(|command| example.starts_with(command))
     };
     let all = examples();
     let examples: Vec<&String> = all.iter().filter(alone).collect();

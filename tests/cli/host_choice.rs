@@ -126,7 +126,9 @@ fn only_commands_that_read_fall_back_to_the_local_server() {
 #[test]
 fn settings_are_read_from_the_host_only_if_a_flag_names_it() {
     let (site, host) = (Site::new(), host(&[]));
-    account_resources().into_iter().for_each(|resource| host.add_resource(resource));
+    for resource in account_resources() {
+        host.add_resource(resource);
+    }
     host.add_resource(Resource { api_version: "v1", kind: "ConfigMap", plural: "configmaps" });
     site.set_sources(&json!({"kubernetes": {"kubeconfig": site.kubeconfig(&host, "up")}}));
     assert!(site.run("settings --context up").expect_code(2).stderr.contains("no ConfigMap"));

@@ -163,7 +163,7 @@ fn preview(simulation: &Simulation, offset: usize, query: &Query) -> Markup {
                 ul.attention {
                     @for (text, help) in simulation.estimates.iter().flat_map(estimate::sentences) {
                         li {
-                            @if let Some(help) = help { (Tone::Warn.badge("Warning")) span { (text) "; " (widgets::prose(&help)) } }
+                            @if let Some(help) = help { (Tone::Warn.badge("Warning")) span { (text) "; " (widgets::prose(help)) } }
                             @else { (Tone::Neutral.badge("Estimate")) span { (text) } }
                         }
                     }

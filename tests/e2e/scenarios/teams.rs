@@ -60,6 +60,9 @@ fn a_member_gets_events_only_with_the_flag_of_join() {
     }
     until_equal("only c1 has an Event", &[true, false], || [1, 2].map(has_event));
     world.until_condition(kinds::DOMAIN, &format!("{SYSTEM}/galactic"), "Healthy", "False", "Error");
+    let domain = world.status(kinds::DOMAIN, &format!("{SYSTEM}/galactic"));
+    let mut conditions = domain["conditions"].as_array().into_iter().flatten();
+    assert!(conditions.any(|one| one["type"] == "InstallationHealthy" && one["reason"] != "Error"), "{domain}");
 }
 
 #[test]
