@@ -1,6 +1,6 @@
 //! The setting `levels`, which omits the regional or availability zone names of services from a publisher.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_target};
 use mcdns_engine::ServedView;
@@ -13,13 +13,23 @@ pub struct OmittedLevels {
     pub region: bool,
     /// Whether availability zone names are omitted.
     pub availability_zone: bool,
-    /// The publisher's zones. References into other zones stay as they are.
-    pub zones: Vec<OwnerName>,
+    /// For each zone that references may lead into, the levels that are missing there.
+    pub zones: BTreeMap<OwnerName, Self>,
 }
 
 impl OmittedLevels {
     /// Omits nothing.
-    pub const NONE: &'static Self = &Self { region: false, availability_zone: false, zones: Vec::new() };
+    pub const NONE: &'static Self = &Self { region: false, availability_zone: false, zones: BTreeMap::new() };
+
+    /// Omits these levels, and follows no references into other zones.
+    pub fn new(region: bool, availability_zone: bool) -> Self {
+        Self { region, availability_zone, zones: BTreeMap::new() }
+    }
+
+    /// Whether all levels are published.
+    pub fn is_empty(&self) -> bool {
+        !self.region && !self.availability_zone
+    }
 
     /// If a name has the form of an omitted level, returns the next wider name that is published.
     pub fn wider_name(&self, apex: &OwnerName, name: &OwnerName) -> Option<OwnerName> {
@@ -37,13 +47,13 @@ impl OmittedLevels {
     /// The names that bypass the deletion guard. An omitted level never does, even if its clusters are drained.
     pub fn withdrawn_names(&self, view: &ServedView<'_>, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let mut names = view.withdrawn_levels(owners);
-        names.retain(|name| self.substitute(view, name).is_none());
+        names.retain(|name| self.omitting_zone(view, name).is_none());
         names
     }
 
     /// Removes the addresses of an omitted level, and redirects references to one. Returns false if nothing is left.
     pub(crate) fn apply(&self, view: &ServedView<'_>, wanted: &mut WantedName) -> bool {
-        let is_omitted = self.substitute(view, &wanted.owner).is_some();
+        let is_omitted = self.omitting_zone(view, &wanted.owner).is_some();
         if is_omitted {
             // Other types at the name do not come from the service.
             wanted.rrsets.retain(|rrset| type_family(rrset.record_type) != RecordType::A);
@@ -55,7 +65,7 @@ impl OmittedLevels {
 
     /// If a name is an omitted level, returns the records that it needs for as long as it exists.
     pub(crate) fn omitted_name(&self, view: &ServedView<'_>, owner: &OwnerName) -> Option<WantedName> {
-        let mut wanted = view.wanted_name(self.substitute(view, owner)?.0, owner)?;
+        let mut wanted = view.wanted_name(self.omitting_zone(view, owner)?, owner)?;
         if !view.is_empty_level(&wanted) {
             self.redirect_all(view, &mut wanted);
         }
@@ -73,17 +83,19 @@ impl OmittedLevels {
         }
     }
 
-    /// Points a CNAME, alias, MX or SRV set in the zone `apex` past the omitted levels. Returns whether it changed.
+    /// Points a record set in the zone `apex` past the omitted levels. Returns whether it changed.
     pub(crate) fn redirect(&self, view: &ServedView<'_>, apex: &OwnerName, rrset: &mut Rrset) -> bool {
+        if self.is_empty() && self.zones.is_empty() {
+            return false;
+        }
         let record_type = rrset.record_type;
         let redirected = |data: &[u8]| -> Option<Box<[u8]>> {
-            let target = rdata_target(record_type, data)?;
-            let (zone, wider) = self.substitute(view, &target)?;
-            let numbers = &data[..data.len() - target.as_wire().len()];
-            (zone == apex || self.zones.contains(zone)).then(|| [numbers, wider.as_wire()].concat().into())
+            let (before, target, after) = split_at_target(record_type, data)?;
+            let zone = view.level_zone(&target)?;
+            let omitted = if zone == apex { self } else { self.zones.get(zone)? };
+            Some([before, omitted.wider_name(zone, &target)?.as_wire(), after].concat().into())
         };
-        let is_changed = matches!(record_type, RecordType::CNAME | RecordType::MX | RecordType::SRV)
-            && rrset.data().iter().any(|data| redirected(data).is_some());
+        let is_changed = rrset.data().iter().any(|data| redirected(data).is_some());
         if is_changed {
             let data = rrset.data().iter().map(|data| redirected(data).unwrap_or_else(|| data.clone()));
             *rrset = Rrset::new(record_type, rrset.ttl, data.collect());
@@ -91,11 +103,22 @@ impl OmittedLevels {
         is_changed
     }
 
-    /// If a name is an omitted level of a service, returns its zone and the name to use instead.
-    fn substitute<'v>(&self, view: &'v ServedView<'_>, name: &OwnerName) -> Option<(&'v OwnerName, OwnerName)> {
-        let apex = (self.region || self.availability_zone).then(|| view.level_zone(name))??;
-        Some((apex, self.wider_name(apex, name)?))
+    /// If a name is an omitted level of a service, returns its zone.
+    fn omitting_zone<'v>(&self, view: &'v ServedView<'_>, name: &OwnerName) -> Option<&'v OwnerName> {
+        (!self.is_empty()).then(|| view.level_zone(name))?.filter(|apex| self.wider_name(apex, name).is_some())
     }
+}
+
+/// Splits record data around the name that it refers to.
+fn split_at_target(record_type: RecordType, data: &[u8]) -> Option<(&[u8], OwnerName, &[u8])> {
+    if matches!(record_type, RecordType::SVCB | RecordType::HTTPS) {
+        // The priority, the target, and the parameters (RFC 9460 section 2.2). A service name has no zero octet.
+        let (priority, rest) = data.split_at_checked(2)?;
+        let (target, parameters) = rest.split_at(rest.iter().position(|&octet| octet == 0)? + 1);
+        return Some((priority, OwnerName::from_wire(target).ok()?, parameters));
+    }
+    let target = rdata_target(record_type, data)?;
+    Some((&data[..data.len() - target.as_wire().len()], target, &[]))
 }
 
 /// Points an empty level at the global name, unless the level that it falls back to `exists`.

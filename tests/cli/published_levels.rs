@@ -3,7 +3,7 @@
 use std::fs;
 
 use rstest::rstest;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     estimates::{Fixture, Targets},
@@ -15,10 +15,14 @@ const GLOBAL: &str = "s0.shop.galactic.svc.example.com";
 const REGION: &str = "s0.shop.galactic.svc.us-east-2.example.com";
 const AVAILABILITY_ZONE: &str = "s0.shop.galactic.svc.us-east-2a.us-east-2.example.com";
 
-fn publish(fixture: &Fixture, levels: &[&str]) {
+fn publisher(fixture: &Fixture, levels: &[&str]) -> Value {
     let mut to = fixture.route53("aws", json!({"requestsPerSecond": 1000}));
     to["levels"] = levels.into();
-    fixture.publish(&[to]);
+    to
+}
+
+fn publish(fixture: &Fixture, levels: &[&str]) {
+    fixture.publish(&[publisher(fixture, levels)]);
 }
 
 /// The record sets that a plan creates at a name, one on each line.
@@ -47,6 +51,8 @@ fn references_lead_to_the_next_published_level(#[case] levels: &[&str], #[case] 
         entry("early.example.com", "CNAME", &AVAILABILITY_ZONE.replace("s0", "later")),
         entry("mail.example.com", "MX", &format!("10 {AVAILABILITY_ZONE}")),
         entry("_s._tcp.example.com", "SRV", &format!("1 2 443 {AVAILABILITY_ZONE}")),
+        entry("h.example.com", "HTTPS", &format!("1 {AVAILABILITY_ZONE}. port=8443")),
+        entry("www.example.org", "CNAME", AVAILABILITY_ZONE),
         entry(&lookalike, "A", "52.0.9.9"),
         entry(REGION, "TXT", "kept"),
     ];
@@ -55,7 +61,12 @@ fn references_lead_to_the_next_published_level(#[case] levels: &[&str], #[case] 
         "metadata": {"name": "more", "namespace": "shop"}, "spec": {"endpoints": endpoints},
     });
     replace(&fixture.federation.join("host/more.json"), &object.to_string());
-    publish(&fixture, levels);
+    let domain = json!({
+        "apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "Domain",
+        "metadata": {"name": "other", "namespace": "kube-federation-system"}, "domain": "example.org",
+    });
+    replace(&fixture.federation.join("host/other.json"), &domain.to_string());
+    fixture.publish(&[publisher(&fixture, levels), json!({"name": "other", "zones": ["example.org"], "memory": {}})]);
 
     let plan = fixture.finish(&["plan"]).stdout;
     for (name, level) in [(GLOBAL, "global"), (REGION, "region"), (AVAILABILITY_ZONE, "availabilityZone")] {
@@ -67,6 +78,8 @@ fn references_lead_to_the_next_published_level(#[case] levels: &[&str], #[case] 
         ("early.example.com", &target.replace("s0", "later")),
         ("mail.example.com", &format!("10 {target}")),
         ("_s._tcp.example.com", &format!("1 2 443 {target}")),
+        ("h.example.com", &format!("1 {target}. port=")),
+        ("www.example.org", target),
         (&lookalike, "52.0.9.9"),
         (REGION, "kept"),
     ] {

@@ -21,7 +21,7 @@ async fn an_omitted_name_follows_its_service_until_it_is_deleted(
     let (options, guard) = (PlanOptions { policy, adopt: false }, GuardOptions { from: 1, ..GuardOptions::default() });
     let leads = Arc::new(watch::channel(true).1);
     writer.zone = PublishedZone::new(writer.publisher.clone(), manager(), name(APEX), options, guard, leads);
-    let source = federation.source().omitting(OmittedLevels { region: true, availability_zone: true, zones: vec![] });
+    let source = federation.source().omitting(OmittedLevels::new(true, true));
     let count = |part: &str| place.lines().iter().filter(|line| line.contains(part)).count();
     // The levels of a new region are not created.
     federation.set_clusters("c t 52.0.0.3");

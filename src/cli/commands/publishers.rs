@@ -1,6 +1,9 @@
 //! Creates the publishers from the settings, and rejects entries that conflict.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_dns::OwnerName;
 use mcdns_memory::{Memory, Store};
@@ -69,10 +72,24 @@ pub(super) fn destinations_with(settings: &Settings, keys: &PublisherKeys) -> (V
 /// The view and the levels of each publisher.
 pub(crate) fn publisher_views(settings: &Settings) -> PublisherViews {
     let entries = settings.publish.value.to.iter();
+    let omitted_by = |publishers: &[&str]| {
+        let lacks = |level| publishers.iter().any(|name| !settings.publisher_levels(name).contains(&level));
+        OmittedLevels::new(lacks("region"), lacks("availabilityZone"))
+    };
+    let mut by_zone: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+    for one in entries.clone() {
+        for zone in &one.zones {
+            by_zone.entry(zone).or_default().push(&one.name);
+        }
+    }
     let omitted = entries.clone().map(|one| {
-        let [region, availability_zone] =
-            ["region", "availabilityZone"].map(|level| !settings.publisher_levels(&one.name).contains(&level));
-        (one.name.clone(), OmittedLevels { region, availability_zone, zones: one.zones.clone() })
+        let own = [one.name.as_str()];
+        // A reference that leaves the publisher's zones may be resolved at any publisher of the target's zone.
+        let zones = by_zone.iter().map(|(&zone, publishers)| {
+            (zone.clone(), omitted_by(if one.zones.contains(zone) { &own } else { publishers }))
+        });
+        let zones = zones.filter(|(_, omitted)| !omitted.is_empty()).collect();
+        (one.name.clone(), OmittedLevels { zones, ..omitted_by(&own) })
     });
     let views = entries.filter_map(|one| Some((one.name.clone(), settings.publisher_view(&one.name)?.to_owned())));
     views.collect::<PublisherViews>().omitting(omitted.collect())
