@@ -108,6 +108,8 @@ pub struct State {
     /// A successor has the state directory.
     paused: bool,
     review_at: Option<Timestamp>,
+    /// The next review must ask the engine again. A busy publisher causes many reviews that need not.
+    has_stale_findings: bool,
     records: usize,
     clients: ClientInputs,
 }
@@ -161,7 +163,7 @@ impl State {
             Input::Role(role) => self.role = role,
             Input::Refresh(records) => {
                 commit.statuses = records;
-                self.schedule_review(now);
+                self.review_at.get_or_insert(Timestamp(now.0 + REVIEW_DELAY));
             }
             Input::ClockStep(millis) => self.compute(now, &mut commit, |engine| engine.step_clock(millis, now)),
             Input::Tick => {}
@@ -391,6 +393,7 @@ impl State {
     fn compute(&mut self, now: Timestamp, commit: &mut Commit, change: impl FnOnce(&mut Engine) -> Update) {
         let (lag, holds) = (self.catalog.lags(&self.engine), self.engine.guard().holds_revision());
         let mut update = change(&mut self.engine);
+        self.has_stale_findings = true;
         for error in &update.refused {
             tracing::error!(%error, "internal error: a name keeps its previous answer; please report it");
         }
@@ -440,8 +443,10 @@ impl State {
         }
         if self.review_deadline(now).is_some_and(|at| at <= now) {
             (self.review_at, commit.review) = (None, true);
-            self.records = self.engine.inspect().record_ids().count();
-            self.sources.set(SourceId::ENGINE, SourceStatus::with_findings(self.engine_findings()), commit);
+            if std::mem::take(&mut self.has_stale_findings) {
+                self.records = self.engine.inspect().record_ids().count();
+                self.sources.set(SourceId::ENGINE, SourceStatus::with_findings(self.engine_findings()), commit);
+            }
         }
         self.see_reported_serials(now, commit);
         if self.writes_serials() {
@@ -469,6 +474,7 @@ impl State {
     }
 
     fn schedule_review(&mut self, now: Timestamp) {
+        self.has_stale_findings = true;
         self.review_at.get_or_insert(Timestamp(now.0 + REVIEW_DELAY));
     }
 

@@ -119,6 +119,7 @@ impl State {
             expects_objects,
             paused: false,
             review_at: Some(now),
+            has_stale_findings: true,
             records: 0,
             clients: ClientInputs::default(),
         };
