@@ -1,10 +1,12 @@
-//! Relaxed checks of a member's certificate, following KubeFed's `spec.disabledTLSValidations`: `*` disables all
-//! checks, `SubjectName` that of the name, `ValidityPeriod` that of the time.
+//! The HTTPS client of a member. KubeFed's `spec.disabledTLSValidations` relaxes the checks of the certificate: `*`
+//! disables all checks, `SubjectName` that of the name, `ValidityPeriod` that of the time.
 
 use std::sync::Arc;
 
+use futures::TryFutureExt as _;
 use http::Uri;
 use hyper::rt::{Read, Write};
+use hyper_rustls::{FixedServerNameResolver, HttpsConnectorBuilder};
 use hyper_util::{
     client::{
         legacy::{
@@ -32,10 +34,13 @@ use rustls::{
 };
 use tower::{BoxError, Service, ServiceExt as _};
 
-use super::member_client::CONNECT_TIME;
+use super::{fault::Fault, member_client::CONNECT_TIME};
 
 /// Most certificates of a chain that may each have expired.
 const MAX_CHAIN: usize = 8;
+/// The limit of a connection's buffer, and so of a response's headers. By default, every watch would keep 500 kB after
+/// its list.
+const MAX_BUFFER: usize = 32 << 10;
 
 /// The checks that are disabled.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -74,22 +79,13 @@ pub(super) fn certificates(pem: &[u8]) -> Vec<Vec<u8>> {
 
 /// Makes a client without the disabled checks.
 pub(super) fn client(mut config: Config, unchecked: Unchecked) -> Result<Client, String> {
-    let unusable = |error: kube::Error| format!("no client can be made: {}", super::fault::Fault::of(&error).message());
+    let unusable = |error: kube::Error| format!("no client can be made: {}", Fault::of(&error).message());
     config.accept_invalid_certs |= unchecked.everything;
-    if !unchecked.name && !unchecked.validity {
-        return Client::try_from(config).map_err(unusable);
-    }
-    let mut authorities = RootCertStore::empty();
-    for certificate in config.root_cert.iter().flatten() {
-        let added = authorities.add(CertificateDer::from(certificate.clone()));
-        added.map_err(|error| format!("a certificate in spec.caBundle cannot be used: {error}"))?;
-    }
-    let verifier = WebPkiServerVerifier::builder(Arc::new(authorities)).build();
-    let verifier = verifier.map_err(|_| {
-        "spec.caBundle is required where spec.disabledTLSValidations disables only some checks".to_owned()
-    })?;
+    let lenient = (unchecked.name || unchecked.validity).then(|| Lenient::new(&config, unchecked)).transpose()?;
     let mut tls = config.rustls_client_config().map_err(unusable)?;
-    tls.dangerous().set_certificate_verifier(Arc::new(Lenient { verifier, unchecked }));
+    if let Some(lenient) = lenient {
+        tls.dangerous().set_certificate_verifier(Arc::new(lenient));
+    }
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_connect_timeout(Some(CONNECT_TIME));
@@ -120,15 +116,23 @@ where
     T::Future: Send + 'static,
     T::Error: Into<BoxError>,
 {
-    let connector = hyper_rustls::HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1();
+    let mut https = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
+    if let Some(name) = &config.tls_server_name {
+        let invalid = |_| kube::Error::Service("the TLS server name is neither a host name nor an address".into());
+        https =
+            https.with_server_name_resolver(FixedServerNameResolver::new(name.clone().try_into().map_err(invalid)?));
+    }
+    let connector = https.enable_http1().wrap_connector(transport).map_future(|connecting| {
+        Box::pin(tokio::time::timeout(CONNECT_TIME, connecting).unwrap_or_else(|late| Err(BoxError::from(late))))
+    });
     let http: HttpClient<_, Body> =
-        HttpClient::builder(TokioExecutor::new()).build(connector.wrap_connector(transport));
+        HttpClient::builder(TokioExecutor::new()).http1_max_buf_size(MAX_BUFFER).build(connector);
     let http = http.map_err(BoxError::from);
-    let namespace = config.default_namespace.clone();
+    let builder = ClientBuilder::new(http, &config.default_namespace).with_layer(&config.extra_headers_layer()?);
     let base = config.base_uri_layer();
     Ok(match config.auth_layer()? {
-        Some(auth) => ClientBuilder::new(http, namespace).with_layer(&auth).with_layer(&base).build(),
-        None => ClientBuilder::new(http, namespace).with_layer(&base).build(),
+        Some(auth) => builder.with_layer(&auth).with_layer(&base).build(),
+        None => builder.with_layer(&base).build(),
     })
 }
 
@@ -137,6 +141,21 @@ where
 struct Lenient {
     verifier: Arc<WebPkiServerVerifier>,
     unchecked: Unchecked,
+}
+
+impl Lenient {
+    fn new(config: &Config, unchecked: Unchecked) -> Result<Self, String> {
+        let mut authorities = RootCertStore::empty();
+        for certificate in config.root_cert.iter().flatten() {
+            let added = authorities.add(CertificateDer::from(certificate.clone()));
+            added.map_err(|error| format!("a certificate in spec.caBundle cannot be used: {error}"))?;
+        }
+        let verifier = WebPkiServerVerifier::builder(Arc::new(authorities)).build();
+        let verifier = verifier.map_err(|_| {
+            "spec.caBundle is required where spec.disabledTLSValidations disables only some checks".to_owned()
+        })?;
+        Ok(Self { verifier, unchecked })
+    }
 }
 
 impl ServerCertVerifier for Lenient {
@@ -199,7 +218,58 @@ impl ServerCertVerifier for Lenient {
 
 #[cfg(test)]
 mod tests {
+    use http::{HeaderMap, Request};
+    use hyper::server::conn::http1;
+    use hyper_util::{rt::TokioIo, service::TowerToHyperService};
+    use rustls::ServerConfig;
+    use tokio::net::TcpListener;
+    use tokio_rustls::TlsAcceptor;
+
     use super::*;
+
+    /// Serves one connection as `api.example`. A response has the request's headers, then its body.
+    async fn echo_server() -> Config {
+        let identity = rcgen::generate_simple_self_signed(["api.example".to_owned()]).unwrap();
+        let key = identity.signing_key.serialize_der().try_into().unwrap();
+        let tls =
+            ServerConfig::builder().with_no_client_auth().with_single_cert(vec![identity.cert.der().clone()], key);
+        let acceptor = TlsAcceptor::from(Arc::new(tls.unwrap()));
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut config = Config::new(format!("https://{}", listener.local_addr().unwrap()).parse().unwrap());
+        config.root_cert = Some(vec![identity.cert.der().to_vec()]);
+        let echo = |headers: HeaderMap, body: String| async move { format!("{headers:?}{body}") };
+        let service = TowerToHyperService::new(axum::Router::new().fallback(echo));
+        tokio::spawn(async move {
+            let stream = acceptor.accept(listener.accept().await.ok()?.0).await.ok()?;
+            http1::Builder::new().serve_connection(TokioIo::new(stream), service).await.ok()
+        });
+        config
+    }
+
+    #[rstest::rstest]
+    #[case(None, &[], false)]
+    #[case(None, &["ValidityPeriod"], false)]
+    #[case(None, &["SubjectName"], true)]
+    #[case(None, &["*"], true)]
+    #[case(Some("api.example"), &[], true)]
+    #[tokio::test]
+    async fn a_client_checks_the_server_name_and_sends_its_identity(
+        #[case] name: Option<&str>,
+        #[case] disabled: &[&str],
+        #[case] is_accepted: bool,
+    ) {
+        let mut config = echo_server().await;
+        config.tls_server_name = name.map(str::to_owned);
+        config.auth_info.token = Some("abc".to_owned().into());
+        config.auth_info.impersonate = Some("reader".to_owned());
+        let body = "x".repeat(4 * MAX_BUFFER);
+        let request = Request::post("/").body(body.clone().into_bytes()).unwrap();
+        let response = client(config, read(disabled).unwrap()).unwrap().request_text(request).await;
+        match response.map_err(|error| Fault::of(&error)) {
+            Ok(text) => assert!(is_accepted && ["Bearer abc", "reader", &body].iter().all(|part| text.contains(part))),
+            Err(fault) => assert!(!is_accepted && matches!(fault, Fault::Certificate(_)), "{fault:?}"),
+        }
+    }
 
     fn read(words: &[&str]) -> Result<Unchecked, String> {
         Unchecked::read(&words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>())
