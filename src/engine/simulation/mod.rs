@@ -1,4 +1,4 @@
-//! What a failure or a drain would do, computed by a second engine with the same objects.
+//! What a failure or a drain would do, computed by a second engine that shares the objects of the first.
 
 mod result;
 mod scenario;
@@ -33,6 +33,7 @@ use crate::{
     inspect::Inspector,
     layer::{ComputedRecord, WantedContent},
     options::EmptyLevels,
+    small::SmallMap,
     traffic::{Coverage, DrainScope, Evaluation, RemainingAddress},
 };
 
@@ -51,7 +52,10 @@ enum PoolEvent<'a> {
 }
 
 /// The pools in the answers at a name for each family, each with whether it is healthy.
-type AnsweringPools = BTreeMap<(ClusterName, Family), bool>;
+type AnsweringPools = SmallMap<(ClusterName, Family), bool>;
+
+/// The addresses of all records by the name and region of their pool, each with whether that pool is up.
+type PoolAddresses = BTreeMap<(ClusterName, Option<String>), Vec<(IpAddr, bool)>>;
 
 /// The answers of all records, by record and view name.
 type AnswersByRecord = BTreeMap<(RecordId, Option<String>), RecordAnswers>;
@@ -59,14 +63,14 @@ type AnswersByRecord = BTreeMap<(RecordId, Option<String>), RecordAnswers>;
 /// The answers at the names of one record.
 #[derive(Debug, Default)]
 struct RecordAnswers {
-    names: BTreeMap<OwnerName, AnsweringPools>,
+    names: SmallMap<OwnerName, AnsweringPools>,
     /// The records that share a host with this one, if it is their lead.
     members: Vec<RecordId>,
     ttl: Ttl,
     /// Whether no endpoint is ready. Such a record loses nothing in a failure, and blocks no drain.
     is_idle: bool,
     /// The pools whose addresses are all probed, each with the time that its check takes to fail.
-    checked: BTreeMap<ClusterName, Duration>,
+    checked: SmallMap<ClusterName, Duration>,
     /// Host names of load balancers that have no address, each with its cluster.
     unresolved: Vec<(ClusterName, Arc<str>)>,
     /// The addresses of the removed pools that others serve.
@@ -95,19 +99,21 @@ impl Simulator {
         inspect: &mut dyn FnMut(&Engine),
     ) -> Result<Simulation, UnknownLocation> {
         self.observe(&[]);
-        let mut pools = Vec::new();
+        let mut pools = PoolAddresses::new();
         for inspector in self.0.served() {
-            pools.extend(evaluations(&inspector).flat_map(|(_, _, one)| self.with_health(one)));
+            for (pool, is_up) in evaluations(&inspector).flat_map(|(_, _, one)| self.with_health(one)) {
+                let key = (pool.name.clone(), pool.location.region.as_deref().map(str::to_owned));
+                pools.entry(key).or_default().extend(pool.addresses().into_iter().zip(repeat(is_up)));
+            }
         }
         let failed = self.select(&pools, clusters, regions)?;
-        let addresses = |is_wanted: &dyn Fn(&Pool, bool) -> bool| -> BTreeSet<IpAddr> {
-            pools
-                .iter()
-                .filter(|(pool, is_up)| is_wanted(pool, *is_up))
-                .flat_map(|(pool, _)| pool.addresses())
+        let failing = |failed: &BTreeSet<ClusterName>| -> BTreeSet<IpAddr> {
+            let all = pools.iter().flat_map(|((pool, _), addresses)| repeat(pool).zip(addresses));
+            all.filter(|(pool, (_, is_up))| !is_up || failed.contains(*pool))
+                .map(|(_, (address, _))| *address)
                 .collect()
         };
-        self.set_failing(&addresses(&|_, is_up| !is_up));
+        self.set_failing(&failing(&BTreeSet::new()));
         inspect(&self.0);
         let before = self.answers();
 
@@ -123,7 +129,7 @@ impl Simulator {
             });
         let unready: Vec<_> = unready.collect();
         self.observe(&unready);
-        self.set_failing(&addresses(&|pool, is_up| !is_up || failed.contains(&pool.name)));
+        self.set_failing(&failing(&failed));
         let is_lost =
             |after: &AnsweringPools| !after.iter().any(|((pool, _), is_healthy)| *is_healthy && !failed.contains(pool));
         Ok(self.compare(&before, &failed, PoolEvent::Failure(until_unready), is_lost))
@@ -211,12 +217,12 @@ impl Simulator {
     /// Returns the clusters and external targets with these names or in these regions.
     fn select(
         &self,
-        pools: &[(Pool, bool)],
+        pools: &PoolAddresses,
         names: &[String],
         regions: &[String],
     ) -> Result<BTreeSet<ClusterName>, UnknownLocation> {
         let clusters = self.0.facts().cluster_states().map(|(name, state)| (name, state.locality.region.as_deref()));
-        let pools = pools.iter().map(|(pool, _)| (&pool.name, pool.location.region.as_deref()));
+        let pools = pools.keys().map(|(name, region)| (name, region.as_deref()));
         let known: BTreeSet<(&ClusterName, Option<&str>)> = clusters.chain(pools).collect();
         let unknown = |kind, name: &str, known: BTreeSet<&str>| UnknownLocation {
             kind,
@@ -259,15 +265,14 @@ impl Simulator {
             let is_own = |name: &OwnerName| {
                 layer.winner(name).is_some_and(|winner| winner.claimant().key() == *key) && !layer.is_reserved(name)
             };
+            let own = names.iter().filter(|(name, _)| is_own(name));
             let mut record = RecordAnswers {
+                names: own.map(|(name, at)| (name.clone(), self.answers_at(&evaluation, &names, at))).collect(),
                 ttl: computed.ttl,
                 is_idle: evaluation.is_idle(),
-                checked: self.checked(&evaluation),
+                checked: self.checked(&evaluation).into(),
                 ..RecordAnswers::default()
             };
-            for (name, coverage) in names.iter().filter(|(name, _)| is_own(name)) {
-                record.names.insert(name.clone(), self.answers_at(&evaluation, &names, coverage));
-            }
             if !record.names.is_empty() {
                 record.remaining = evaluation.remaining_addresses(key, evaluation.own(), |pool| removed.contains(pool));
             }
@@ -317,7 +322,7 @@ impl Simulator {
         names: &BTreeMap<OwnerName, Coverage>,
         at: &Coverage,
     ) -> AnsweringPools {
-        let mut answers = AnsweringPools::new();
+        let mut answers = BTreeMap::new();
         for (_, decision) in &evaluation.stages {
             for family in &decision.families {
                 answers.extend(evaluation.family_at(decision, family, at).into_iter().map(|one| {
@@ -328,6 +333,7 @@ impl Simulator {
                 }));
             }
         }
+        let answers = AnsweringPools::from(answers);
         match at {
             Coverage::Level { above, .. }
                 if answers.is_empty() && self.0.facts().options().empty_levels == EmptyLevels::Climb =>
@@ -367,8 +373,8 @@ impl Simulator {
             }
             let is_kept = pools_in(&after).any(|pool| pools.contains(pool));
             let lost = Family::ALL.into_iter().find(|family| {
-                let mut own = after.clone();
-                own.retain(|(_, other), _| other == family);
+                let own = after.iter().filter(|((_, other), _)| other == family);
+                let own = own.map(|(pool, is_healthy)| (pool.clone(), *is_healthy)).collect();
                 is_lost(&own) && before.keys().any(|(pool, other)| other == family && pools.contains(pool))
             });
             let outcome = match (is_lost(&after) || lost.is_some(), is_kept) {
