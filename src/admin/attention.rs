@@ -50,15 +50,18 @@ pub(crate) fn of_problems(list: &ProblemList, audience: &Audience) -> Vec<Attent
     let dry_runs = list.iter().filter(|one| one.reason == Reason::DryRun).map(|one| (one, Vec::new()));
     let mut by_check = BTreeMap::<_, Vec<_>>::new();
     for (problem, consequences) in list.roots(audience).into_iter().chain(dry_runs) {
-        by_check.entry(&problem.check).or_default().push(Attention {
-            help: problem.help.clone(),
-            namespace: problem.namespace().map(str::to_owned),
-            consequences,
-            ..Attention::new(problem.severity, &problem.check, problem.line(), page(problem))
-        });
+        by_check.entry(&problem.check).or_default().push((problem, consequences));
     }
-    let mut all: Vec<_> =
-        by_check.into_iter().flat_map(|(check, items)| shortened(items, check, "problems", "/ui/findings")).collect();
+    let describe = |(problem, consequences): (&Problem, _)| Attention {
+        help: problem.help.clone(),
+        namespace: problem.namespace().map(str::to_owned),
+        consequences,
+        ..Attention::new(problem.severity, &problem.check, problem.line(), page(problem))
+    };
+    let mut all = Vec::new();
+    for (check, problems) in by_check {
+        all.extend(shortened(problems.into_iter().map(describe), check, "problems", "/ui/findings"));
+    }
     all.sort_by_key(|one| one.severity);
     all
 }
@@ -75,16 +78,24 @@ pub(crate) fn of_operations(clusters: &BTreeMap<&str, bool>, drains: &[DrainSumm
         let result = if drain.is_drained() { format!("; {}", drain.message) } else { String::new() };
         note(&drain.cluster, format!("{drain}: {}, {} % moved{result}", drain.phase, drain.percent))
     });
-    shortened(cordons.chain(drains).collect(), &Topic::Members, "cordons and drains", "/#traffic")
+    let all: Vec<_> = cordons.chain(drains).collect();
+    shortened(all.into_iter(), &Topic::Members, "cordons and drains", "/#traffic")
 }
 
-/// Keeps the first few items, and adds one that counts the rest.
-fn shortened(mut items: Vec<Attention>, check: &Topic, what: &str, link: &str) -> Vec<Attention> {
-    if items.len() > MAX_OF_A_KIND + 1 {
-        let rest = items.split_off(MAX_OF_A_KIND);
-        items.push(Attention::new(rest[0].severity, check, format!("{} more {what}", rest.len()), link.to_owned()));
-    }
-    items
+/// Takes the first few items, and adds one that counts the rest.
+fn shortened(
+    mut items: impl ExactSizeIterator<Item = Attention>,
+    check: &Topic,
+    what: &str,
+    link: &str,
+) -> Vec<Attention> {
+    let mut shown: Vec<_> = items.by_ref().take(MAX_OF_A_KIND).collect();
+    let rest = items.len();
+    shown.extend(items.next().map(|next| match rest {
+        1 => next,
+        _ => Attention::new(next.severity, check, format!("{rest} more {what}"), link.to_owned()),
+    }));
+    shown
 }
 
 fn page(problem: &Problem) -> String {
