@@ -1,12 +1,12 @@
-//! Makes objects that are read together take less memory.
+//! Makes objects take less memory.
 
-#![expect(clippy::disallowed_types, reason = "the set is never iterated")]
+#![expect(clippy::disallowed_types, reason = "the order of the set has no effect")]
 
 use std::{collections::HashSet, sync::Arc};
 
 use crate::{Object, ObjectKey, Resource, Scope};
 
-/// Gives equal strings one allocation. It keeps every string that it has seen, so use one for each batch.
+/// Gives equal strings one allocation. Before it grows, it drops the strings that nothing else uses.
 #[derive(Debug, Default)]
 pub struct Interner(HashSet<Arc<str>>);
 
@@ -34,10 +34,16 @@ impl Interner {
         });
     }
 
-    fn share(&mut self, text: &mut Arc<str>) {
+    /// Shares one string.
+    pub fn share(&mut self, text: &mut Arc<str>) {
         if let Some(known) = self.0.get(text) {
             *text = Arc::clone(known);
         } else {
+            if self.0.len() == self.0.capacity() {
+                self.0.retain(|known| Arc::strong_count(known) > 1);
+                // Keeps the amortised cost of an insertion constant.
+                self.0.reserve(self.0.len());
+            }
             self.0.insert(Arc::clone(text));
         }
     }
@@ -47,6 +53,16 @@ impl Interner {
 mod tests {
     use super::*;
     use crate::ResourceKind;
+
+    #[test]
+    fn only_unused_strings_are_dropped() {
+        let (mut interner, mut used) = (Interner::default(), Arc::from("shop"));
+        interner.share(&mut used);
+        for number in 0..1000 {
+            interner.share(&mut format!("preview-{number}").into());
+        }
+        assert!(interner.0.contains(&used) && interner.0.len() < 10);
+    }
 
     #[test]
     fn a_service_has_one_name_in_all_clusters() {

@@ -191,7 +191,7 @@ impl Aggregator {
         resources.extend(resource::of_discovery(&discovered, &options.system_namespace, ResourceType::is_in_host));
         resource::limit_argocd(&mut resources, discovery.inventories.argocd_namespace.as_deref());
         let sender = Sender::new(SenderId::default(), inbox.clone());
-        let mut host = Cluster::default();
+        let (mut host, interner) = (Cluster::default(), Arc::default());
         let start = Start {
             scope: &Scope::Host,
             link: &links,
@@ -199,6 +199,7 @@ impl Aggregator {
             sender: &sender,
             host_only,
             annotation_prefix: annotation_prefix.as_ref(),
+            interner: &interner,
             server: Server::Host,
         };
         host.spawn(resources, of_host, &start, &mut tasks);
@@ -238,6 +239,7 @@ impl Aggregator {
             secrets,
             resources,
             annotation_prefix,
+            interner,
             is_site,
         };
         let mut aggregator = Self {

@@ -10,12 +10,13 @@
 use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
+    num::NonZeroU64,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use mcdns_api::{StandingChange, StandingKind};
 use mcdns_model::{
-    Object, ObjectKey, Observation, ResourceKind, Scope,
+    Interner, Object, ObjectKey, Observation, ResourceKind, Scope,
     check::{Diagnostic, Retained, Severity},
 };
 use tokio::sync::mpsc;
@@ -29,7 +30,7 @@ use super::{
     sightings::Witness,
     standing,
 };
-use crate::objects::{Namespaces, One, ResourceType, read_one};
+use crate::objects::{One, ResourceType, read_one};
 
 /// Receives what a watch reads.
 pub(super) trait Sink: Send {
@@ -71,13 +72,16 @@ struct Slot {
     /// True once the object was reported to the aggregator in this run.
     emitted: bool,
     /// Digest of the version that was reported to the writer.
-    standing: Option<u64>,
+    standing: Option<NonZeroU64>,
     /// The last list that contained it.
     round: u32,
 }
 
 /// A cache that a watch shares with the aggregator.
 pub(super) type SharedCache = Arc<Mutex<ObjectCache>>;
+
+/// The interner of all watches, because a workload has the same name in every cluster.
+pub(super) type SharedInterner = Arc<Mutex<Interner>>;
 
 /// Locks a cache. No panic can leave it inconsistent.
 pub(super) fn lock(cache: &SharedCache) -> MutexGuard<'_, ObjectCache> {
@@ -142,7 +146,7 @@ pub(super) struct ObjectSink {
     pub(super) annotation_prefix: Option<Arc<str>>,
     /// Set for the custom resources of the host.
     pub(super) crd: Option<Crd>,
-    namespaces: Namespaces,
+    pub(super) interner: SharedInterner,
     resource: &'static ResourceType,
     changes: Changes,
     witness: Witness,
@@ -165,23 +169,22 @@ impl ObjectSink {
             host_only,
             annotation_prefix: None,
             crd: None,
-            namespaces: Namespaces::new(),
+            interner: SharedInterner::default(),
             resource,
             changes: Changes::default(),
             witness: Witness::default(),
         }
     }
 
-    fn read(&mut self, text: &str) -> Result<One, Fault> {
-        read_one(
-            text,
-            self.resource,
-            &self.scope,
-            self.host_only,
-            self.annotation_prefix.as_deref(),
-            &mut self.namespaces,
-        )
-        .map_err(Fault::Garbage)
+    fn read(&self, text: &str) -> Result<One, Fault> {
+        let one = read_one(text, self.resource, &self.scope, self.host_only, self.annotation_prefix.as_deref());
+        let mut one = one.map_err(Fault::Garbage)?;
+        let mut interner = self.interner.lock().unwrap_or_else(PoisonError::into_inner);
+        match &mut one.object {
+            Some(object) => interner.compact(&mut one.key, object),
+            None => interner.share(&mut one.key.namespace),
+        }
+        Ok(one)
     }
 
     /// Records the current state of an object.
@@ -190,11 +193,14 @@ impl ObjectSink {
         let round = cache.round;
         let slot = cache.slots_for(&key).entry(key.clone()).or_default();
         slot.round = round;
-        if slot.object != object || (!slot.emitted && object.is_some()) {
-            slot.object.clone_from(&object);
-            slot.emitted = true;
-            self.changes.observations.push(Observation { key, object });
+        // An equal object keeps its allocation, which the engine has too after a restart.
+        if slot.object != object {
+            slot.object = object;
+        } else if slot.emitted || object.is_none() {
+            return;
         }
+        slot.emitted = true;
+        self.changes.observations.push(Observation { key, object: slot.object.clone() });
     }
 
     /// Records the current state of an object's companion. An empty one is not cached.
@@ -337,6 +343,8 @@ impl Sink for ObjectSink {
                 self.changes.gone(key, &slot, standing);
             }
         }
+        // Lists are sorted, and inserting in order leaves the nodes of a B-tree half empty.
+        cache.slots = std::mem::take(&mut cache.slots).into_iter().collect();
         for (key, slot) in cache.companions.extract_if(.., |_, slot| slot.round != round) {
             self.changes.gone(key, &slot, None);
         }
@@ -406,15 +414,15 @@ impl Changes {
     }
 }
 
-fn digest(version: &str) -> u64 {
+fn digest(version: &str) -> NonZeroU64 {
     let mut hasher = DefaultHasher::new();
     version.hash(&mut hasher);
-    hasher.finish()
+    NonZeroU64::MIN | hasher.finish()
 }
 
 /// Notifies of changed Secrets: only a digest of their version is kept.
 pub(super) struct SecretSink {
-    versions: BTreeMap<String, u64>,
+    versions: BTreeMap<String, NonZeroU64>,
     /// The names in the list that is in progress.
     listed: Option<Vec<String>>,
     changed: Vec<String>,
@@ -499,6 +507,25 @@ mod tests {
         "resourceVersion": "5"}, "status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}}"#;
     const SECRET: &str = r#"{"metadata": {"name": "us-token", "resourceVersion": "7"}}"#;
 
+    fn service_sink(cache: SharedCache, inbox: &mpsc::Sender<Message>) -> ObjectSink {
+        let us = Scope::Member(ClusterName::from("us"));
+        let sender = Sender::new(SenderId::default(), inbox.clone());
+        let services = resource::of_member(&crate::objects::managed_selector())[0].0;
+        ObjectSink::new(services, us, cache, Arc::new(Meter::new("Service")), sender, false)
+    }
+
+    #[test]
+    fn a_saved_object_that_is_listed_again_is_reported_once_and_not_copied() {
+        let (inbox, _messages) = mpsc::channel(1);
+        let One { key, object, .. } = service_sink(SharedCache::default(), &inbox).read(SERVICE).unwrap();
+        let saved = object.unwrap();
+        let mut sink = service_sink(ObjectCache::adopted([(key, saved.clone())]), &inbox);
+        sink.apply(SERVICE).unwrap();
+        sink.apply(SERVICE).unwrap();
+        let [listed] = &sink.changes.observations[..] else { panic!("{:?}", sink.changes) };
+        assert!(Arc::ptr_eq(listed.object.as_ref().unwrap(), &saved));
+    }
+
     /// Drops a flush that waits for room, as a watch does when its link changes.
     async fn cut_off(sink: &mut impl Sink) {
         tokio::select! {
@@ -511,11 +538,7 @@ mod tests {
     #[tokio::test]
     async fn what_a_flush_that_was_cut_off_did_not_hand_over_goes_with_the_next_one() {
         let (inbox, mut messages) = mpsc::channel(1);
-        let us = Scope::Member(ClusterName::from("us"));
-        let sender = Sender::new(SenderId::default(), inbox.clone());
-        let services = resource::of_member(&crate::objects::managed_selector())[0].0;
-        let mut sink =
-            ObjectSink::new(services, us, SharedCache::default(), Arc::new(Meter::new("Service")), sender, false);
+        let mut sink = service_sink(SharedCache::default(), &inbox);
         sink.apply(SERVICE).expect("a Service");
         inbox.try_send(Message::Secrets(Vec::new())).expect("room");
         cut_off(&mut sink).await;

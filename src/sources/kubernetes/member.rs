@@ -22,7 +22,7 @@ use tokio::{
 use super::{
     Clients, Connect, HealthOptions,
     aggregator::{Sender, WatchId},
-    cache::{ObjectCache, ObjectSink, SharedCache},
+    cache::{ObjectCache, ObjectSink, SharedCache, SharedInterner},
     crd::Crd,
     fault::Server,
     health,
@@ -130,6 +130,7 @@ pub(super) struct Start<'a> {
     pub(super) sender: &'a Sender,
     pub(super) host_only: bool,
     pub(super) annotation_prefix: Option<&'a Arc<str>>,
+    pub(super) interner: &'a SharedInterner,
     pub(super) server: Server,
 }
 
@@ -142,7 +143,7 @@ impl Cluster {
         start: &Start<'_>,
         tasks: &mut JoinSet<()>,
     ) {
-        let Start { scope, link, karmada, sender, host_only, annotation_prefix, server } = *start;
+        let Start { scope, link, karmada, sender, host_only, annotation_prefix, interner, server } = *start;
         let cluster: ClusterName = match scope {
             Scope::Member(cluster) => Arc::clone(cluster),
             Scope::Host | Scope::World => "".into(),
@@ -182,6 +183,7 @@ impl Cluster {
             });
             let mut sink = ObjectSink::new(row, scope.clone(), cache, Arc::clone(&meter), sender.clone(), host_only);
             sink.annotation_prefix = annotation_prefix.cloned();
+            sink.interner = Arc::clone(interner);
             sink.crd = link.borrow().client.clone().and_then(|client| Crd::new(client, row.host_crds()));
             // An aggregated API server serves some kinds of Karmada, and need not stream lists as the main one does.
             let streaming = if row.is_in_karmada() { Arc::default() } else { Arc::clone(&self.streaming) };
@@ -339,6 +341,7 @@ pub(super) struct Common {
     pub(super) secrets: Arc<Meter>,
     pub(super) resources: Vec<Subscription>,
     pub(super) annotation_prefix: Option<Arc<str>>,
+    pub(super) interner: SharedInterner,
     /// Whether the installation has a site name, so that it can be linked.
     pub(super) is_site: bool,
 }
@@ -368,6 +371,7 @@ impl Member {
             sender,
             host_only: false,
             annotation_prefix: common.annotation_prefix.as_ref(),
+            interner: &common.interner,
             server: Server::Member(spec.reach.inventory),
         };
         cluster.spawn(resource::within(&common.resources, &spec.reach), adopted, &start, &mut tasks);

@@ -46,7 +46,7 @@ pub use discovery::{DiscoveryResource, discovery_resources};
 pub(crate) use kinds::{Location, Role};
 pub use kinds::{RESOURCES, ResourceType};
 
-pub(crate) use one::{Namespaces, One, read_one, reported_pools};
+pub(crate) use one::{One, read_one, reported_pools};
 pub use rights::{Rights, enabled_sources, source_names};
 
 pub(crate) use unknown::is_typo;

@@ -2,7 +2,7 @@
 //!
 //! Its kind is known from the request, and the server has already selected by label.
 
-use std::{collections::HashSet, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_api::internal::LastValid;
 use mcdns_model::{
@@ -27,9 +27,6 @@ use crate::internal::RecoveredObjects;
 
 /// Ends the help of an invalid TrafficPolicy or Drain that has no valid version in its status.
 const NO_VALID_VERSION: &str = "until then, a server that has read no valid version ignores this object";
-
-/// Namespaces are few and repeated in every object, so they are shared.
-pub(crate) type Namespaces = HashSet<Arc<str>>;
 
 /// An object and what was found in it.
 #[derive(Debug)]
@@ -69,7 +66,6 @@ pub(crate) fn read_one(
     scope: &Scope,
     host_only: bool,
     annotation_prefix: Option<&str>,
-    namespaces: &mut Namespaces,
 ) -> Result<One, String> {
     let parts: Parts<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let metadata = part(parts.metadata).ok_or("an object without metadata")?;
@@ -78,12 +74,7 @@ pub(crate) fn read_one(
     let name = meta.name.as_ref().map(wire::Text::as_str).filter(|name| !name.is_empty());
     let name = name.ok_or("an object without a name")?;
     let namespace = meta.namespace.as_ref().map_or("", wire::Text::as_str);
-    let namespace = namespaces.get(namespace).cloned().unwrap_or_else(|| {
-        let shared: Arc<str> = namespace.into();
-        namespaces.insert(Arc::clone(&shared));
-        shared
-    });
-    let key = resource.key(scope, namespace, name);
+    let key = resource.key(scope, namespace.into(), name);
     let uid: Option<Arc<str>> = meta.uid.as_ref().map(|uid| uid.as_str().into());
     let (mut findings, mut minor, mut wrong, mut has_wrong_companion) = (Vec::new(), Vec::new(), false, false);
     let (mut object, mut companion) = (None, None);
@@ -191,8 +182,7 @@ pub fn read_objects(
 
 /// Reads one object that the host has listed, as a watch does: with its status, and ignoring unknown fields.
 pub fn read_listed(text: &str, resource: &ResourceType) -> Result<(Vec<Observation>, Vec<Diagnostic>), String> {
-    let One { key, object, companion, restored, findings, .. } =
-        read_one(text, resource, &Scope::Host, false, None, &mut Namespaces::new())?;
+    let One { key, object, companion, restored, findings, .. } = read_one(text, resource, &Scope::Host, false, None)?;
 
     let companion = resource.companion.as_ref().map(|one| Observation { key: one.key(&key), object: companion });
     let observations = std::iter::once(Observation { key, object }).chain(companion).chain(restored);
@@ -211,7 +201,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str, kind: ResourceKind) -> Result<One, String> {
-        read_one(text, ResourceType::of(kind), &Scope::Member("us".into()), false, None, &mut Namespaces::new())
+        read_one(text, ResourceType::of(kind), &Scope::Member("us".into()), false, None)
     }
 
     #[test]
@@ -254,11 +244,7 @@ mod tests {
     #[test]
     fn a_placement_counts_until_it_is_really_gone() {
         let text = r#"{"metadata":{"name":"web","deletionTimestamp":"2026-01-01T00:00:00Z"},"spec":{"placement":{}}}"#;
-        let read = |kind| {
-            read_one(text, ResourceType::of(kind), &Scope::Host, false, None, &mut Namespaces::new())
-                .expect("an object")
-                .object
-        };
+        let read = |kind| read_one(text, ResourceType::of(kind), &Scope::Host, false, None).expect("an object").object;
         assert!(read(ResourceKind::ServicePlacement).is_some() && read(ResourceKind::IngressPlacement).is_some());
         assert!(read(ResourceKind::ServiceRecord).is_none());
     }

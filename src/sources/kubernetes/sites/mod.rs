@@ -113,6 +113,7 @@ impl SiteReader {
         let unlinked = Directory::new(settings.site_options().name, &namespace);
         let common = Common {
             annotation_prefix: None,
+            interner: Arc::default(),
             is_site: false,
             host: client.clone(),
             karmada: client,
