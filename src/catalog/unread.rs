@@ -11,7 +11,7 @@ use mcdns_answer::{
     Zone,
 };
 use mcdns_dns::{OwnerName, RecordType, Soa};
-use mcdns_engine::WaitingNames;
+use mcdns_engine::NameSet;
 
 /// Answers for the names that a zone does not have yet.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ struct UnreadNames {
     zone: Arc<AuthoritativeZone>,
     /// Any name may exist, and not only those that wait.
     any: bool,
-    waiting: Arc<WaitingNames>,
+    waiting: Arc<NameSet>,
     /// The external zone with the same apex.
     other: Option<Arc<dyn OtherZone>>,
 }
@@ -29,16 +29,16 @@ impl UnreadNames {
     fn may_have(&self, name: &QueryName) -> bool {
         self.any
             || OwnerName::from_wire(name.as_wire())
-                .is_ok_and(|name| self.waiting.names.contains(&name) || self.has_wildcard_for(name))
+                .is_ok_and(|name| self.waiting.contains(&name) || self.has_wildcard_for(name))
     }
 
     /// True if a wildcard that waits covers the name: nothing between them exists (RFC 4592 section 3.3.1).
     fn has_wildcard_for(&self, mut name: OwnerName) -> bool {
-        if self.waiting.wildcards.is_empty() {
+        if !self.waiting.has_wildcards() {
             return false;
         }
         while let Some(above) = name.parent().filter(|above| above.is_at_or_below(self.zone.apex())) {
-            if above.child(b"*").is_ok_and(|wildcard| self.waiting.wildcards.contains(&wildcard)) {
+            if above.child(b"*").is_ok_and(|wildcard| self.waiting.contains(&wildcard)) {
                 return !self.exists(&name);
             }
             name = above;
@@ -75,7 +75,7 @@ impl OtherZone for UnreadNames {
     fn awaits_addresses(&self, name: &QueryName) -> bool {
         // The apex always exists. Empty non-terminals must not fail: resolvers ask for them on the way to known names.
         OwnerName::from_wire(name.as_wire())
-            .is_ok_and(|name| self.waiting.names.contains(&name) || (self.any && name == *self.zone.apex()))
+            .is_ok_and(|name| self.waiting.contains(&name) || (self.any && name == *self.zone.apex()))
     }
 }
 
@@ -84,9 +84,9 @@ pub(crate) fn guard(
     snapshot: Snapshot,
     everywhere: bool,
     incomplete: &BTreeSet<OwnerName>,
-    waiting: &Arc<WaitingNames>,
+    waiting: &Arc<NameSet>,
 ) -> Snapshot {
-    if !everywhere && incomplete.is_empty() && waiting.names.is_empty() {
+    if !everywhere && incomplete.is_empty() && waiting.is_empty() {
         return snapshot;
     }
     let zones: Vec<_> = snapshot.zones().filter_map(Zone::authoritative).cloned().collect();

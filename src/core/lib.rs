@@ -130,8 +130,10 @@ pub mod records {
         RecordExplanation, RecordStatus, RecordSummary, RecordUsage, RoutedPool, Scenario, SharedHolds,
         SimulatedOutcome, Simulator, SoaOptions, StaticZone, StatusEntries, StepExplanation, TrafficCounts,
         TrafficEvent, TrafficEventKind, TrafficExplanation, TrafficMemory, TrafficOptions, UnknownLocation,
-        UpdateTarget, WaitingNames, ZoneDigests, ZoneOptions,
-        compat::{ClusterState, DrainReport, PolicyReport, SimulatedName, Simulation, TrafficChanges, Update},
+        UpdateTarget, ZoneDigests, ZoneOptions,
+        compat::{
+            ClusterState, DrainReport, PolicyReport, SimulatedName, Simulation, TrafficChanges, Update, WaitingNames,
+        },
         zone_digest,
     };
     pub use mcdns_model::endpoint::{foreign_rrset, why_not_updatable};

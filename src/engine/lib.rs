@@ -21,6 +21,7 @@ mod facts;
 mod guard;
 mod inspect;
 mod layer;
+mod names;
 mod options;
 mod output;
 mod simulation;
@@ -39,7 +40,8 @@ pub use inspect::{
     NameRouting, PolicyReport, PoolExplanation, PoolSplit, RecordExplanation, RecordStatus, RecordSummary,
     StepExplanation, TrafficCounts, TrafficExplanation, UpdateTarget, WrittenConditions,
 };
-pub use layer::{DynamicRecords, HolderRole, NameState, PoolUsage, RecordUsage, WaitingNames};
+pub use layer::{DynamicRecords, HolderRole, NameState, PoolUsage, RecordUsage};
+pub use names::NameSet;
 pub use options::{
     DEFAULT_TTL, EmptyLevels, INFRASTRUCTURE_TTL, NameServer, Options, SoaOptions, StaticZone, StatusEntries,
     ZoneOptions,

@@ -327,8 +327,10 @@ impl State {
                     Some(report) => engine.apply(&observations, report, Some(now)),
                     None => engine.load(&observations, Some(now)),
                 });
-                // Held and overridden observations change no name, but cause findings.
-                if !observations.is_empty() || self.overlay.is_some() {
+                // Held and overridden observations change no name, but cause findings. Nodes cause them only through
+                // a hold, a cluster or a record.
+                let of_nodes = [ResourceKind::Node, ResourceKind::NodeNetworks, ResourceKind::NodeAddresses];
+                if observations.iter().any(|one| !of_nodes.contains(&one.key.kind)) || self.overlay.is_some() {
                     self.schedule_review(now);
                 }
             }

@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
-    NamespacedName, Resource, ResourceKind, Scope,
+    LoadBalancerItem, NamespacedName, Resource, ResourceKind, Scope,
     discovery::WEB_PORTS,
     export::{Export, Hop, HopState, Path},
 };
@@ -43,12 +43,12 @@ impl View<'_> {
                 found.add(path);
                 path.is_internal
             };
-            for text in item.ip.iter().chain(&item.hostname) {
+            for text in item.texts() {
                 forwarding.path.is_internal &= look_up(text, is_in_status, &mut found);
             }
             // An annotated target leads to the addresses in the status.
             if found.hops.is_empty() && !is_in_status {
-                for text in forwarding.load_balancers.iter().flat_map(|one| one.ip.iter().chain(&one.hostname)) {
+                for text in forwarding.load_balancers.iter().flat_map(LoadBalancerItem::texts) {
                     look_up(text, true, &mut found);
                 }
             }

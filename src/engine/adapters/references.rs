@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
-    NamespacedName, ObjectKey, Resource, Scope,
+    LoadBalancerItem, NamespacedName, ObjectKey, Resource, Scope,
     discovery::{GATEWAY_LABELS, RouterFact},
 };
 
@@ -56,7 +56,7 @@ impl References {
 fn references(key: &ObjectKey, resource: &Resource) -> Vec<Reference> {
     match resource {
         Resource::Service(service) => {
-            let texts = service.load_balancer.iter().flat_map(|item| item.ip.iter().chain(&item.hostname));
+            let texts = service.load_balancer.iter().flat_map(LoadBalancerItem::texts);
             let label = |key: &str| service.annotated.as_ref()?.labels.get(key);
             let namespace =
                 label("gateway.envoyproxy.io/owning-gateway-namespace").map_or(&*key.namespace, String::as_str);

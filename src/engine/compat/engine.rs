@@ -17,7 +17,7 @@ use mcdns_model::{
     traffic::{Confirmation, Drain, ProbeKey, ProbeResult, ReportedPool, TrafficPolicy},
 };
 
-use super::{ClusterState, DrainReport, PolicyReport, TrafficChanges, Update};
+use super::{ClusterState, DrainReport, PolicyReport, TrafficChanges, Update, WaitingNames};
 use crate::{
     ChangedNames, DrainCheckpoint, DynamicRecords, EndpointRrset, Engine, NameChange, Options, RecordCondition,
     RecordStatus, RecordSummary, SharedHolds,
@@ -36,8 +36,15 @@ struct Views {
 
 impl Engine {
     /// See [`Engine::unsettled_names`].
-    pub fn waiting_names(&mut self) -> Arc<crate::WaitingNames> {
-        self.released_view().unsettled_names()
+    pub fn waiting_names(&mut self) -> Arc<WaitingNames> {
+        self.unsettled_names()
+    }
+
+    /// Returns the names that may get addresses once a resolver answers.
+    pub fn unsettled_names(&self) -> Arc<WaitingNames> {
+        let names: BTreeSet<OwnerName> = self.released_view().unsettled_names().expand().collect();
+        let wildcards = names.iter().filter(|name| name.is_wildcard()).cloned().collect();
+        Arc::new(WaitingNames { names, wildcards })
     }
 
     /// Like [`Engine::load`].

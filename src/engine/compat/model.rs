@@ -74,7 +74,7 @@ impl Model {
             store::Touched::Cluster(name) => Touched::Cluster(name),
             store::Touched::Record(record) => Touched::Record((&record).into()),
             store::Touched::HostName(host) => Touched::HostName(host),
-            store::Touched::Foreign(_) | store::Touched::Resource => {
+            store::Touched::Foreign(_) | store::Touched::Resource | store::Touched::Networks => {
                 Touched::Foreign(NamespacedName::new(&key.namespace, &key.name))
             }
         })

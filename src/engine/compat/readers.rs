@@ -27,7 +27,7 @@ use crate::{
     AppliedDrain, ChangedNames, ClusterState, DeletionGuard, DrainCheckpoint, DrainReport, DrainedNames, EndpointRrset,
     Engine, Explanation, HoldSummary, NamePolicy, NameRouting, Options, OwnReading, PolicyReport, RecordCondition,
     RecordStatus, RecordSummary, Scenario, ServedView, SharedHolds, Simulator, TrafficCounts, TrafficExplanation,
-    TrafficMemory, TrafficOptions, Update, UpdateTarget, WaitingNames, WrittenConditions,
+    TrafficMemory, TrafficOptions, Update, UpdateTarget, WrittenConditions,
 };
 
 impl Engine {
@@ -199,7 +199,6 @@ delegate! {
     fn failed_targets(name: &OwnerName) -> BTreeSet<Target>;
     fn withdrawn_levels(names: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName>;
     fn drained_names(drain: &str) -> DrainedNames;
-    fn unsettled_names() -> Arc<WaitingNames>;
     fn wanted_names(apex: &OwnerName) -> Vec<WantedName>;
     fn wanted_name(apex: &OwnerName, owner: &OwnerName) -> Option<WantedName>;
     fn is_empty_level(wanted: &WantedName) -> bool;

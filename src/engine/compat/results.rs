@@ -14,7 +14,7 @@ use mcdns_model::{
     traffic::{Drain, DrainEffect, DrainStatus, ProbeKey, TrafficPolicy},
 };
 
-use crate::{Causes, Holds, NameChange, RecordCondition, TrafficEvent, ZoneDigests};
+use crate::{Causes, Holds, NameChange, NameSet, RecordCondition, TrafficEvent, ZoneDigests};
 
 /// The result of applying observations.
 #[derive(Debug, Default)]
@@ -105,6 +105,27 @@ pub struct PolicyReport {
     pub conditions: Vec<RecordCondition>,
 }
 
+/// Names that may have addresses once a resolver answers.
+#[derive(Debug, Default)]
+pub struct WaitingNames {
+    /// All of them.
+    pub names: BTreeSet<OwnerName>,
+    /// The wildcards among them.
+    pub wildcards: BTreeSet<OwnerName>,
+}
+
+impl From<&NameSet> for BTreeSet<OwnerName> {
+    fn from(names: &NameSet) -> Self {
+        names.expand().collect()
+    }
+}
+
+impl From<&BTreeSet<OwnerName>> for NameSet {
+    fn from(names: &BTreeSet<OwnerName>) -> Self {
+        names.iter().cloned().collect()
+    }
+}
+
 macro_rules! convert_both_ways {
     ($from:ty => $to:ty $(, without $($newer:ident),+)?) => {
         impl From<&$from> for $to {
@@ -117,7 +138,7 @@ macro_rules! convert_both_ways {
                     host_names_changed: update.host_names_changed,
                     asked: update.asked.clone(),
                     records: convert(&update.records),
-                    resettled: update.resettled.clone(),
+                    resettled: (&update.resettled).into(),
                     all_records: update.all_records,
                     causes: update.causes.clone(),
                     $($($newer: <_>::default(),)+)?
@@ -127,7 +148,7 @@ macro_rules! convert_both_ways {
     };
 }
 
-convert_both_ways!(Update => crate::Update, without exporters, views, view);
+convert_both_ways!(Update => crate::Update, without exporters, only_statuses, views, view);
 convert_both_ways!(crate::Update => Update);
 
 impl From<crate::Update> for Update {

@@ -125,7 +125,8 @@ impl Engine {
     fn update_clusters(&mut self, now: Option<Timestamp>) -> Update {
         self.set_clock(now);
         let (clusters, _) = self.facts.refresh_clusters();
-        Update { all_records: true, causes: Causes::of_clusters(&clusters), ..self.update(&BTreeSet::new(), &clusters) }
+        let causes = Causes::of_clusters(&clusters);
+        Update { all_records: true, only_statuses: true, causes, ..self.update(&BTreeSet::new(), &clusters) }
     }
 
     fn update_drains(&mut self, reason: String) -> Update {

@@ -40,9 +40,8 @@ impl Engine {
         let published = accepted.iter().find_map(|one| transitions::of_status(one, &self.facts));
         let (mut touched, events) = self.store(&mut accepted);
         let domains_changed = self.review_domains(&touched);
-        // The first objects come in bulk, from a directory or the saved state.
-        if is_first {
-            self.facts.repack();
+        if self.facts.repack_if_grown() {
+            self.layers.repack();
         }
         let reranked = [self.guard.take_newly_held(), self.layers.returned_records(&accepted, self.guard())];
         touched.extend(reranked.into_iter().flatten().chain(self.layers.take_ended_waits(now)).map(Touched::Record));
@@ -61,16 +60,17 @@ impl Engine {
 
         let update = if is_first || zones_changed {
             self.rebuild();
-            if is_first {
-                self.layers.repack();
-            }
             let update = self.patch(AffectedNames::All);
             // `all_records` does not cover deleted records.
             let records = touched.iter().filter_map(Touched::record).cloned();
             Update { records: records.collect(), all_records: true, ..update }
         } else {
             // The status of every record has an entry for each cluster.
-            Update { all_records: clusters_touched, ..self.update(&touched, &clusters) }
+            Update {
+                all_records: clusters_touched,
+                only_statuses: clusters_touched,
+                ..self.update(&touched, &clusters)
+            }
         };
         let mut causes = events.into_causes(&clusters, self.served().map(|view| (view.layer, view.own_part(&update))));
         causes.transition = transitions::of_clusters(&clusters, &self.facts)
@@ -137,6 +137,7 @@ impl Engine {
     /// Computes all zones and records.
     pub(super) fn rebuild(&mut self) {
         self.layers.rebuild(&self.facts, self.guard.read(&self.facts), &mut self.traffic);
+        self.layers.repack();
         self.recompute(&BTreeSet::new(), &[]);
     }
 

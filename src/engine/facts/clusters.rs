@@ -39,7 +39,7 @@ pub struct ClusterState {
 pub(crate) struct Clusters {
     pub(crate) states: BTreeMap<ClusterName, ClusterState>,
     /// Every region with its availability zones.
-    pub(crate) levels: Levels,
+    pub(crate) levels: Arc<Levels>,
     /// When each cluster was first seen unready. Used if its conditions have no timestamp.
     pub(crate) first_unready: BTreeMap<ClusterName, Timestamp>,
     /// The last known localities of unready clusters that no longer report one.
@@ -143,10 +143,12 @@ impl Clusters {
         self.first_unready.retain(|name, _| states.contains_key(name));
         let changed = changed(&self.states, &states);
         let levels = levels(&states);
-        let levels_changed = levels != self.levels;
+        let levels_changed = levels != *self.levels;
         self.states = states;
         self.last_localities = last_localities;
-        self.levels = levels;
+        if levels_changed {
+            self.levels = Arc::new(levels);
+        }
         (changed, levels_changed)
     }
 

@@ -7,8 +7,8 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    ClusterName, DomainFact, DomainRules, Locality, ObjectKey, Observation, RecordId, Resource, ResourceKind,
-    Timestamp, discovery::DiscoveryOptions,
+    ClusterFact, ClusterName, DomainFact, DomainRules, Locality, ObjectKey, Observation, RecordId, Resource,
+    ResourceKind, Scope, Timestamp, discovery::DiscoveryOptions,
 };
 
 use super::Facts;
@@ -40,8 +40,12 @@ impl Facts {
         keep_last_valid_domains(accepted, &self.model);
         Discovery::carry_over(accepted, &self.model, self.now);
         let mut all = std::mem::take(&mut self.staged);
+        let mut localities = BTreeMap::new();
         for observation in &*accepted {
             let key = &observation.key;
+            if let (Scope::Member(cluster), ResourceKind::Node) = (&key.scope, key.kind) {
+                localities.entry(cluster).or_insert_with(|| self.locality_of_nodes(cluster));
+            }
             let before = self.model.resource_at(key).map(|(object, _)| Arc::clone(object));
             let moves = self.model.slice_moves(observation);
             let left = moves.then(|| self.model.apply(&Observation { key: key.clone(), object: None }));
@@ -60,11 +64,18 @@ impl Facts {
                 if touched == Touched::Resource {
                     self.discovery.note_changed(key, before.as_deref(), &self.model);
                 } else {
-                    all.insert(touched);
+                    all.insert(if key.kind == ResourceKind::Node { Touched::Networks } else { touched });
                 }
             }
         }
+        // Nodes come and go all day, but rarely change the locality of their cluster.
+        localities.retain(|cluster, before| *before != self.locality_of_nodes(cluster));
+        all.extend(localities.into_keys().cloned().map(Touched::Cluster));
         all
+    }
+
+    fn locality_of_nodes(&self, cluster: &ClusterName) -> Locality {
+        Locality::of_cluster(&ClusterFact::default(), self.model.members.get(cluster))
     }
 
     /// Runs the adapters whose inputs have changed, and adds their results to `touched`. Returns the records among
@@ -72,8 +83,7 @@ impl Facts {
     pub(crate) fn run_adapters(&mut self, touched: &mut BTreeSet<Touched>) -> BTreeMap<RecordId, ObjectKey> {
         self.review_known_exports(touched);
         let mut changed = self.discovery.refresh(&mut self.model, &self.options, self.now);
-        for key in self.discovery.refresh_backends(&mut self.model) {
-            let one = Touched::by_entry(&key);
+        for (key, one) in self.discovery.refresh_backends(&mut self.model) {
             if let Touched::Record(record) = &one {
                 changed.insert(record.clone(), key);
             }
@@ -92,10 +102,17 @@ impl Facts {
         self.model.held_domains = versions;
     }
 
-    /// Frees the unused capacity of the large indexes.
-    pub(crate) fn repack(&mut self) {
+    /// Frees the unused capacity of the large indexes whenever they have grown by an eighth, which keeps the amortised
+    /// cost of an insertion constant. Returns whether it did.
+    pub(crate) fn repack_if_grown(&mut self) -> bool {
+        let size = self.model.index_size() + self.discovery.index_size();
+        if size <= self.packed_size + self.packed_size / 8 {
+            return false;
+        }
+        self.packed_size = size;
         self.model.repack();
         self.discovery.repack();
+        true
     }
 
     /// Updates the states of all clusters. Returns those whose records must be recomputed, and whether the set of

@@ -25,6 +25,7 @@ use mcdns_model::{
 };
 
 pub(crate) use self::imports::ChangedImports;
+pub(crate) use self::unknown::UnknownSummary;
 use self::{cleared::ClearedStatuses, clusters::Clusters};
 pub use self::{clusters::ClusterState, cordon::CORDON_ANNOTATION, remote::OwnReading};
 use crate::{
@@ -49,6 +50,8 @@ pub struct Facts {
     now: Option<Timestamp>,
     /// What inputs other than observations have touched since the last step.
     staged: BTreeSet<Touched>,
+    /// The size of the large indexes when they were last repacked.
+    packed_size: usize,
 }
 
 impl Facts {
@@ -64,6 +67,7 @@ impl Facts {
             has_default_imports: false,
             now: None,
             staged,
+            packed_size: 0,
         }
     }
 

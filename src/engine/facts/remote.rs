@@ -42,7 +42,6 @@ impl Facts {
         if remote == self.model.reported.remote {
             return;
         }
-        let unknown: Vec<_> = self.model.reported.all_unknown().cloned().collect();
         let before = std::mem::take(&mut self.model.reported.remote);
         let elsewhere: BTreeSet<_> = remote.clusters.keys().chain(&remote.displaced).cloned().collect();
         let moved = &elsewhere ^ &self.model.reported.elsewhere;
@@ -66,7 +65,6 @@ impl Facts {
         }
 
         (self.model.reported.remote, self.model.reported.elsewhere) = (remote, elsewhere);
-        self.stage_if_unknown_changed(&unknown);
     }
 
     /// Whether an inventory of this site lists a cluster.

@@ -14,8 +14,7 @@ use crate::store::Touched;
 impl Facts {
     /// Sets which lists are taken from the report. That takes effect with the next observations, in one update.
     pub(crate) fn substitute(&mut self, Substitution { report, lists, unknown, states, link }: Substitution) {
-        let (was_unknown, was_own): (Vec<_>, _) =
-            (self.model.reported.all_unknown().cloned().collect(), self.own_record_lists());
+        let was_own = self.own_record_lists();
         let namespace = self.options.system_namespace.clone();
         let clusters = self.model.own_cluster_entries(&namespace);
         let known = |facts: &Self| -> BTreeSet<_> {
@@ -32,7 +31,6 @@ impl Facts {
         }
         let unknown = unknown.into_iter().map(UnknownList::One).collect();
         (self.model.reported.unknown, self.model.reported.states) = (unknown, states);
-        self.stage_if_unknown_changed(&was_unknown);
         self.stage((&was_known ^ &known(self)).into_iter().map(Touched::Cluster));
         let switched = &was_own ^ &self.own_record_lists();
         if link != self.model.reported.link {

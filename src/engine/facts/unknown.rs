@@ -8,10 +8,22 @@ use mcdns_model::{
 };
 
 use super::Facts;
-use crate::{
-    adapters::Workload,
-    store::{Touched, ViewedModel},
-};
+
+/// Everything about the unknown lists that a record without a policy depends on. It stays the same while all but the
+/// last of several late lists arrive.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct UnknownSummary {
+    affects_workloads: bool,
+    affects_record_objects: bool,
+    are_withdrawn: bool,
+}
+
+impl UnknownSummary {
+    /// What [`Facts::may_lack_targets`] returned when the summary was made.
+    pub(crate) fn affects(self, record: &RecordId) -> bool {
+        self.affects_record_objects || self.affects_workloads && record.workload().is_some()
+    }
+}
 
 impl Facts {
     /// Returns the unknown lists. Those of a cordoned cluster do not count, because it is in no answer.
@@ -40,12 +52,11 @@ impl Facts {
         self.unknown_lists().all(|list| list.member().is_some_and(is_withdrawn))
     }
 
-    /// Marks the affected records for recomputation if the unknown lists differ from `before`.
-    pub(super) fn stage_if_unknown_changed(&mut self, before: &[UnknownList]) {
-        if !self.model.reported.all_unknown().eq(before) {
-            let has_objects = before.iter().chain(self.model.reported.all_unknown()).any(UnknownList::is_for_records);
-            let all = ViewedModel::unfiltered(&self.model).workloads().filter_map(Workload::record_id);
-            self.staged.extend(all.filter(|key| has_objects || key.workload().is_some()).map(Touched::Record));
+    pub(crate) fn unknown_summary(&self) -> UnknownSummary {
+        UnknownSummary {
+            affects_workloads: self.unknown_lists().next().is_some(),
+            affects_record_objects: self.unknown_lists().any(UnknownList::is_for_records),
+            are_withdrawn: self.are_unknown_withdrawn(),
         }
     }
 

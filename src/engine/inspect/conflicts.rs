@@ -48,7 +48,7 @@ impl Inspector<'_> {
                 zone.is_some_and(|zone| zone.refuses(name, false).is_some())
             };
             let reserved =
-                |name: &OwnerName| !contested.contains(name) && !left_out(name) && self.layer.is_reserved(name);
+                |name: &OwnerName| self.layer.is_reserved(name) && !contested.contains(name) && !left_out(name);
             for claim in state.claims().iter().filter(|claim| reserved(&claim.name)) {
                 let message = format!("{} belongs to static records or the zone itself", claim.name);
                 let finding = Diagnostic::new(Reason::NameReserved, message).with_subject(&state.claimant.key());

@@ -13,7 +13,6 @@ use mcdns_model::{
 use super::Inspector;
 use crate::{
     adapters::Workload,
-    layer::RecordState,
     store::{Lookup, Model, host_names},
 };
 
@@ -23,11 +22,18 @@ impl Inspector<'_> {
     /// Returns a note for each record that keeps a cluster without a known ready endpoint, while another may serve.
     pub(super) fn failover_findings(&self) -> Vec<Diagnostic> {
         let inner = InnerRoutes::new(self.facts.model());
-        self.layer.records().iter().filter_map(|(key, state)| self.failover_finding(key, state, &inner)).collect()
+        self.layer.model().workloads().filter_map(|workload| self.failover_finding(workload, &inner)).collect()
     }
 
-    fn failover_finding(&self, key: &RecordId, state: &RecordState, inner: &InnerRoutes<'_>) -> Option<Diagnostic> {
-        let workload = self.layer.model().workload(key)?;
+    fn failover_finding(&self, workload: Workload<'_>, inner: &InnerRoutes<'_>) -> Option<Diagnostic> {
+        let key = &workload.record_id()?;
+        // This is true of most Services, and much cheaper than looking up the export that counts in each cluster.
+        if matches!(key.requester, Requester::Workload { .. })
+            && key.shareable_host().is_none()
+            && workload.stored_exports().all(|one| follows_endpoints(&one.export.borrowed()))
+        {
+            return None;
+        }
         let exports = workload.clusters().into_iter().filter_map(|cluster| match workload.export_in(cluster) {
             Lookup::Found(export) if export.is_placed && !export.addresses.is_empty() => Some(export),
             _ => None,
@@ -40,7 +46,7 @@ impl Inspector<'_> {
             may_serve().any(|other| other.addresses != export.addresses).then_some((&*export.cluster, why))
         });
         let (first, why) = kept.next()?;
-        state.names_with_addresses().find(|name| self.owner_of(name).as_ref() == Some(key))?;
+        self.layer.records().get(key)?.names_with_addresses().find(|name| self.owner_of(name).as_ref() == Some(key))?;
         let others = kept.filter(|(_, other)| *other == why).map(|(cluster, _)| cluster);
         let clusters = [first].into_iter().chain(others).collect::<Vec<&str>>().join(", ");
         let message = format!("cannot fail over from {clusters} when no Pod is ready there, because {why}");
@@ -81,8 +87,10 @@ struct InnerRoutes<'a> {
 impl<'a> InnerRoutes<'a> {
     fn new(model: &'a Model) -> Self {
         let mut all = Self { model, down: BTreeMap::new(), proxies: BTreeMap::new(), addresses: BTreeSet::new() };
+        let mut has_hosts = false;
         for (id, route) in &model.discovered {
             let Some(host) = id.shareable_host() else { continue };
+            has_hosts = true;
             let is_ready = route.exports().any(|one| one.export.has_ready_backend());
             for export in route.exports().map(|one| &one.export) {
                 for proxy in export.forwarding.iter().flat_map(|one| &one.path.proxies) {
@@ -93,9 +101,10 @@ impl<'a> InnerRoutes<'a> {
                 }
             }
         }
-        for (_, scope, _, object) in model.generic_objects() {
+        for (_, scope, _, object) in model.generic_objects().take_while(|_| has_hosts) {
             if let (Scope::Member(cluster), Resource::Ingress(ingress)) = (scope, &object.resource) {
-                all.addresses.extend(texts(&ingress.fact.load_balancer).map(|address| (&**cluster, address)));
+                let texts = ingress.fact.load_balancer.iter().flat_map(LoadBalancerItem::texts);
+                all.addresses.extend(texts.map(|address| (&**cluster, &**address)));
             }
         }
         all
@@ -118,19 +127,21 @@ impl<'a> InnerRoutes<'a> {
     fn serves_an_ingress(&self, cluster: &ClusterName, name: &NamespacedName) -> bool {
         let found = self.model.resource(ResourceKind::DiscoveredService, &Scope::Member(cluster.clone()), name);
         let Some((_, Resource::Service(service))) = found else { return false };
-        let mut addresses = texts(&service.load_balancer).chain(service.details.cluster_ips.iter().map(|one| &**one));
+        let mut addresses =
+            service.load_balancer.iter().flat_map(LoadBalancerItem::texts).chain(&service.details.cluster_ips);
         service.details.may_listen_on(&WEB_PORTS)
-            && addresses.any(|address| self.addresses.contains(&(&**cluster, address)))
+            && addresses.any(|address| self.addresses.contains(&(&**cluster, &**address)))
     }
 }
 
-fn texts(items: &[LoadBalancerItem]) -> impl Iterator<Item = &str> {
-    items.iter().flat_map(|item| item.ip.iter().chain(&item.hostname)).map(|text| &**text)
+/// Whether an export has a ready endpoint, or is down because it has none.
+fn follows_endpoints(export: &BorrowedExport<'_>) -> bool {
+    export.is_direct() || export.endpoints.is_some_and(|count| count.ready > 0 || !export.allows_unready)
 }
 
 /// Says why an export without a known ready endpoint counts as ready. `None` for any other, and for a redirect.
 fn why_kept(workload: Workload<'_>, export: &BorrowedExport<'_>) -> Option<String> {
-    if export.is_direct() || export.endpoints.is_some_and(|count| count.ready > 0 || !export.allows_unready) {
+    if follows_endpoints(export) {
         return None;
     }
     let why = match (export.source, export.allows_unready, export.forwarding.as_ref()) {

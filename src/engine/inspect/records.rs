@@ -51,8 +51,8 @@ impl<'a> Inspector<'a> {
     pub fn names_by_zone(&self, record: &RecordId) -> BTreeMap<OwnerName, Vec<OwnerName>> {
         let mut names: BTreeMap<OwnerName, Vec<OwnerName>> = BTreeMap::new();
         let Some(state) = self.layer.records().get(record) else { return names };
-        let all: BTreeSet<&OwnerName> = state.names_with_addresses().chain(state.unsettled_names()).collect();
-        for name in all {
+        let all: BTreeSet<OwnerName> = state.names_with_addresses().cloned().chain(state.unsettled_names()).collect();
+        for name in &all {
             if let Some(zone) = self.layer.zones().zone_of(name) {
                 names.entry(self.layer.zones().list[zone].apex.clone()).or_default().push(name.clone());
             }

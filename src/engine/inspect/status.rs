@@ -6,7 +6,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, ResourceKind,
     health::Health,
-    steering::{Choice, TargetProblem},
+    steering::{Choice, Contribution, TargetProblem},
     traffic::{Family, Removal},
 };
 
@@ -157,13 +157,13 @@ impl Inspector<'_> {
         computed.claims.iter().map(|claim| &claim.name).filter(|name| self.layer.zones().zone_of(name).is_none())
     }
 
-    /// Messages about unready clusters that the record is placed in, with what happened to their targets.
+    /// Messages about the record's unready clusters, with what happened to their targets.
     fn unready(&self, computed: &ComputedRecord) -> Vec<String> {
         let (mut messages, used) = (Vec::new(), computed.used_pools());
-        for one in &computed.chosen.contributions {
+        for one in relevant_clusters(computed) {
             let Some(state) = self.facts.clusters().states.get(&one.cluster) else { continue };
             // A cordon matters more than being unready.
-            if one.choice == Choice::NotPlaced || state.health == Health::Ready || state.cordoned {
+            if state.health == Health::Ready || state.cordoned {
                 continue;
             }
             let then = match one.choice {
@@ -182,18 +182,16 @@ impl Inspector<'_> {
         messages
     }
 
-    /// Messages about cordoned clusters that the record is placed in.
+    /// Messages about the record's cordoned clusters.
     fn cordoned(&self, computed: &ComputedRecord) -> Vec<String> {
-        let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
-        let cordoned =
-            placed.filter(|one| self.facts.clusters().states.get(&one.cluster).is_some_and(|state| state.cordoned));
+        let cordoned = relevant_clusters(computed)
+            .filter(|one| self.facts.clusters().states.get(&one.cluster).is_some_and(|state| state.cordoned));
         cordoned.map(|one| format!("cluster {} is cordoned and excluded from all answers", one.cluster)).collect()
     }
 
-    /// Messages about clusters that the record is placed in, but where objects that it needs cannot be read.
+    /// Messages about the record's clusters where objects that it needs cannot be read.
     fn unreadable(&self, computed: &ComputedRecord, kinds: &[ResourceKind]) -> Vec<String> {
-        let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
-        let unreadable = placed
+        let unreadable = relevant_clusters(computed)
             .filter_map(|one| Some((one, self.facts.clusters().states.get(&one.cluster)?.unreadable_for(kinds)?)));
         unreadable.map(|(one, what)| format!("cluster {}: {what}", one.cluster)).collect()
     }
@@ -245,6 +243,14 @@ impl Inspector<'_> {
             format!("{} in {}", count(addresses.len(), "address", "addresses"), count(clusters, "cluster", "clusters"));
         condition("Ready", true, "Published", message)
     }
+}
+
+/// Returns the clusters whose outages concern a record: those of its placement, unless they are known to lack its
+/// object. If all of them lack it, all count, because an outage may be the reason.
+fn relevant_clusters(computed: &ComputedRecord) -> impl Iterator<Item = &Contribution> {
+    let placed = computed.chosen.contributions.iter().filter(|one| one.choice != Choice::NotPlaced);
+    let is_nowhere = placed.clone().all(|one| one.choice == Choice::Absent);
+    placed.filter(move |one| is_nowhere || one.choice != Choice::Absent)
 }
 
 fn no_conflict() -> RecordCondition {

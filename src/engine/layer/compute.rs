@@ -29,12 +29,12 @@ use mcdns_model::{
 
 use super::{
     Context,
-    levels::LevelNames,
     presence::Presence,
     zones::{Denial, DomainInfo},
 };
 use crate::{
     adapters::{NameClaim, NameTemplate, Names, Workload},
+    names::LevelNames,
     options::{DEFAULT_TTL, EmptyLevels},
     traffic::{Evaluation, Shortages},
     wire::{address_rrsets, alias_rrset},

@@ -93,7 +93,7 @@ impl LayerReader<'_> {
             AffectedNames::All => self.all_names(&mut by_zone),
         }
         let levels = match self.context.facts.options().empty_levels {
-            EmptyLevels::Climb => self.context.facts.clusters().levels.clone(),
+            EmptyLevels::Climb => Levels::clone(&self.context.facts.clusters().levels),
             EmptyLevels::Omit => Levels::default(),
         };
         for (index, names) in by_zone {
@@ -122,7 +122,7 @@ impl LayerReader<'_> {
                 patch.zones.insert(zone.apex.clone(), change);
             }
         }
-        changes.sort_by(|a, b| (&a.owner, &a.apex).cmp(&(&b.owner, &b.apex)));
+        changes.sort_unstable_by(|a, b| (&a.owner, &a.apex).cmp(&(&b.owner, &b.apex)));
         (patch, changes)
     }
 

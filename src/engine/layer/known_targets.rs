@@ -14,11 +14,11 @@ use mcdns_model::{
 };
 
 use super::{Context, compute::ComputedRecord};
-use crate::traffic::has_ready_cluster;
+use crate::{small::SmallMap, traffic::has_ready_cluster};
 
 /// The names and targets that each record has had since a list became unknown, by DNSEndpoint name.
 #[derive(Debug, Default)]
-pub(crate) struct KnownTargets(BTreeMap<String, BTreeMap<RecordId, RecordTargets>>);
+pub(crate) struct KnownTargets(BTreeMap<String, SmallMap<RecordId, RecordTargets>>);
 
 #[derive(Debug, Default)]
 pub(crate) struct RecordTargets {
@@ -35,7 +35,7 @@ impl KnownTargets {
 
     /// Returns the records of a DNSEndpoint.
     pub(crate) fn records_in(&self, endpoint: &str) -> impl Iterator<Item = &RecordId> {
-        self.0.get(endpoint).into_iter().flat_map(BTreeMap::keys)
+        self.0.get(endpoint).into_iter().flat_map(SmallMap::keys)
     }
 
     pub(crate) fn of(&self, key: &RecordId) -> Option<&RecordTargets> {
@@ -44,7 +44,7 @@ impl KnownTargets {
 
     /// Returns the records that have had targets.
     pub(super) fn records(&self) -> impl Iterator<Item = &RecordId> {
-        self.0.values().flat_map(BTreeMap::keys)
+        self.0.values().flat_map(SmallMap::keys)
     }
 
     /// Adds the current targets of a record; `computed` is `None` if the record has gone.
@@ -83,7 +83,11 @@ impl KnownTargets {
             }
             None => {}
         }
-        let record = self.0.entry(key.system_endpoint_name()).or_default().entry(key.clone()).or_default();
+        let record = self
+            .0
+            .entry(key.system_endpoint_name())
+            .or_default()
+            .get_or_insert_with(key.clone(), RecordTargets::default);
         record.names.extend(names);
         record.targets = &(&record.targets | &seen) - &waiting;
         record.has_lost |= computed.is_none() || !record.targets.is_subset(&usable);

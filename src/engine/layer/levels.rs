@@ -1,60 +1,9 @@
 //! The global, region and availability-zone names of a service, and how they relate.
 
-use std::collections::BTreeSet;
-
-use mcdns_answer::Levels;
 use mcdns_dns::OwnerName;
 
 use super::{Context, compute::ComputedRecord};
-
-/// Names of the levels of one service record. Names that would be too long are left out.
-pub(crate) struct LevelNames<'a> {
-    /// `first.namespace.domain-ref.svc` in wire format, without the root label.
-    pub(crate) prefix: &'a [u8],
-    pub(crate) apex: &'a OwnerName,
-}
-
-impl LevelNames<'_> {
-    pub(crate) fn region(&self, region: &str) -> Option<OwnerName> {
-        self.apex.child(region.as_bytes()).ok()?.prepend_wire(self.prefix).ok()
-    }
-
-    pub(crate) fn availability_zone(&self, label: &str, region: &str) -> Option<OwnerName> {
-        let below = self.apex.child(region.as_bytes()).ok()?.child(label.as_bytes()).ok()?;
-        below.prepend_wire(self.prefix).ok()
-    }
-
-    /// Returns each region and availability-zone name, paired with the name one level above.
-    pub(crate) fn all(&self, levels: &Levels, global: &OwnerName) -> Vec<(OwnerName, OwnerName)> {
-        let mut names = Vec::new();
-        for (region, availability_zones) in &levels.regions {
-            let Some(regional) = self.region(region) else { continue };
-            for label in availability_zones {
-                names.extend(self.availability_zone(label, region).map(|name| (name, regional.clone())));
-            }
-            names.push((regional, global.clone()));
-        }
-        names
-    }
-
-    /// The level names that do not fit into 255 octets, as text.
-    pub(super) fn too_long(&self, levels: &Levels) -> Vec<String> {
-        let mut names = Vec::new();
-        let room = 255 - self.prefix.len() - self.apex.as_wire().len();
-        let text = |levels: &str| {
-            let prefix: Vec<u8> = self.prefix.iter().copied().chain([0]).collect();
-            OwnerName::from_wire(&prefix).map(|prefix| format!("{prefix}.{levels}.{}", self.apex)).unwrap_or_default()
-        };
-        for (region, availability_zones) in &levels.regions {
-            if region.len() + 1 > room {
-                names.push(text(region));
-            }
-            let longest = availability_zones.iter().filter(|label| label.len() + region.len() + 2 > room);
-            names.extend(longest.map(|label| text(&format!("{label}.{region}"))));
-        }
-        names
-    }
-}
+use crate::names::NameSet;
 
 impl Context<'_> {
     /// The global names, in any zone with Domains, that `name` would be a level of.
@@ -118,10 +67,10 @@ impl Context<'_> {
     }
 
     /// Returns all names that the record claims, including every level name.
-    pub(super) fn all_names_of(&self, computed: &ComputedRecord) -> BTreeSet<OwnerName> {
-        let mut names: BTreeSet<OwnerName> = computed.claims.iter().map(|claim| claim.name.clone()).collect();
-        for (global, levels) in computed.levels() {
-            names.extend(levels.all(&self.facts.clusters().levels, global).into_iter().map(|(name, _)| name));
+    pub(super) fn all_names_of(&self, computed: &ComputedRecord) -> NameSet {
+        let mut names: NameSet = computed.claims.iter().map(|claim| claim.name.clone()).collect();
+        for (_, service) in computed.levels() {
+            names.insert_levels(&service, &self.facts.clusters().levels);
         }
         names
     }

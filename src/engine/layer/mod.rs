@@ -85,11 +85,11 @@ use self::{
 pub use self::{
     dynamic::DynamicRecords,
     holders::HolderRole,
-    unsettled::WaitingNames,
     usage::{NameState, PoolUsage, RecordUsage},
 };
 use crate::{
-    facts::Facts,
+    facts::{Facts, UnknownSummary},
+    names::NameSet,
     store::{OwnTargets, SharedHost, ViewedModel},
     traffic::{Evaluator, LayerId, TrackedHealth, Traffic},
 };
@@ -109,11 +109,13 @@ struct Layer {
     /// The zone of `sources.clusterSet` for clients in clusters other than the default one.
     cluster_views: Option<Arc<Views>>,
     /// Collects [`Update::resettled`](crate::Update::resettled) for the next update.
-    names_to_republish: BTreeSet<OwnerName>,
+    names_to_republish: NameSet,
     /// Records that wait for a resolver, and a cache of their names.
     waiting: BTreeSet<RecordId>,
-    waiting_names: OnceLock<Arc<WaitingNames>>,
+    waiting_names: OnceLock<Arc<NameSet>>,
     waits: ResolverWaits,
+    /// What the records were computed with.
+    unknown: UnknownSummary,
     known_targets: KnownTargets,
     /// Only the union fills this.
     target_history: TargetHistory,

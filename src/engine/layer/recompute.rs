@@ -79,9 +79,10 @@ impl Layer {
         }
         for (key, state) in std::mem::take(&mut self.records) {
             state.traffic.iter().for_each(|traffic| step.traffic.unregister(self.scope.id, &key, traffic));
-            self.names_to_republish.extend(state.unsettled.into_iter().flat_map(|unsettled| unsettled.names));
+            state.unsettled.iter().for_each(|unsettled| self.names_to_republish.insert_all(&unsettled.names));
         }
         self.host_users.remove_all();
+        self.unknown = step.facts.unknown_summary();
         self.waiting.clear();
         self.waiting_names.take();
 
@@ -126,6 +127,10 @@ impl Layer {
         clusters: &[ClusterName],
     ) -> Recomputed {
         let (mut records, mut foreign) = (self.records_of_clusters(step, clusters), BTreeSet::new());
+        let before = std::mem::replace(&mut self.unknown, step.facts.unknown_summary());
+        if before != self.unknown {
+            records.extend(self.records.keys().filter(|key| before.affects(key) || self.unknown.affects(key)).cloned());
+        }
         for touched in touched {
             match touched {
                 Touched::Record(key) => {
@@ -137,7 +142,7 @@ impl Layer {
                     foreign.insert(key.clone());
                 }
                 // If the change of a cluster matters, the cluster is in `clusters`.
-                Touched::Domain(_) | Touched::Cluster(_) | Touched::Resource => {}
+                Touched::Domain(_) | Touched::Cluster(_) | Touched::Networks | Touched::Resource => {}
             }
         }
         let context = self.scope.context(step.facts, step.traffic);
@@ -237,11 +242,6 @@ impl Layer {
         let mut records: BTreeSet<_> = inside.filter_map(Workload::record_id).collect();
         // A policy depends on every cluster, even on one without an object of the record.
         records.extend(step.traffic.tracked(self.scope.id).keys().cloned());
-        // Whether an unknown list matters depends on its cluster.
-        let mut unknown = model.reported.all_unknown();
-        if unknown.any(|list| list.member().is_some_and(|cluster| clusters.contains(cluster))) {
-            records.extend(self.records.keys().cloned());
-        }
         records
     }
 
@@ -292,8 +292,11 @@ impl Layer {
             }
             (None, ..) => {}
         }
-        let unsettled = before.and_then(|before| before.unsettled);
-        self.names_to_republish.extend(unsettled.into_iter().flat_map(|unsettled| unsettled.names));
+        let unsettled = [&before, &state].map(|one| Some(&one.as_ref()?.unsettled.as_ref()?.names));
+        if unsettled[0] != unsettled[1] {
+            self.waiting_names.take();
+            unsettled.into_iter().flatten().for_each(|names| self.names_to_republish.insert_all(names));
+        }
         self.records.extend(state.map(|state| (key.clone(), state)));
     }
 
@@ -378,7 +381,6 @@ impl Layer {
         }
         if state.unsettled.is_some() {
             self.waiting.insert(key.clone());
-            self.waiting_names.take();
         }
     }
 
@@ -386,9 +388,7 @@ impl Layer {
         for host in &state.hosts {
             self.host_users.remove(host, key);
         }
-        if self.waiting.remove(key) {
-            self.waiting_names.take();
-        }
+        self.waiting.remove(key);
     }
 
     /// Returns the name of a claim, and those of its levels that something else asks for.

@@ -24,7 +24,7 @@ pub(crate) struct RecordState {
     /// Views share it with the union if it is the same.
     pub(crate) wanted: Arc<[(OwnerName, WantedContent)]>,
     pub(super) hosts: BTreeSet<Arc<str>>,
-    pub(crate) unsettled: Option<UnsettledNames>,
+    pub(crate) unsettled: Option<Box<UnsettledNames>>,
     pub(crate) rules: &'static ClaimRules,
     pub(crate) findings: Box<[Diagnostic]>,
     /// Set if no cluster has a usable target. Its finding depends on other records, so it is rendered when it is read.
@@ -91,8 +91,8 @@ impl RecordState {
     }
 
     /// Returns the names that wait for a resolver or an unread member (see [`super::unsettled`]).
-    pub(crate) fn unsettled_names(&self) -> impl Iterator<Item = &OwnerName> {
-        self.unsettled.iter().flat_map(|unsettled| &unsettled.names)
+    pub(crate) fn unsettled_names(&self) -> impl Iterator<Item = OwnerName> {
+        self.unsettled.iter().flat_map(|unsettled| unsettled.names.expand())
     }
 
     /// All names that the record claims.

@@ -11,13 +11,12 @@ use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, RecordKind, Requester, Timestamp,
     check::{Diagnostic, Reason, Severity},
     health::Standing,
-    steering::Target,
 };
 
 use super::{Context, LayerScope};
 use crate::{
     facts::Facts,
-    store::{IfDown, KeptLoadBalancer, KeptLoadBalancers, Lookup, Resolved},
+    store::{IfDown, KeptLoadBalancer, KeptLoadBalancers, Lookup, Resolved, host_names},
     traffic::Traffic,
 };
 
@@ -59,7 +58,7 @@ impl Replacements {
     /// Returns the old and new host names whose addresses decide whether a record keeps its load balancers.
     pub(super) fn hosts(&self, key: &RecordId) -> impl Iterator<Item = Arc<str>> {
         let all = self.kept.get(key).into_iter().flatten();
-        all.flat_map(|one| hosts_in(&one.items).chain(one.successors.iter().cloned()))
+        all.flat_map(|one| host_names(&one.items).chain(one.successors.iter().cloned()))
     }
 }
 
@@ -92,7 +91,7 @@ impl LayerScope {
                 working.extend(is_in_view.then(|| (cluster.clone(), Box::from(&*written))));
                 continue;
             }
-            let successors: Vec<Arc<str>> = hosts_in(&written).collect();
+            let successors: Vec<Arc<str>> = host_names(&written).collect();
             // A target that mcdns defines keeps its own load balancer.
             if !followed.is_empty() || successors.iter().any(|host| self.target_loops.contains(host)) {
                 continue;
@@ -151,8 +150,4 @@ impl Context<'_> {
 
 fn is_service_record(key: &RecordId) -> bool {
     key.requester == Requester::Object(RecordKind::Service)
-}
-
-fn hosts_in(items: &[LoadBalancerItem]) -> impl Iterator<Item = Arc<str>> {
-    Target::all_in(items).into_iter().filter_map(|one| if let Target::HostName(host) = one { Some(host) } else { None })
 }

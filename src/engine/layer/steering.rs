@@ -16,10 +16,12 @@ use mcdns_model::{
 use super::{
     AffectedNames, Context, LayerReader,
     compute::{ComputedRecord, WantedContent},
-    levels::LevelNames,
     presence::Presence,
 };
-use crate::traffic::{Coverage, Evaluation, RecordEffect, RecordTraffic};
+use crate::{
+    names::LevelNames,
+    traffic::{Coverage, Evaluation, RecordEffect, RecordTraffic},
+};
 
 impl Context<'_> {
     /// Returns the names at which the pools of an accepted record can appear.

@@ -27,7 +27,6 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_dns::OwnerName;
 use mcdns_model::{
     RecordId, Timestamp,
     steering::{Choice, Target},
@@ -37,21 +36,14 @@ use super::{
     Context, LayerReader,
     compute::{ComputedRecord, Refusal},
     known_targets::KnownTargets,
-    record_state::RecordState,
 };
-use crate::{store::Lookup, traffic::has_ready_cluster};
+use crate::{names::NameSet, store::Lookup, traffic::has_ready_cluster};
 
 /// The minimum wait for the addresses of a host name. It is long enough for several lookups.
 const MIN_WAIT_SECONDS: i64 = 120;
 
-/// Names that may have addresses once a resolver answers.
-#[derive(Debug, Default)]
-pub struct WaitingNames {
-    /// All of them.
-    pub names: BTreeSet<OwnerName>,
-    /// The wildcards among them.
-    pub wildcards: BTreeSet<OwnerName>,
-}
+/// It names no list, because every record would then change whenever one arrives.
+const UNKNOWN_LISTS: &str = "some objects have not been read; `mcdns status` shows which";
 
 /// The unsettled names of one record, and what they wait for.
 #[derive(Debug)]
@@ -59,7 +51,7 @@ pub(crate) struct UnsettledNames {
     /// What is not known yet, as text for people.
     why: Arc<str>,
     /// The names whose contents could change with the answers.
-    pub(crate) names: BTreeSet<OwnerName>,
+    pub(crate) names: NameSet,
     /// Whether it has only negative answers. One typo makes those last, so neither readiness nor a drain waits for it.
     pub(crate) is_negative: bool,
     /// The addresses of Ready clusters that are known.
@@ -103,14 +95,14 @@ impl ResolverWaits {
     pub(super) fn note(
         &mut self,
         key: &RecordId,
-        unsettled: Option<UnsettledNames>,
+        unsettled: Option<Box<UnsettledNames>>,
         now: Option<Timestamp>,
-    ) -> Option<UnsettledNames> {
+    ) -> Option<Box<UnsettledNames>> {
         let before = self.records.remove(key);
         if let Some(before) = &before {
             self.deadlines.remove(&(before.earliest_end, key.clone()));
         }
-        let (Some(UnsettledNames { known, .. }), Some(now)) = (&unsettled, now) else { return unsettled };
+        let (Some(UnsettledNames { known, .. }), Some(now)) = (unsettled.as_deref(), now) else { return unsettled };
         let begin = || ResolverWait {
             earliest_end: now.plus_seconds(MIN_WAIT_SECONDS),
             known_addresses: Some(BTreeSet::new()),
@@ -156,28 +148,30 @@ impl Context<'_> {
         key: &RecordId,
         computed: &ComputedRecord,
         targets: &KnownTargets,
-    ) -> Option<UnsettledNames> {
-        let unknown = self.facts.describe_unknown().filter(|_| self.facts.may_lack_targets(key));
-        let unknown = unknown.filter(|_| !targets.can_ignore_unknown_members(self, key, computed));
+    ) -> Option<Box<UnsettledNames>> {
         // Only the wait for a resolver ends by itself.
-        let may_end = unknown.is_none();
-        let (why, mut names, is_negative) = match unknown {
-            Some(why) => (why, self.all_names_of(computed), false),
-            None => self.unresolved(key, computed)?,
+        let may_end = !self.facts.may_lack_targets(key) || targets.can_ignore_unknown_members(self, key, computed);
+        let (why, mut names, is_negative) = if may_end {
+            self.unresolved(key, computed)?
+        } else {
+            (UNKNOWN_LISTS.to_owned(), self.all_names_of(computed), false)
         };
-        for refusal in &computed.refusals {
-            if let Refusal::NamespaceNotAllowed { name: Some(name), .. } = refusal {
-                names.remove(name);
-            }
+        let refused = computed.refusals.iter().filter_map(|refusal| match refusal {
+            Refusal::NamespaceNotAllowed { name, .. } => name.as_ref(),
+            _ => None,
+        });
+        let refused: BTreeSet<_> = refused.collect();
+        if !refused.is_empty() {
+            names = names.expand().filter(|name| !refused.contains(name)).collect();
         }
         let ready = computed.chosen.contributions.iter().filter(|one| one.choice == Choice::Ready);
         let known = ready.filter(|_| may_end).flat_map(|one| one.addresses.iter().copied()).collect();
-        Some(UnsettledNames { why: why.into(), names, is_negative, known })
+        Some(Box::new(UnsettledNames { why: why.into(), names, is_negative, known }))
     }
 
     /// Says which host names lack addresses. Also returns the names that depend on them, and
     /// [`UnsettledNames::is_negative`].
-    fn unresolved(&self, key: &RecordId, computed: &ComputedRecord) -> Option<(String, BTreeSet<OwnerName>, bool)> {
+    fn unresolved(&self, key: &RecordId, computed: &ComputedRecord) -> Option<(String, NameSet, bool)> {
         let is_unread =
             |host: &str| !self.facts.options().host_names_are_final && self.model.addresses_of(host) == Lookup::Unread;
         let has_nothing = computed.used_pools().is_empty() && !self.is_plain_service_record(key);
@@ -223,12 +217,12 @@ impl Context<'_> {
 
 impl LayerReader<'_> {
     /// The names that may have addresses once a resolver answers.
-    pub(crate) fn unsettled_names(&self) -> Arc<WaitingNames> {
+    pub(crate) fn unsettled_names(&self) -> Arc<NameSet> {
         let states = self.layer.waiting.iter().filter_map(|key| self.layer.records.get(key));
         let waiting = || {
-            let names: BTreeSet<OwnerName> = states.flat_map(RecordState::unsettled_names).cloned().collect();
-            let wildcards = names.iter().filter(|name| name.is_wildcard()).cloned().collect();
-            Arc::new(WaitingNames { names, wildcards })
+            let mut all = NameSet::default();
+            states.filter_map(|state| state.unsettled.as_ref()).for_each(|one| all.insert_all(&one.names));
+            Arc::new(all)
         };
         self.layer.waiting_names.get_or_init(waiting).clone()
     }

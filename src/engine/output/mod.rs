@@ -16,7 +16,7 @@ pub use self::{
     names::ChangedNames,
     routing::{DrainedNames, NamePolicy, RoutedPool},
 };
-use crate::{inspect::Inspector, layer::WaitingNames};
+use crate::{inspect::Inspector, names::NameSet};
 
 /// The answers and names of one view, or of an engine without views. Outside `compat`, the engine returns none for
 /// the union of several views, so code cannot serve or publish that by mistake.
@@ -60,7 +60,7 @@ impl<'a> ServedView<'a> {
     }
 
     /// Returns the names that may get addresses once a resolver answers.
-    pub fn unsettled_names(&self) -> Arc<WaitingNames> {
+    pub fn unsettled_names(&self) -> Arc<NameSet> {
         self.layer.unsettled_names()
     }
 

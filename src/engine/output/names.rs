@@ -50,13 +50,13 @@ impl ServedView<'_> {
             names.insert(0, (apex.clone(), Vec::new()));
         }
         let waiting = self.layer.waiting().iter().filter_map(|key| self.layer.records().get(key));
-        let mut more: BTreeSet<&OwnerName> =
+        let mut more: BTreeSet<OwnerName> =
             waiting.flat_map(RecordState::unsettled_names).filter(|name| name.is_at_or_below(apex)).collect();
         if !more.is_empty() {
             for (owner, _) in &names {
                 more.remove(owner);
             }
-            names.extend(more.into_iter().map(|owner| (owner.clone(), Vec::new())));
+            names.extend(more.into_iter().map(|owner| (owner, Vec::new())));
             names.sort_by(|(one, _), (other, _)| one.cmp(other));
         }
         names.into_iter().filter_map(|(owner, rrsets)| self.wanted(zone, owner, rrsets, &mut cache)).collect()
@@ -136,12 +136,12 @@ impl ServedView<'_> {
         }
         for record in &update.records {
             let Some(state) = self.layer.records().get(record) else { continue };
-            for name in state.names_with_addresses().chain(state.unsettled_names()) {
-                self.note_name(&mut changed, name, update);
+            for name in state.names_with_addresses().cloned().chain(state.unsettled_names()) {
+                self.note_name(&mut changed, &name, update);
             }
         }
-        for name in &own.resettled {
-            self.note_name(&mut changed, name, update);
+        for name in own.resettled.expand() {
+            self.note_name(&mut changed, &name, update);
         }
         changed
     }
@@ -176,7 +176,7 @@ impl ServedView<'_> {
         let ttl = with_addresses.or(rrsets.first()).map_or(DEFAULT_TTL, |rrset| rrset.ttl);
         let (record, targets, reason) = self.origin_of(&apex, &owner, with_addresses.is_some(), cache);
         let state = record.as_ref().and_then(|record| self.layer.records().get(record));
-        let unsettled = state.and_then(|state| state.unsettled.as_ref()).filter(|one| one.names.contains(&owner));
+        let unsettled = state.and_then(|state| state.unsettled.as_deref()).filter(|one| one.names.contains(&owner));
         let unsettled = unsettled.map(UnsettledNames::why);
         if rrsets.is_empty() && unsettled.is_none() {
             return None;

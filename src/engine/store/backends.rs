@@ -69,18 +69,26 @@ impl Model {
         Some(Entry::Backend(backend.into()))
     }
 
-    /// Stores or removes the reported entry of a member, a Service or an Ingress.
-    pub(crate) fn set_reported(&mut self, key: &ObjectKey, entry: Option<&Entry>) {
-        let (Scope::Member(cluster), name) = (&key.scope, key.namespaced_name()) else { return };
+    /// Stores or removes the reported entry of a member, a Service or an Ingress. Returns what depends on it.
+    pub(crate) fn set_reported(&mut self, key: &ObjectKey, entry: Option<&Entry>) -> Option<Touched> {
+        let (Scope::Member(cluster), name) = (&key.scope, key.namespaced_name()) else { return None };
         let backend = if let Some(Entry::Backend(backend)) = entry { Some(backend) } else { None };
-        match key.kind {
-            ResourceKind::Service => self.with_service(&name, |facts| replace(&mut facts.backends, cluster, backend)),
-            ResourceKind::Ingress => self.with_ingress(&name, |facts| replace(&mut facts.backends, cluster, backend)),
+        Some(match key.kind {
+            ResourceKind::Service => {
+                self.with_service(&name, |facts| replace(&mut facts.backends, cluster, backend));
+                Touched::Record(RecordId::object(RecordKind::Service, name))
+            }
+            ResourceKind::Ingress => {
+                self.with_ingress(&name, |facts| replace(&mut facts.backends, cluster, backend));
+                Touched::Record(RecordId::object(RecordKind::Ingress, name))
+            }
             _ => {
                 let networks = if let Some(Entry::Member(networks)) = entry { Some(networks) } else { None };
-                replace(&mut self.reported.members, cluster, networks)
+                let stays = networks.is_some() && self.reported.members.contains_key(cluster);
+                let has_changed = replace(&mut self.reported.members, cluster, networks);
+                if stays && has_changed { Touched::Networks } else { Touched::Cluster(cluster.clone()) }
             }
-        };
+        })
     }
 
     /// Returns the networks of a member's Nodes and Pods.
@@ -104,15 +112,6 @@ impl Model {
 impl Touched {
     pub(crate) fn record(&self) -> Option<&RecordId> {
         if let Self::Record(record) = self { Some(record) } else { None }
-    }
-
-    /// Returns what depends on the entry of a member, a Service or an Ingress.
-    pub(crate) fn by_entry(key: &ObjectKey) -> Self {
-        match (&key.scope, key.kind) {
-            (Scope::Member(cluster), ResourceKind::Member) => Self::Cluster(cluster.clone()),
-            (_, ResourceKind::Service) => Self::Record(RecordId::object(RecordKind::Service, key.namespaced_name())),
-            _ => Self::Record(RecordId::object(RecordKind::Ingress, key.namespaced_name())),
-        }
     }
 
     /// Returns the entry that changes with the object that has touched this.

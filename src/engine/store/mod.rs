@@ -104,6 +104,8 @@ pub(crate) enum Touched {
     Domain(NamespacedName),
     /// A cluster's condition, locality, labels or observation.
     Cluster(ClusterName),
+    /// The networks of Nodes and Pods, which only locate clients.
+    Networks,
     /// One record, or an object that it depends on.
     Record(RecordId),
     /// A DNSEndpoint.
@@ -213,6 +215,11 @@ impl Model {
             }
             _ => None,
         }
+    }
+
+    /// Estimates the number of entries in the large indices, in constant time.
+    pub(crate) fn index_size(&self) -> usize {
+        self.services.len() + self.discovered.len() + self.slice_services.len()
     }
 
     /// Frees the spare room in the large indices.

@@ -58,8 +58,9 @@ impl OwnTarget {
 
 /// Returns the host names of a load balancer, in normal form.
 pub(crate) fn host_names(items: &[LoadBalancerItem]) -> impl Iterator<Item = Arc<str>> + use<> {
-    let targets = if items.iter().any(|item| item.hostname.is_some()) { Target::all_in(items) } else { Vec::new() };
-    targets.into_iter().filter_map(|target| if let Target::HostName(host) = target { Some(host) } else { None })
+    Target::all_in(items)
+        .into_iter()
+        .filter_map(|target| if let Target::HostName(host) = target { Some(host) } else { None })
 }
 
 pub(super) fn resolve<'a>(

@@ -66,11 +66,6 @@ impl<'a> ViewedModel<'a> {
         resolved
     }
 
-    /// Reads all workloads, each with only its own exports.
-    pub(crate) fn unfiltered(model: &'a Model) -> Self {
-        Self::new(model, None, const { &BTreeMap::new() }, const { &BTreeMap::new() }, const { &BTreeMap::new() })
-    }
-
     /// Whether an object with this annotation is in the view.
     pub(crate) fn admits(&self, views: Option<&ViewNames>) -> bool {
         self.view.is_none_or(|view| view.admits(views))

@@ -64,7 +64,7 @@ const BOTH: &str = "c1 us/us1: 10.20.30.1; c2 eu/eu1: 10.20.30.2";
      P.us1.us.example.com 180 A 10.20.30.1",
     "Accepted:Accepted !Conflict:NoConflict Degraded:ClusterUnready Ready:Published"
 )]
-#[case::one_without_the_object_is_reported_too(
+#[case::one_without_the_object_degrades_nothing(
     "c1 us/us1: 10.20.30.1; c2 eu/eu1: -", &["c2"],
     "example.com; c1 us/us1: 10.20.30.1; c2 eu/eu1: ",
     "P.eu.example.com 180 CNAME P.example.com.
@@ -72,7 +72,7 @@ const BOTH: &str = "c1 us/us1: 10.20.30.1; c2 eu/eu1: 10.20.30.2";
      P.example.com 180 A 10.20.30.1
      P.us.example.com 180 A 10.20.30.1
      P.us1.us.example.com 180 A 10.20.30.1",
-    "Accepted:Accepted !Conflict:NoConflict Degraded:ClusterCordoned Ready:Published"
+    "Accepted:Accepted !Conflict:NoConflict !Degraded:Complete Ready:Published"
 )]
 fn a_cordon_takes_out(
     #[case] clusters: &str,

@@ -8,6 +8,7 @@ mod accounting;
 mod admission;
 mod conflicts;
 mod cordons;
+mod costs;
 mod endpoint_table;
 mod federation;
 mod foreign;

@@ -12,9 +12,10 @@ use mcdns_dns::{RecordType, Rrset, Serial, Soa};
 use mcdns_engine::{DynamicRecords, Engine, Options, Scenario, Simulator};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointFamily, EndpointsFact, HostAddressesFact,
-    IngressRecordFact, NodeFact, Object, ObjectKey, Observation, PlacementFact, Resource, ResourceKind,
+    IngressRecordFact, NodeFact, Object, ObjectKey, Observation, PlacementFact, Resource, ResourceKind, Scope,
     ServiceRecordFact, Timestamp,
     discovery::SourceKind,
+    report::{ListId, Substitution},
     traffic::{AddressVerdict, Drain, ProbeResult},
     view::{View, parse_annotation},
 };
@@ -373,6 +374,32 @@ proptest! {
             (draws.into_iter().map(Draw::observation).chain(other).collect(), seconds)
         });
         compare_with_full_rebuilds(&sources, &[], start.into_iter().map(Draw::observation).collect(), steps)?;
+    }
+
+    #[test]
+    fn with_unknown_lists_a_rebuild_changes_nothing(
+        start in vec(draw(), 20..60),
+        steps in vec((vec(draw(), 0..3), vec((cluster_name(), prop::bool::weighted(0.2)), 0..4), 0..100_i64), 1..8),
+        has_views: bool,
+    ) {
+        let engine = Engine::new(Options::default()).with_discovery(generators::options(&SOURCES));
+        let (mut engine, mut time) = (engine.with_views(&views()[..2 * usize::from(has_views)]), Timestamp(100_000));
+        engine.load(&generators::base(), Some(time));
+        for (draws, unknown, seconds) in [(start, Vec::new(), 0)].into_iter().chain(steps) {
+            time = time.plus_seconds(seconds);
+            let unknown = unknown.into_iter().map(|(cluster, is_for_records)| {
+                let kind = if is_for_records { ResourceKind::Service } else { ResourceKind::DiscoveredService };
+                ListId { scope: Scope::Member(cluster.into()), kind }
+            });
+            engine.substitute(Substitution { unknown: unknown.collect(), ..Substitution::default() });
+            engine.load(&draws.into_iter().map(Draw::observation).collect::<Vec<_>>(), Some(time));
+            probe(&mut engine, Some(time));
+            let waiting = |engine: &Engine| engine.served().map(|view| view.unsettled_names()).collect::<Vec<_>>();
+            let (before, waited) = (results_with_traffic(&engine, Some(time)), waiting(&engine));
+            engine.replace_options(Options::default(), Some(time));
+            prop_assert_eq!(&before ^ &results_with_traffic(&engine, Some(time)), BTreeSet::new());
+            prop_assert_eq!(waited, waiting(&engine));
+        }
     }
 
     #[test]

@@ -48,6 +48,11 @@ impl Traffic {
             }
         }
         records.extend(self.index_policies(facts, policies));
+        // A policy ranks each unknown member, and its status names the first unknown list.
+        if !facts.model().reported.all_unknown().eq(&self.unknown_lists) {
+            self.unknown_lists = facts.model().reported.all_unknown().cloned().collect();
+            touched.extend(self.layers().flat_map(|layer| layer.tracked.keys()).cloned().map(Touched::Record));
+        }
         for one in touched.iter() {
             match one {
                 Touched::Record(key) => {
@@ -57,6 +62,7 @@ impl Traffic {
                     self.changes.networks = true;
                     may_start_drains = true;
                 }
+                Touched::Networks => self.changes.networks = true,
                 Touched::Foreign(endpoint) => may_start_drains |= endpoint.family == EndpointFamily::StandIn,
                 _ => {}
             }

@@ -33,6 +33,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
+    report::UnknownList,
     traffic::{HealthView, Probe, ProbeLimits},
     view::View,
 };
@@ -112,6 +113,8 @@ pub struct Traffic {
     views: Vec<(Arc<str>, TrafficLayer)>,
     /// Resources that the current batch has changed.
     changed: Vec<ObjectKey>,
+    /// The unknown lists in the last batch.
+    unknown_lists: Vec<UnknownList>,
     changes: TrafficChanges,
 }
 

@@ -14,6 +14,7 @@ pub use self::{
     causes::Causes,
     digest::{ZoneDigests, zone_digest},
 };
+use crate::names::NameSet;
 
 /// The result of applying observations.
 #[derive(Debug, Default)]
@@ -35,11 +36,13 @@ pub struct Update {
     pub records: BTreeSet<RecordId>,
     /// Names that publishers must check even if their RRsets are unchanged, because they were unsettled or have routing
     /// properties.
-    pub resettled: BTreeSet<OwnerName>,
+    pub resettled: NameSet,
     /// Objects whose entries in the report may have changed.
     pub exporters: BTreeSet<ObjectKey>,
     /// True if the status of every other record may differ too, because a cluster, a level or a Domain changed.
     pub all_records: bool,
+    /// True if `all_records` is set only for a change of clusters, which leaves the RRsets of other records as they are.
+    pub only_statuses: bool,
     /// What made the names change.
     pub causes: Causes,
     /// The `patch`, `changes` and `resettled` of each view. The other fields of this update cover all views.

@@ -230,6 +230,14 @@ pub struct LoadBalancerItem {
     pub hostname: Option<Arc<str>>,
 }
 
+impl LoadBalancerItem {
+    /// Returns the fields that are set.
+    #[doc(hidden)]
+    pub fn texts(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.ip.iter().chain(&self.hostname)
+    }
+}
+
 /// Backends of a service: one EndpointSlice, or an Endpoints object.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndpointsFact {

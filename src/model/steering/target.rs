@@ -75,7 +75,11 @@ impl Target {
     /// Returns the targets of a load balancer.
     #[doc(hidden)]
     pub fn all_in(items: &[LoadBalancerItem]) -> Vec<Self> {
-        normalise(items, Loopback::Allowed).targets
+        let texts = items.iter().flat_map(LoadBalancerItem::texts).filter(|text| !text.is_empty());
+        let mut targets: Vec<_> = texts.filter_map(|text| read(text, Loopback::Allowed).ok()).collect();
+        targets.sort();
+        targets.dedup();
+        targets
     }
 
     /// Returns its addresses, as far as they are known.
@@ -101,8 +105,7 @@ impl Target {
 pub(super) fn normalise(written: &[LoadBalancerItem], loopback: Loopback) -> Normalised {
     let mut result = Normalised::default();
     for item in written {
-        let fields = [&item.ip, &item.hostname];
-        let mut targets = fields.into_iter().flatten().filter(|text| !text.is_empty()).filter_map(|text| {
+        let mut targets = item.texts().filter(|text| !text.is_empty()).filter_map(|text| {
             let read = read(text, loopback);
             read.map_err(|problem| result.problems.push(problem)).ok()
         });

@@ -6,8 +6,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::Options;
 use mcdns_model::{
-    ClusterFact, Condition, ConditionStatus, DomainFact, Inventory, InventoryReport, ObjectKey, Observation, Resource,
-    ResourceKind, Scope, Timestamp,
+    ClusterFact, Condition, ConditionStatus, DomainFact, Inventory, InventoryReport, NodeFact, ObjectKey, Observation,
+    Resource, ResourceKind, Scope, Timestamp,
     discovery::{DiscoveryOptions, SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact, SourceKind, targets},
     health::Health,
     report::{ListId, ListState, Lists},
@@ -269,5 +269,23 @@ proptest! {
         for member in 0..2 {
             prop_assert_eq!(site.answers(member), [Some(site.addresses[member]); 3]);
         }
+    }
+}
+
+#[test]
+fn only_a_node_in_a_new_availability_zone_causes_a_review() {
+    let mut state = Replica::start(false, [true; 2], &Objects::new(), [1, 1]).state;
+    let mut now = NOW;
+    for (name, label, is_new) in [("n1", "a", true), ("n2", "a", false), ("n3", "b", true)] {
+        let key = |kind| ObjectKey::member(&"ohio".into(), kind, "", name);
+        let node = NodeFact { region: Some("us".into()), availability_zone: Some(label.into()) };
+        let objects = vec![
+            Observation::new(key(ResourceKind::Node), Resource::Node(node)),
+            Observation::new(key(ResourceKind::NodeNetworks), Resource::NodeNetworks(Vec::new())),
+        ];
+        state
+            .process(Input::Source(event(vec![Change::Objects(objects, Some(InventoryReport::default()))], true)), now);
+        now = now.plus_seconds(10);
+        assert_eq!(state.process(Input::Tick, now).review, is_new, "{name}");
     }
 }

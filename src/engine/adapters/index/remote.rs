@@ -9,7 +9,7 @@ use mcdns_model::{
 };
 
 use super::{Discovery, Output};
-use crate::store::{Model, RemoteEntry};
+use crate::store::{Model, RemoteEntry, Touched};
 
 impl Discovery {
     /// Replaces what other sites report about an object.
@@ -47,15 +47,16 @@ impl Discovery {
         self.remote.get(key)?.iter().find(has_pool).map(|one| &one.site)
     }
 
-    /// Stores the changed entries for record objects in the model. Returns their keys.
-    pub(crate) fn refresh_backends(&mut self, model: &mut Model) -> BTreeSet<ObjectKey> {
-        for key in &self.stale_backends {
+    /// Stores the changed entries for record objects in the model. Returns their keys, and what each touches.
+    pub(crate) fn refresh_backends(&mut self, model: &mut Model) -> Vec<(ObjectKey, Touched)> {
+        let mut all = Vec::new();
+        for key in &std::mem::take(&mut self.stale_backends) {
             let remote = self.remote.get(key).and_then(|entries| entries.first()).map(|one| &one.entry);
             let entry = remote.or_else(|| self.substitutes.get(key).filter(|_| !model.reported.is_displaced(key)));
-            model.set_reported(key, entry.map(|entry| &**entry));
+            all.extend(model.set_reported(key, entry.map(|entry| &**entry)).map(|touched| (key.clone(), touched)));
             self.changed_exporters.insert(key.clone());
         }
-        std::mem::take(&mut self.stale_backends)
+        all
     }
 
     /// Whether the exports of an object in the model are not just this site's.

@@ -69,13 +69,13 @@ impl ForeignEndpoints {
         context: Context<'_>,
         key: &EndpointId,
         names: &mut BTreeSet<OwnerName>,
-        routed: &mut BTreeSet<OwnerName>,
+        routed: &mut impl Extend<OwnerName>,
     ) {
         if let Some(before) = self.objects.remove(key) {
             for name in before.names {
                 if self.remove(context, &name, (before.created, key)).iter().any(|declared| declared.entry.is_routed())
                 {
-                    routed.insert(name.clone());
+                    routed.extend([name.clone()]);
                 }
                 names.insert(name);
             }
