@@ -96,7 +96,7 @@ hostReader:
 
 dnsEndpoints:
   # -- API groups in which DNSEndpoints are written. external-dns 0.21 and later reads externaldns.k8s.io and provides
-  # its CRD.
+  # its CRD. With `[]`, none is created.
   groups: [multiclusterdns.kubefed.io]
 
 # Container ports. The Service uses the standard ports. Ports below 1024 use the sysctl

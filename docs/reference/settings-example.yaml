@@ -12,6 +12,7 @@ sources:
     hostOnly: false
     health: {mode: auto, period: 10s, timeout: 3s, failureThreshold: 3, successThreshold: 1, grace: 60s}
     lease: {name: mcdns, identity: replica-1, duration: 15s}
+    writesPerSecond: 50
   skydns:
     endpoints: [https://127.0.0.1:2379]
     zones: [example.org]

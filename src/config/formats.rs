@@ -95,6 +95,7 @@ formats! {
 
     Time: Duration = duration(), parse::duration, |time| parse::show_duration(*time);
     Interval: Duration = duration(), kubernetes::some_time, Time::show;
+    WriteRate: u32 = number(), kubernetes::write_rate, display;
     LeaseTime: Duration = duration(), kubernetes::lease_duration, Time::show;
     IdleTime: Duration = duration(), listeners::idle_time, Time::show;
     SettleTime: Duration = duration(), |text| parse::duration_up_to(text, Duration::from_mins(1)), Time::show;

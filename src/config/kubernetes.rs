@@ -14,6 +14,8 @@ use super::{
 const SHORTEST_LEASE: Duration = Duration::from_secs(3);
 /// The maximum of `sources.kubernetes.lease.duration`.
 pub const LONGEST_LEASE: Duration = Duration::from_mins(2);
+/// At a lower rate, the health of members would be written too late for other replicas to use it.
+const LOWEST_WRITE_RATE: u32 = 10;
 
 /// Who maintains the status of KubeFedClusters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,4 +111,13 @@ pub(super) fn lease_duration(text: &str) -> Result<Duration, Misfit> {
         return Err(Misfit::new(message, "write 2m or less; the default is 15s"));
     }
     Ok(time)
+}
+
+pub(super) fn write_rate(text: &str) -> Result<u32, Misfit> {
+    let rate = parse::small(parse::positive(text)?)?;
+    if rate < LOWEST_WRITE_RATE {
+        let message = format!("`{text}` is too low to keep the health of members current");
+        return Err(Misfit::new(message, "write 10 or more; the default is 50"));
+    }
+    Ok(rate)
 }

@@ -141,6 +141,8 @@ pub struct Settings {
     pub grace: Setting<Duration>,
     /// The rest of `sources.kubernetes`.
     pub kubernetes: KubernetesSettings,
+    /// `sources.kubernetes.writesPerSecond`: the average rate of writes of statuses and DNSEndpoints.
+    pub writes_per_second: Setting<u32>,
     /// `sources.skydns`.
     pub skydns: SkyDnsSettings,
     /// The sources of discovered names.
@@ -467,7 +469,7 @@ impl Settings {
         let (sources, kubernetes) = (&document.sources, &document.sources.kubernetes);
         keep!(self, running, document => state_dir);
         keep!(self, running, sources => directory, hosts);
-        keep!(self, running, kubernetes => system_namespace);
+        keep!(self, running, kubernetes => system_namespace, writes_per_second);
         let (new, old) = (&mut self.kubernetes, &running.kubernetes);
         keep!(new, old, kubernetes => enabled, kubeconfig, context, host_only);
         keep!(new, old, kubernetes.health => mode, period, timeout, failure_threshold, success_threshold);
@@ -541,6 +543,7 @@ impl Settings {
             ),
             grace: layers.value(&sources.kubernetes.health.grace, Duration::from_mins(1)),
             kubernetes: kubernetes::read(layers, &sources.kubernetes, flags),
+            writes_per_second: layers.value(&sources.kubernetes.writes_per_second, 50),
             skydns: skydns::read(layers, &sources.skydns, flags, &mut warnings),
             discovery: discovery::read(layers, sources),
             advertise: layers.values(&serve.advertise, Vec::new(), None),
@@ -573,7 +576,7 @@ impl Settings {
             probes: probes::read(layers, &document.probes),
             self_check: self_check::read(layers, &document.self_check),
             deletion_guard: deletion_guard::read(layers, &document.deletion_guard),
-            dns_endpoint_groups: read_groups(layers, &document.dns_endpoints).map(to_strings),
+            dns_endpoint_groups: layers.values(&document.dns_endpoints.groups, vec![OWN_GROUP], None).map(to_strings),
             dns_endpoint_reads: layers.values(&document.dns_endpoints.read, Vec::new(), None).map(to_strings),
             views: views::read(layers, document),
             annotation_prefix: layers.optional(&document.sources.discovery.annotation_prefix, None),
@@ -668,16 +671,6 @@ fn read_history(layers: &mut Layers<'_>, section: &schema::History) -> Setting<H
     let origins = [changes.origin, memory.origin, disk.origin];
     let origin = origins.into_iter().find(|origin| *origin != Origin::Default).unwrap_or(Origin::Default);
     Setting { value: limits, origin }
-}
-
-fn read_groups(layers: &mut Layers<'_>, section: &schema::DnsEndpoints) -> Setting<Vec<&'static str>> {
-    let errors = layers.findings.len();
-    let groups = layers.values(&section.groups, vec![OWN_GROUP], None);
-    if groups.value.is_empty() && layers.findings.len() == errors {
-        let help = format!("name a group, such as {OWN_GROUP}, or take the setting out");
-        layers.refuse_from(&section.groups, &groups.origin, "is empty", &help);
-    }
-    groups
 }
 
 fn to_strings(words: Vec<&str>) -> Vec<String> {

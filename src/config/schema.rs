@@ -133,6 +133,7 @@ sections! {
         system_namespace: Text, "Namespace of Domains and KubeFedClusters.";
         health: Health, "Member health checks.";
         lease: Lease, "Leader election.";
+        writes_per_second: WriteRate, "Average write rate of statuses and DNSEndpoints.";
     }
     Health {
         mode: Mode, "Who maintains the status of KubeFedClusters.";
@@ -331,7 +332,7 @@ sections! {
         window: WindowTime, "Deletions in the host that are at most this far apart count together, up to 10m.";
     }
     DnsEndpoints {
-        groups: Values<Group>, "Groups to write in.";
+        groups: Values<Group>, "Groups to write in, if any.";
         read: Values<Group>, "Further groups to read from.";
         view: Text, "The view that is written; by default the last of serve.views.";
     }

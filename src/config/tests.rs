@@ -96,6 +96,7 @@ sources.kubernetes.health.successThreshold  1                           default
 sources.kubernetes.lease.name               mcdns                       default
 sources.kubernetes.lease.identity           -                           default
 sources.kubernetes.lease.duration           15s                         default
+sources.kubernetes.writesPerSecond          50                          default
 sources.skydns.endpoints                    -                           default
 sources.skydns.zones                        -                           default
 sources.skydns.prefix                       /skydns                     default
@@ -441,7 +442,7 @@ fn endpoints_are_read_from_our_own_group_and_those_that_are_named() {
 }
 
 #[test]
-fn endpoints_are_written_in_groups_that_have_them_and_in_one_at_least() {
+fn endpoints_are_written_in_groups_that_have_them_or_in_none() {
     let told = |text: &str| refused(&format!("version: 1\ndnsEndpoints: {text}\n"));
     for key in ["groups", "read"] {
         let error = told(&format!("{{{key}: [externaldns.k8s.oi]}}"));
@@ -451,7 +452,17 @@ fn endpoints_are_written_in_groups_that_have_them_and_in_one_at_least() {
         );
         assert_eq!(error.lines().count(), 2, "{error}");
     }
-    assert!(told("{groups: []}").contains("dnsEndpoints.groups: is empty"));
+    let none = settled("version: 1\ndnsEndpoints: {groups: []}\n");
+    assert!(none.dns_endpoint_groups.value.is_empty());
+    assert_eq!(none.endpoint_groups(), ["multiclusterdns.kubefed.io"], "those of others are still read");
+    assert_eq!(settled("version: 1\ndnsEndpoints:\n  groups:\n").dns_endpoint_groups.value.len(), 1);
+}
+
+#[test]
+fn the_write_rate_has_a_minimum() {
+    let text = |rate: u32| format!("version: 1\nsources: {{kubernetes: {{writesPerSecond: {rate}}}}}\n");
+    assert_eq!(settled(&text(10)).writes_per_second.value, 10);
+    assert!(refused(&text(9)).contains("sources.kubernetes.writesPerSecond: `9` is too low"));
 }
 
 #[test]

@@ -137,7 +137,7 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- if .tlsSecret }}{{ $_ := merge $admin (dict "certificate" "/etc/mcdns/admin-tls/tls.crt" "key" "/etc/mcdns/admin-tls/tls.key") }}{{ end }}
 {{- end }}
 {{- $settings := dict "version" 1 "stateDir" "/var/lib/mcdns" "sources" (dict "kubernetes" $kubernetes) "serve" $serve "admin" $admin "log" .Values.log }}
-{{- if not .Values.hostOnly.enabled }}{{ $_ := set $settings "dnsEndpoints" (dict "groups" .Values.dnsEndpoints.groups) }}{{ end }}
+{{- if not .Values.hostOnly.enabled }}{{ $_ := set $settings "dnsEndpoints" (dict "groups" (dig "groups" (list "multiclusterdns.kubefed.io") .Values.dnsEndpoints)) }}{{ end }}
 {{- $traffic := include "mcdns.traffic" . | fromYaml }}
 {{- $clients := dict }}
 {{- range $key, $value := pick $traffic.clients "networks" "regions" }}{{ if $value }}{{ $_ := set $clients $key $value }}{{ end }}{{ end }}

@@ -36,7 +36,7 @@ rules:
   # What was made there while the settings named this group goes when they do not any more.
   - apiGroups: [{{ $external }}]
     resources: [dnsendpoints]
-    verbs: [get, list, watch{{ if $serves }}, delete{{ end }}]
+    verbs: [get, list, watch{{ if $serves }}{{ if not $groups }}, patch{{ end }}, delete{{ end }}]
   {{- end }}
   - apiGroups: [types.kubefed.io]
     resources: [federatedservices, federatedingresses]

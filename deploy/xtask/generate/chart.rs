@@ -64,6 +64,7 @@ const EMPTY: &[&str] = &[
     "settings.sources=null",
     "settings.sources.kubernetes=null",
     "settings.serve=null",
+    "dnsEndpoints.groups=null",
     "settings.misspelt=null,settings.serve.misspelt=null",
     "settingsInAnnotation=null",
 ];
@@ -108,6 +109,7 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
         "/etc/mcdns/nacos",
         3,
     ),
+    (&["settings.sources.kubernetes.writesPerSecond=200"], "writesPerSecond: 200", 2),
     (&["admin.authenticate=all"], "authenticate: all", 2),
     (&["admin.trustLoopback=false,admin.tlsSecret=a"], "trustLoopback: false", 2),
     // The certificate, the key and the mount.

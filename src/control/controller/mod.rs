@@ -164,20 +164,22 @@ impl Controller {
             None => lease.leadership.clone(),
         };
         let recorder = events::recorder(client.clone(), &identity, leadership.clone());
-        let groups = settings.dns_endpoint_groups.value.clone();
+        let (groups, defaults) = (&settings.dns_endpoint_groups.value, WriterOptions::new(namespace));
         let desired = Arc::new(DesiredRecords {
             runtime: self.runtime.clone(),
             source,
-            groups: groups.into(),
+            groups: if groups.is_empty() { &defaults.endpoint_groups } else { groups }.as_slice().into(),
+            creates_endpoints: !groups.is_empty(),
             endpoint_view: settings.dns_endpoint_view().map(Arc::from),
             stage: if self.is_agent { watch::channel(crate::Stage::Listed).1 } else { self.gate.stage() },
         });
         let options = WriterOptions {
             lease: kubernetes.lease_name.value.clone(),
-            endpoint_groups: settings.dns_endpoint_groups.value.clone(),
+            endpoint_groups: groups.clone(),
+            writes_per_second: settings.writes_per_second.value,
             // A written condition counts for three periods.
             probe_refresh: kubernetes.period.value * 2,
-            ..WriterOptions::new(namespace)
+            ..defaults
         };
         let writer = writer::start(client.clone(), options, desired.clone(), leadership.clone(), recorder.clone());
         let reports = writer.report();
@@ -299,11 +301,18 @@ impl Subscriber for Controller {
                 writing.writer.queue_records(update.records.iter().cloned(), Urgency::Answers);
             }
             let lacked = std::mem::replace(&mut writing.lacked_configuration, !state.may(Action::AddTargets));
-            if opened || lacked != writing.lacked_configuration || updates.iter().any(|update| update.all_records) {
-                writing.writer.queue_records(state.engine().inspect().record_ids().cloned(), Urgency::Status);
+            let checks_all = opened
+                || lacked != writing.lacked_configuration
+                || updates.iter().any(|update| update.all_records && !update.only_statuses);
+            if checks_all || updates.iter().any(|update| update.only_statuses) {
+                // A discovered workload has no status.
+                let inspector = state.engine().inspect();
+                let keys = inspector.record_ids().filter(|key| checks_all || key.workload().is_none());
+                writing.writer.queue_records(keys.cloned(), Urgency::Status);
             }
             if !commit.statuses.is_empty() {
-                writing.writer.queue_records(commit.statuses.iter().cloned(), Urgency::Status);
+                let with_status = commit.statuses.iter().filter(|record| record.workload().is_none());
+                writing.writer.queue_records(with_status.cloned(), Urgency::Status);
             }
             writing.update_traffic(commit, state, opened, role.leads && self.gate.is_open());
             writing.update_copies(commit, state, opened);

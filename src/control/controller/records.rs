@@ -35,8 +35,9 @@ pub(super) struct DesiredRecords {
     pub(super) runtime: RuntimeHandle,
     /// The source that watches the host.
     pub(super) source: SourceId,
-    /// The API groups that DNSEndpoints are written in.
+    /// The API groups that DNSEndpoints are written in. If none is created, all groups that may still have some.
     pub(super) groups: Arc<[String]>,
+    pub(super) creates_endpoints: bool,
     /// The view that they hold.
     pub(super) endpoint_view: Option<Arc<str>>,
     pub(super) stage: watch::Receiver<Stage>,
@@ -188,7 +189,7 @@ impl DesiredState for DesiredRecords {
         self.endpoints(move |this, state, view| {
             let limitations = |name: &_| {
                 let has_names = view.records_governed_by(name).iter().any(|one| !view.names_by_zone(one).is_empty());
-                policy_limitations(&this.runtime, state.engine(), has_names && !this.groups.is_empty(), name)
+                policy_limitations(&this.runtime, state.engine(), has_names && this.creates_endpoints, name)
             };
             let (engine, findings) = (state.engine(), &traffic::host_findings(state, this.source));
             let status = object.desired_status(engine, findings, limitations, mcdns_runtime::now());

@@ -174,6 +174,7 @@ pub(super) fn classify(code: StatusCode, headers: &HeaderMap, body: &[u8], asked
         None => said(&String::from_utf8_lossy(body)),
     };
     let seconds = headers.get(header::RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
+    let seconds = seconds.or(status["details"]["retryAfterSeconds"].as_u64());
     let after = seconds.map(|seconds| Duration::from_secs(seconds).min(LONGEST_WAIT));
     match code.as_u16() {
         401 => ApiError::Unauthorized { message: message() },

@@ -96,3 +96,47 @@ async fn a_group_that_may_not_be_listed_or_is_not_there_holds_up_nothing() {
         assert!((1..=3).contains(&asked), "{asked} requests");
     }
 }
+
+fn without_groups(server: ApiServer) -> Stage {
+    let options = WriterOptions { endpoint_groups: Vec::new(), ..WriterOptions::new("fed") };
+    let stage = Stage::on(server, options, std::sync::Arc::default(), holder());
+    stage.writer.stands_complete(&ALL[..3]);
+    stage
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_groups_none_is_created_and_ours_are_updated_until_deleted() {
+    let before = Stage::new();
+    before.want("web", "192.0.2.1", false);
+    before.until_written("web", "192.0.2.1").await;
+    before.writer.stop().await;
+    put(&before.server, "foreign", "hyperfed");
+    before.server.take_log();
+
+    let stage = without_groups(before.server.clone());
+    stage.want_in("foreign", "externaldns.k8s.io");
+    stage.want("new", "192.0.2.2", false);
+    stage.want("web", "192.0.2.2", false);
+    stage.idle(Duration::from_hours(1)).await;
+    stage.until_written("web", "192.0.2.2").await;
+    stage.server.delete_at(&endpoint_path("web"));
+    stage.idle(Duration::from_hours(1)).await;
+    assert_eq!(stage.server.writes_to("/dnsendpoints/").len(), 1);
+    assert_eq!(stage.server.writes_to("/new/status").len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_groups_ours_are_updated_in_a_group_that_is_not_watched() {
+    let server = api_server();
+    put(&server, "web", "mcdns");
+    let wanted = Stage::new();
+    wanted.want_in("web", "externaldns.k8s.io");
+    let (_leadership, receiver) = tokio::sync::watch::channel(holder());
+    let recorder = mcdns_control::recorder(server.client(), "replica", receiver.clone());
+    let options = WriterOptions { endpoint_groups: Vec::new(), ..WriterOptions::new("fed") };
+    let _writer = mcdns_control::writer::spawn(server.client(), options, wanted.wanted.clone(), receiver, recorder);
+    wanted.idle(Duration::from_mins(10)).await;
+    let (writes, object) = (server.writes_to(OTHER), server.get(&format!("{OTHER}/service-web")).expect("it stays"));
+    assert_eq!(object["spec"]["endpoints"][0]["targets"], json!(["192.0.2.1"]));
+    assert_eq!((writes.len(), &writes[0].body["metadata"]["uid"]), (1, &object["metadata"]["uid"]));
+}

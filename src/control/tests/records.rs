@@ -456,6 +456,39 @@ async fn a_server_that_asks_for_patience_gets_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_failover_bursts_its_dnsendpoints_and_the_statuses_follow_at_the_rate() {
+    let stage = Stage::new();
+    let want = |target| (0..100).for_each(|number| stage.want(&format!("r{number}"), target, false));
+    want("192.0.2.1");
+    stage.idle(Duration::from_secs(5)).await;
+    assert_eq!(stage.server.take_log().len(), 200);
+    want("192.0.2.2");
+    stage.idle(Duration::from_millis(100)).await;
+    assert_eq!(stage.server.writes_to("/dnsendpoints/").len(), 100);
+    let last = stage.server.log().iter().rposition(|one| one.path.contains("/dnsendpoints/")).expect("a write");
+    assert!((100..125).contains(&last), "{last} writes before the last DNSEndpoint");
+    stage.idle(Duration::from_secs(2)).await;
+    assert_eq!((stage.server.writes_to("/status").len(), stage.server.log().len()), (100, 200));
+}
+
+#[tokio::test(start_paused = true)]
+async fn retry_after_pauses_a_burst_although_other_requests_succeed() {
+    for fault in [Fault::RetryAfter(20), Fault::Busy(20)] {
+        let stage = Stage::new();
+        let want = |target| (0..40).for_each(|number| stage.want(&format!("r{number}"), target, false));
+        want("192.0.2.1");
+        stage.idle(Duration::from_secs(5)).await;
+        stage.server.take_log();
+        stage.server.fail_times(DNS, fault, 1);
+        want("192.0.2.2");
+        stage.idle(Duration::from_secs(19)).await;
+        assert!(stage.server.log().len() <= 10, "only those in flight");
+        stage.idle(Duration::from_secs(3)).await;
+        assert_eq!(stage.server.log().len(), 81);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_hanging_server_holds_up_nobody_for_longer_than_the_limit() {
     let stage = Stage::new();
     stage.server.fail_times("service-web", Fault::Hang, 1);

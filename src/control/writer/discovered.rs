@@ -10,6 +10,7 @@ use mcdns_model::{RecordId, site::config::REMOTE_RECORD_LABEL};
 
 use super::{
     jobs::{End, Shared, label, place},
+    rate_limiter::Pace,
     record::{ENDPOINT_KINDS, endpoint_kind, reconcile_endpoint},
 };
 use crate::{desired::DiscoveredEndpoints, host::ApiError};
@@ -47,6 +48,9 @@ pub(super) async fn is_taken(shared: &Shared, key: &StandingKey) -> Result<bool,
 
 /// Writes or deletes the DNSEndpoints with this name.
 pub(super) async fn reconcile(shared: &Shared, name: &str) -> End {
+    if !shared.creates_endpoints() && !exists(shared, name) {
+        return clean_up(shared, name, &DiscoveredEndpoints::Unknown).await;
+    }
     let wanted = shared.desired.discovered(name);
     let mut amended = None;
     let is_partial =
@@ -94,7 +98,8 @@ async fn try_amend(
     if is_missing || is_taken(shared, key).await? {
         return Ok(None);
     }
-    let published: DnsEndpoint = match shared.host.read(place(key), shared.permit().await?).await {
+    shared.rate_limiter.turn(Pace::Burst).await;
+    let published: DnsEndpoint = match shared.host.read(place(key), shared.limit()?).await {
         Err(ApiError::NotFound) => return Ok(None),
         object => serde_json::from_value(object?).map_err(|error| ApiError::Garbage { message: error.to_string() })?,
     };
@@ -111,7 +116,7 @@ async fn try_amend(
 /// Whether the DNSEndpoint in a group that is no longer wanted may be deleted.
 pub(super) fn may_leave_group(shared: &Shared, name: &str) -> bool {
     match shared.desired.discovered(name) {
-        DiscoveredEndpoints::Wanted { endpoints, .. } => {
+        DiscoveredEndpoints::Wanted { endpoints, .. } if shared.creates_endpoints() => {
             let exists = |kind| shared.state().ledger.standing(&key(shared, kind, name)).is_some();
             !endpoints.is_empty() && endpoints.iter().filter_map(endpoint_kind).all(exists)
         }

@@ -14,7 +14,7 @@ use tokio::{sync::watch, time::Instant};
 use super::{
     PublishedZone, WriterOptions,
     ledger::{Effect, Ledger, Need},
-    rate_limiter::RateLimiter,
+    rate_limiter::{Pace, RateLimiter},
     report::Times,
     undeclared::Undeclared,
 };
@@ -62,6 +62,8 @@ pub(super) struct State {
     pub(super) held_records: HashSet<RecordId>,
     /// The DNSEndpoints of discovered workloads that were wanted since this process began, until they are deleted.
     pub(super) discovered: HashSet<String>,
+    /// DNSEndpoints that a list has added to the ledger, until the loop queues them.
+    pub(super) listed: Vec<StandingKey>,
     pub(super) undeclared: Undeclared,
     /// Conditions of Domains, without times.
     pub(super) domains: HashMap<NamespacedName, Vec<Condition>>,
@@ -154,8 +156,18 @@ impl Shared {
 
     /// Waits for the rate limiter and checks the lease. Returns the time limit of the request.
     pub(super) async fn permit(&self) -> Result<Duration, ApiError> {
-        self.rate_limiter.turn().await;
+        self.rate_limiter.turn(Pace::Even).await;
         self.limit()
+    }
+
+    /// False if DNSEndpoints are turned off. Those that mcdns wrote before are still updated.
+    pub(super) fn creates_endpoints(&self) -> bool {
+        !self.options.endpoint_groups.is_empty()
+    }
+
+    /// Whether [`Shared::reconcile`] has anything to do.
+    pub(super) fn differs(&self, subject: &Subject<'_>) -> bool {
+        !matches!(self.draft(subject), Err(Need::None))
     }
 
     /// Checks the lease. Returns the time limit of a request.
@@ -183,18 +195,20 @@ impl Shared {
         let key = &subject.key;
         let mut refused = None;
         for _ in 0..ATTEMPTS {
-            match self.draft(subject) {
+            let draft = match self.draft(subject) {
                 Err(Need::Read) => {
                     self.read(key).await?;
                     continue;
                 }
                 Err(Need::Wait(left)) => return Ok(Applied::without(End::Later(left))),
                 Err(_) => return Ok(Applied::without(End::Done(Duration::ZERO))),
-                Ok(_) => {}
-            }
-            let limit = self.permit().await?;
+                Ok(draft) => draft,
+            };
+            let pace = if key.kind.is_endpoint() && draft.before.is_some() { Pace::Burst } else { Pace::Even };
             // It may have changed while we waited.
-            let Ok(Draft { before, mut object, wanted }) = self.draft(subject) else { continue };
+            let draft = if self.rate_limiter.turn(pace).await { self.draft(subject) } else { Ok(draft) };
+            let limit = self.limit()?;
+            let Ok(Draft { before, mut object, wanted }) = draft else { continue };
             (subject.stamp)(&mut object, before.as_ref());
             self.state().ledger.ask(key);
             match self.host.apply(place(key), &object, limit).await {

@@ -4,6 +4,9 @@
 //! That group may not be watched, so it is listed at the start of a term and with each recheck. Only objects last
 //! written by mcdns are deleted: those of KubeFed have the same name and owner. They are deleted only once the record
 //! has its DNSEndpoint in every wanted group, so that a change of groups leaves no name unpublished.
+//!
+//! If no group is wanted, nothing replaces them. They are then updated for as long as they and their records exist, so
+//! that external-dns neither deletes their names nor keeps dead targets.
 
 use std::time::Duration;
 
@@ -28,6 +31,9 @@ pub(super) fn kinds(groups: &[String]) -> impl Iterator<Item = StandingKind> {
 
 /// Removes our DNSEndpoints from the group of this kind.
 pub(super) async fn reconcile(shared: &Shared, kind: StandingKind) -> End {
+    if !shared.creates_endpoints() && shared.state().ledger.is_complete(kind) {
+        return End::Done(Duration::ZERO);
+    }
     match remove_all(shared, kind).await {
         Ok(true) => End::Later(AGAIN),
         // If the kind does not exist, there is nothing to remove.
@@ -66,12 +72,25 @@ async fn remove_all(shared: &Shared, kind: StandingKind) -> Result<bool, ApiErro
                 remove(shared, &key, standing).await?;
             } else {
                 stays = true;
+                if !shared.creates_endpoints() {
+                    keep_updated(shared, key, standing);
+                }
             }
         }
         match page["metadata"]["continue"].as_str() {
             Some(next) if !next.is_empty() => next.clone_into(&mut token),
             _ => return Ok(stays),
         }
+    }
+}
+
+/// Passes on a listed object that no watch reports. The list lacks its spec, so an unknown version is applied once.
+fn keep_updated(shared: &Shared, key: StandingKey, standing: Standing) {
+    let mut state = shared.state();
+    let is_known = state.ledger.standing(&key).is_some_and(|known| known.resource_version == standing.resource_version);
+    if !is_known && !state.ledger.is_complete(key.kind) {
+        state.ledger.read(&key, Some(standing));
+        state.listed.push(key);
     }
 }
 
@@ -98,7 +117,9 @@ fn may_go(shared: &Shared, record: &RecordId) -> bool {
     let state = shared.state();
     let mut kinds = objects.endpoints.iter().filter_map(endpoint_kind).peekable();
     // Wanted in no group that is known, it would be nowhere.
-    kinds.peek().is_some() && kinds.all(|kind| state.ledger.standing(&endpoint_key(kind, record)).is_some())
+    shared.creates_endpoints()
+        && kinds.peek().is_some()
+        && kinds.all(|kind| state.ledger.standing(&endpoint_key(kind, record)).is_some())
 }
 
 async fn remove(shared: &Shared, key: &StandingKey, standing: Standing) -> Result<(), ApiError> {

@@ -16,7 +16,8 @@
 //!
 //! * A key is in the queue at most once, and says which object to check, not what to write: the newest state wins, and
 //!   ten changes in a tenth of a second are one write. So each object is written at most ten times per second, and all
-//!   of them together at most [`WriterOptions::writes_per_second`] times.
+//!   of them together at most [`WriterOptions::writes_per_second`] times on average. Only changes of existing
+//!   DNSEndpoints may burst. The leader lease, reports and Events do not pass through the writer.
 //! * Nothing is lost: failures are retried with growing pauses, and the holder checks everything when its term begins,
 //!   and again every [`WriterOptions::recheck`].
 //! * Nothing is written if nothing has changed (`ledger.rs` describes how that is decided).
@@ -30,8 +31,8 @@
 //!
 //! Endpoints received by webhook are written separately, at once (`kept.rs`), because external-dns waits for it.
 //!
-//! A DNSEndpoint is written before the status of its record, and records whose answers changed before those of which
-//! only the status did. Drains and changed verdicts of TrafficPolicies take turns with all records, however many wait.
+//! DNSEndpoints go before the statuses of records, which keep a minimum share (`queue.rs`), and records whose answers
+//! changed go before the others. Drains and changed verdicts of TrafficPolicies take turns with all records.
 
 mod cluster;
 mod discovered;
@@ -83,9 +84,10 @@ pub struct WriterOptions {
     pub system_namespace: String,
     /// Name of the Lease, which Events refer to if they do not concern a particular object.
     pub lease: String,
-    /// API groups in which DNSEndpoints are wanted. Our DNSEndpoints in the other known group are removed.
+    /// API groups in which DNSEndpoints are wanted. Our DNSEndpoints in the other known group are removed. With no
+    /// group, existing ones are updated and none is created.
     pub endpoint_groups: Vec<String>,
-    /// Writes per second, over all objects. The default of 50 is that of client-go's controllers.
+    /// Average writes per second, over all objects. The default of 50 is that of client-go's controllers.
     pub writes_per_second: u32,
     /// Objects that are reconciled concurrently.
     pub in_flight: usize,

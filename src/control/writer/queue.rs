@@ -17,7 +17,7 @@
 //! write.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     hash::{BuildHasher, Hash, RandomState},
     time::Duration,
 };
@@ -29,6 +29,10 @@ use tokio::time::Instant;
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(200), max: Duration::from_mins(1) };
 /// Shortest time between two looks at a key that is not possible now.
 const REST: Duration = Duration::from_millis(100);
+/// While records wait, statuses go before them at half the write rate, up to this rate, but never twice in a row.
+const STATUSES_PER_SECOND: u32 = 25;
+/// For how long statuses may catch up on missed turns, because jobs often end together.
+const STATUS_TOLERANCE: Duration = Duration::from_millis(200);
 
 /// The urgency of a key, highest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,8 +46,12 @@ pub(super) enum Class {
     Verdicts,
     /// Answers changed, or another client edited an object of ours.
     Answers,
-    /// The rest: statuses.
+    /// The status of a record whose answers changed. Host-only servers answer from it.
+    AnswerStatus,
+    /// Records whose answers are not known to have changed, and the statuses of other objects.
     Status,
+    /// The status of such a record.
+    RecordStatus,
 }
 
 impl Class {
@@ -56,7 +64,7 @@ impl Class {
             Self::Shared | Self::Verdicts => "shared",
             Self::Refresh => "refresh",
             Self::Answers => "answers",
-            Self::Status => "status",
+            Self::AnswerStatus | Self::Status | Self::RecordStatus => "status",
         }
     }
 }
@@ -92,8 +100,11 @@ pub(super) struct Queue<K> {
     ready: Ready<K>,
     later: BTreeSet<(Instant, u64, K)>,
     numbers: u64,
-    /// True after a key that others act on: then it is the turn of a record, if one waits.
-    is_records_turn: bool,
+    /// The class of the last key. After one that others act on, it is the turn of a record, if one waits.
+    last: Class,
+    /// When a status next goes before the waiting records.
+    next_status: Instant,
+    status_interval: Duration,
     /// True after one that has not failed, if others have: then it is their turn.
     is_retrys_turn: bool,
     /// Keys being worked on whose last attempt failed, and how many there may be.
@@ -105,26 +116,28 @@ pub(super) struct Queue<K> {
 /// The keys that are due, in their order.
 #[derive(Debug)]
 struct Ready<K> {
-    new: BTreeSet<(Class, u64, K)>,
+    new: BTreeMap<(Class, u64), K>,
     /// Those whose last attempt failed.
-    failed: BTreeSet<(Class, u64, K)>,
+    failed: BTreeMap<(Class, u64), K>,
 }
 
 impl<K: Ord> Ready<K> {
-    fn of(&mut self, item: &Item) -> &mut BTreeSet<(Class, u64, K)> {
+    fn of(&mut self, item: &Item) -> &mut BTreeMap<(Class, u64), K> {
         if item.failures == 0 { &mut self.new } else { &mut self.failed }
     }
 }
 
 impl<K: Clone + Ord + Hash> Queue<K> {
     /// An empty queue, of which at most `most_retries` keys that failed are worked on at a time.
-    pub(super) fn new(most_retries: usize) -> Self {
+    pub(super) fn new(most_retries: usize, writes_per_second: u32) -> Self {
         Self {
             items: HashMap::new(),
-            ready: Ready { new: BTreeSet::new(), failed: BTreeSet::new() },
+            ready: Ready { new: BTreeMap::new(), failed: BTreeMap::new() },
             later: BTreeSet::new(),
             numbers: 0,
-            is_records_turn: false,
+            last: Class::RecordStatus,
+            next_status: Instant::now(),
+            status_interval: Duration::from_secs(1) / (writes_per_second / 2).clamp(1, STATUSES_PER_SECOND),
             is_retrys_turn: false,
             retries: 0,
             most_retries,
@@ -137,15 +150,15 @@ impl<K: Clone + Ord + Hash> Queue<K> {
         let Some(item) = self.items.get_mut(&key) else {
             self.numbers += 1;
             let item = Item { class, number: self.numbers, since: now, state: State::Ready, failures: 0 };
-            self.ready.new.insert((class, item.number, key.clone()));
+            self.ready.new.insert((class, item.number), key.clone());
             self.items.insert(key, item);
             return;
         };
         match item.state {
             State::Ready if class < item.class => {
-                self.ready.of(item).remove(&(item.class, item.number, key.clone()));
+                self.ready.of(item).remove(&(item.class, item.number));
                 item.class = class;
-                self.ready.of(item).insert((class, item.number, key));
+                self.ready.of(item).insert((class, item.number), key);
             }
             State::Ready => {}
             State::Later(_) => item.class = item.class.min(class),
@@ -165,25 +178,42 @@ impl<K: Clone + Ord + Hash> Queue<K> {
     /// Takes the next due key, which then counts as being worked on.
     pub(super) fn pop(&mut self, now: Instant) -> Option<K> {
         self.wake(now);
-        let first = |ready: &BTreeSet<(Class, u64, K)>| {
-            let record = || ready.iter().find(|(class, ..)| *class >= Class::Answers);
-            let record = if self.is_records_turn { record() } else { None };
-            record.or(ready.first()).cloned()
+        // Frees the room that a check of all records took.
+        self.items.shrink_to(self.items.len().max(16) * 4);
+        let is_status_turn =
+            matches!(self.last, Class::Answers | Class::Status) && self.next_status <= now + STATUS_TOLERANCE;
+        let first = |ready: &BTreeMap<(Class, u64), K>| {
+            let from = |class| ready.range((class, 0)..).next().map(|(position, _)| *position);
+            let preferred = if is_status_turn {
+                from(Class::AnswerStatus)
+                    .filter(|(class, _)| *class == Class::AnswerStatus)
+                    .or(from(Class::RecordStatus))
+            } else {
+                from(Class::Answers).filter(|_| self.last < Class::Answers)
+            };
+            preferred.or(from(Class::Shared))
         };
         let (new, failed) = (first(&self.ready.new), first(&self.ready.failed));
         let failed = failed.filter(|_| self.retries < self.most_retries && (new.is_none() || self.is_retrys_turn));
         let is_retry = failed.is_some();
         let next = failed.or(new)?;
         let ready = if is_retry { &mut self.ready.failed } else { &mut self.ready.new };
-        ready.remove(&next);
+        let key = ready.remove(&next)?;
         self.retries += usize::from(is_retry);
         self.is_retrys_turn = !is_retry && !self.ready.failed.is_empty();
-        let (class, _, key) = next;
-        self.is_records_turn = class < Class::Answers;
+        self.last = next.0;
+        if is_status_turn && matches!(self.last, Class::AnswerStatus | Class::RecordStatus) {
+            self.next_status = self.next_status.max(now) + self.status_interval;
+        }
         if let Some(item) = self.items.get_mut(&key) {
             item.state = State::Working;
         }
         Some(key)
+    }
+
+    /// The class of a key that is waiting, being worked on or resting.
+    pub(super) fn class(&self, key: &K) -> Option<Class> {
+        self.items.get(key).map(|item| item.class)
     }
 
     /// Marks a key as done; it is not due again for `rest`.
@@ -256,8 +286,8 @@ impl<K: Clone + Ord + Hash> Queue<K> {
 
     /// When the next key is due, which may be in the past; none if no key is wanted.
     pub(super) fn due(&self) -> Option<Instant> {
-        let failed = self.ready.failed.first().filter(|_| self.retries < self.most_retries);
-        if let Some((class, number, key)) = self.ready.new.first().or(failed) {
+        let failed = self.ready.failed.first_key_value().filter(|_| self.retries < self.most_retries);
+        if let Some(((class, number), key)) = self.ready.new.first_key_value().or(failed) {
             debug_assert!(self.items.get(key).is_some_and(|item| (item.class, item.number) == (*class, *number)));
             return self.items.get(key).map(|item| item.since);
         }
@@ -276,7 +306,7 @@ impl<K: Clone + Ord + Hash> Queue<K> {
 
     /// Forgets all keys. Work in progress then ends without effect on the queue.
     pub(super) fn clear(&mut self) {
-        self.items.clear();
+        self.items = HashMap::new();
         self.ready.new.clear();
         self.ready.failed.clear();
         self.later.clear();
@@ -292,7 +322,7 @@ impl<K: Clone + Ord + Hash> Queue<K> {
             match item.state {
                 State::Later(_) | State::Idle(..) => {
                     item.state = State::Ready;
-                    self.ready.of(item).insert((item.class, item.number, key));
+                    self.ready.of(item).insert((item.class, item.number), key);
                 }
                 State::Resting(_) => {
                     self.items.remove(&key);
@@ -314,7 +344,7 @@ mod tests {
     use super::*;
 
     fn queue(keys: &[(&'static str, Class)], now: Instant) -> Queue<&'static str> {
-        let mut queue = Queue::new(1);
+        let mut queue = Queue::new(1, 50);
         for (key, class) in keys {
             queue.add(*key, *class, now);
         }
@@ -341,6 +371,19 @@ mod tests {
         }
         let order: Vec<_> = std::iter::from_fn(|| queue.pop(now)).collect();
         assert_eq!(order, ["c1", "a1", "c2", "a2", "r", "a3"]);
+    }
+
+    #[test]
+    fn statuses_get_25_turns_a_second_and_at_most_every_other() {
+        for (millis_per_write, expected) in [(5, 125..=131), (20, 500..=500), (200, 500..=500)] {
+            let (mut queue, start) = (Queue::new(1, 50), Instant::now());
+            for key in 0..2000 {
+                queue.add(key, if key < 1000 { Class::AnswerStatus } else { Class::Answers }, start);
+            }
+            let keys = (0..1000).filter_map(|turn| queue.pop(start + Duration::from_millis(turn * millis_per_write)));
+            let statuses = keys.filter(|key| *key < 1000).count();
+            assert!(expected.contains(&statuses), "{statuses} at {millis_per_write} ms");
+        }
     }
 
     #[test]

@@ -1,37 +1,60 @@
 //! Limits the rate of writes over all objects.
+//!
+//! Requests are evenly paced. The part of the rate that they leave unused is saved up, so that a failover can burst
+//! without raising the average.
 
-use std::{sync::Mutex, time::Duration};
+use std::{
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
 
 use tokio::time::Instant;
 
-/// Writes that may go at once after a quiet time; then one per interval.
-const BURST: u32 = 10;
+/// Paced requests that may go at once after a quiet time.
+const PACED_AT_ONCE: u32 = 10;
+/// A burst may use the unused rate of this long.
+const RESERVE: Duration = Duration::from_mins(5);
+
+/// How a request is limited.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pace {
+    Even,
+    /// It does not wait while the reserve lasts.
+    Burst,
+}
 
 /// A rate limiter with the generic cell rate algorithm (GCRA).
 #[derive(Debug)]
 pub(super) struct RateLimiter {
     interval: Duration,
-    next: Mutex<Instant>,
+    /// The theoretical arrival times of the next request, and of the next paced one.
+    next: Mutex<(Instant, Instant)>,
 }
 
 impl RateLimiter {
     /// Allows `per_second` writes, at least one.
     pub(super) fn new(per_second: u32) -> Self {
-        Self { interval: Duration::from_secs(1) / per_second.max(1), next: Mutex::new(Instant::now()) }
+        let now = Instant::now();
+        Self { interval: Duration::from_secs(1) / per_second.max(1), next: Mutex::new((now, now)) }
     }
 
-    /// Waits until the next write is allowed.
-    pub(super) async fn turn(&self) {
-        let at = self.reserve(Instant::now());
-        tokio::time::sleep_until(at).await;
+    /// Waits until the next request is allowed. Returns whether it had to wait.
+    pub(super) async fn turn(&self, pace: Pace) -> bool {
+        let wait = self.reserve(pace, Instant::now());
+        if !wait.is_zero() {
+            tokio::time::sleep(wait).await;
+        }
+        !wait.is_zero()
     }
 
-    fn reserve(&self, now: Instant) -> Instant {
-        let mut next = self.next.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let credit = self.interval * (BURST - 1);
-        let at = (*next).max(now.checked_sub(credit).unwrap_or(now));
-        *next = at + self.interval;
-        at.max(now)
+    fn reserve(&self, pace: Pace, now: Instant) -> Duration {
+        let take = |next: &mut Instant, tolerance: Duration| {
+            *next = now.max(*next) + self.interval;
+            next.duration_since(now).saturating_sub(tolerance)
+        };
+        let (all, paced) = &mut *self.next.lock().unwrap_or_else(PoisonError::into_inner);
+        let wait = take(all, RESERVE);
+        if pace == Pace::Even { wait.max(take(paced, self.interval * PACED_AT_ONCE)) } else { wait }
     }
 }
 
@@ -40,14 +63,19 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn after_a_burst_writes_come_at_the_rate() {
+    async fn a_burst_uses_only_what_paced_writes_left_unused() {
         let rate_limiter = RateLimiter::new(50);
-        tokio::time::advance(Duration::from_mins(1)).await;
-        let start = Instant::now();
-        for _ in 0..BURST + 50 {
-            rate_limiter.turn().await;
-        }
-        let took = start.elapsed();
-        assert!(took >= Duration::from_millis(990) && took <= Duration::from_millis(1100), "{took:?}");
+        let millis = async |pace, writes| {
+            let start = Instant::now();
+            for _ in 0..writes {
+                rate_limiter.turn(pace).await;
+            }
+            start.elapsed().as_millis()
+        };
+        assert_eq!(millis(Pace::Even, PACED_AT_ONCE + 50).await, 1000);
+        assert_eq!(millis(Pace::Burst, 15_000 - PACED_AT_ONCE).await, 0);
+        assert_eq!((millis(Pace::Burst, 50).await, millis(Pace::Even, 50).await), (1000, 1000));
+        tokio::time::advance(Duration::from_secs(10)).await;
+        assert_eq!(millis(Pace::Burst, 550).await, 1000);
     }
 }

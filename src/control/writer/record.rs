@@ -15,7 +15,7 @@ use super::{
     ledger::Effect,
 };
 use crate::{
-    Notice, RecordObjects, Regarding,
+    MANAGER, Notice, RecordObjects, Regarding,
     host::{ApiError, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, Place},
     time,
 };
@@ -53,13 +53,13 @@ pub(super) fn record_of(key: &StandingKey) -> Option<RecordId> {
     Some(RecordId::object(kind, name))
 }
 
-/// Reconciles one record.
-pub(super) async fn reconcile(shared: &Shared, key: &RecordId) -> End {
+/// Reconciles the DNSEndpoints of a record. Also returns whether [`reconcile_status`] has to follow.
+pub(super) async fn reconcile(shared: &Shared, key: &RecordId) -> (End, bool) {
     // While only other sites have the record, its DNSEndpoint is in the system namespace. A new one precedes a deletion.
     let remote = key.system_endpoint_name();
     let Some(objects) = shared.desired.objects(key) else {
         let end = discovered::reconcile(shared, &remote).await;
-        return end.worse(clean_up(shared, key).await);
+        return (end.worse(clean_up(shared, key).await), false);
     };
     let mut end = End::Done(Duration::ZERO);
     let current = || shared.desired.objects(key).map(|objects| (objects.endpoints, objects.unsettled));
@@ -72,13 +72,15 @@ pub(super) async fn reconcile(shared: &Shared, key: &RecordId) -> End {
         }
         end = end.worse(reconcile_endpoint(shared, endpoint, objects.unsettled, &current).await);
         if matches!(&end, End::Failed(error) if error.is_of_the_server() || matches!(error, ApiError::NotHolder)) {
-            return end;
+            return (end, false);
         }
     }
     if matches!(end, End::Done(_)) && (objects.endpoints.is_empty() || discovered::exists(shared, &remote)) {
         end = end.worse(discovered::reconcile(shared, &remote).await);
     }
-    end.worse(reconcile_status(shared, key, &objects).await)
+    let wanted = |_: Option<&Standing>| Some(status_object(objects.record.clone()));
+    let status = Subject { key: status_key(key), wanted: &wanted, stamp: &stamp_transitions, even_if_equal: false };
+    (end, shared.differs(&status))
 }
 
 pub(super) fn endpoint_kind(endpoint: &DnsEndpoint) -> Option<StandingKind> {
@@ -100,6 +102,13 @@ pub(super) async fn reconcile_endpoint(
     let Some(kind) = endpoint_kind(endpoint) else { return End::Done(Duration::ZERO) };
     let (namespace, name) = (endpoint.metadata.namespace.clone(), endpoint.metadata.name.clone());
     let standing = StandingKey { kind, namespace, name };
+    let may_write = |before: Option<&Standing>| {
+        shared.creates_endpoints() || before.is_some_and(|one| one.manager.as_deref() == Some(MANAGER))
+    };
+    if !may_write(shared.state().ledger.standing(&standing)) {
+        shared.state().ledger.settle(&standing);
+        return End::Done(Duration::ZERO);
+    }
     match discovered::is_taken(shared, &standing).await {
         Ok(false) => {}
         Ok(true) => return leave_alone(shared, &standing),
@@ -114,9 +123,15 @@ pub(super) async fn reconcile_endpoint(
             let (endpoints, unsettled) = current()?;
             (endpoint_object(endpoints.iter().find(|endpoint| endpoint_kind(endpoint) == Some(kind))?), unsettled)
         };
-        object.filter(|_| !unsettled || before.is_none() && !shared.desired.lacks_configuration())
+        object
+            .filter(|_| may_write(before) && (!unsettled || before.is_none() && !shared.desired.lacks_configuration()))
     };
-    let stamp = |_: &mut Value, _: Option<&Standing>| {};
+    let stamp = |object: &mut Value, before: Option<&Standing>| {
+        // With a UID, an apply does not recreate a deleted object.
+        if let Some(before) = before.filter(|_| !shared.creates_endpoints()) {
+            object["metadata"]["uid"] = json!(before.uid);
+        }
+    };
     let subject = Subject { key: standing, wanted: &wanted, stamp: &stamp, even_if_equal: false };
     let applied = shared.reconcile(&subject).await;
     shared.tell_of_foreign_writes(&subject.key, applied.written.as_ref());
@@ -156,7 +171,11 @@ fn status_object(mut record: Value) -> Value {
     record
 }
 
-async fn reconcile_status(shared: &Shared, key: &RecordId, objects: &RecordObjects) -> End {
+pub(super) async fn reconcile_status(shared: &Shared, key: &RecordId) -> End {
+    let Some(objects) = &shared.desired.objects(key) else {
+        shared.state().ledger.settle(&status_key(key));
+        return End::Done(Duration::ZERO);
+    };
     let is_fresh = AtomicBool::new(true);
     let wanted = |_: Option<&Standing>| {
         if is_fresh.swap(false, Ordering::Relaxed) {
@@ -349,7 +368,6 @@ mod tests {
     use mcdns_api::{Kept, OwnerReference, StandingCondition};
 
     use super::*;
-    use crate::MANAGER;
 
     fn key(kind: StandingKind, name: &str) -> StandingKey {
         StandingKey { kind, namespace: "shop".to_owned(), name: name.to_owned() }

@@ -49,8 +49,10 @@ const NEEDED: [StandingKind; 3] =
 enum Task {
     Cluster(ClusterName),
     Domain(NamespacedName),
-    /// A record object, never a record of a workload.
+    /// The DNSEndpoints of a record object, never of a workload.
     Record(RecordId),
+    /// Its status, which is queued when [`Task::Record`] ends.
+    Status(RecordId),
     /// The DNSEndpoints of a discovered workload, by name.
     Discovered(String),
     Traffic(TrafficObject),
@@ -83,7 +85,7 @@ impl fmt::Display for Task {
         match self {
             Self::Cluster(name) => write!(f, "KubeFedCluster {name}"),
             Self::Domain(name) => write!(f, "Domain {name}"),
-            Self::Record(key) => key.fmt(f),
+            Self::Record(key) | Self::Status(key) => key.fmt(f),
             Self::Discovered(name) => write!(f, "DNSEndpoint {name}"),
             Self::Traffic(object) => object.fmt(f),
             Self::Left(_) => f.write_str("DNSEndpoints of a group that is not wanted"),
@@ -92,10 +94,18 @@ impl fmt::Display for Task {
     }
 }
 
+/// The result of a job.
+struct Outcome {
+    term: u64,
+    task: Task,
+    end: End,
+    status_differs: bool,
+}
+
 pub(super) struct Run {
     shared: Arc<Shared>,
     queue: Queue<Task>,
-    jobs: FuturesUnordered<BoxFuture<'static, (u64, Task, End)>>,
+    jobs: FuturesUnordered<BoxFuture<'static, Outcome>>,
     /// Number of the current term, or of the time between two. Results of jobs from an earlier one are ignored.
     term: u64,
     /// The term of the lease in which this replica writes.
@@ -121,7 +131,7 @@ impl Run {
         recorder: Recorder,
     ) -> Self {
         let rate_limiter = RateLimiter::new(options.writes_per_second);
-        let queue = Queue::new((options.in_flight / 2).max(1));
+        let queue = Queue::new((options.in_flight / 2).max(1), options.writes_per_second);
         let (host, state) = (Host::new(client), State::default().into());
         let shared = Arc::new(Shared { host, options, desired, leadership, recorder, rate_limiter, state });
         let now = Instant::now();
@@ -169,8 +179,8 @@ impl Run {
                     // A renewal changes nothing here.
                     is_news |= !matches!(*leadership.borrow(), Leadership::Holder { .. });
                 }
-                Some((term, task, end)) = self.jobs.next(), if !self.jobs.is_empty() => {
-                    self.end(term, &task, end);
+                Some(outcome) = self.jobs.next(), if !self.jobs.is_empty() => {
+                    self.end(outcome);
                     is_news = true;
                     ended += 1;
                     // Jobs that have nothing to write never wait, and there may be ten thousand of them.
@@ -364,9 +374,15 @@ impl Run {
             self.jobs.push(
                 async move {
                     let span = tracing::debug_span!("write", %task);
+                    let mut status_differs = false;
                     let reconcile = async {
                         match &task {
-                            Task::Record(key) => record::reconcile(&shared, key).await,
+                            Task::Record(key) => {
+                                let end;
+                                (end, status_differs) = record::reconcile(&shared, key).await;
+                                end
+                            }
+                            Task::Status(key) => record::reconcile_status(&shared, key).await,
                             Task::Discovered(name) => discovered::reconcile(&shared, name).await,
                             Task::Traffic(object) => traffic::reconcile(&shared, object).await,
                             Task::Cluster(name) => cluster::reconcile(&shared, name).await,
@@ -381,7 +397,7 @@ impl Run {
                     if matches!(end, End::Done(rest) if !rest.is_zero()) {
                         shared.state().times.add(now.elapsed());
                     }
-                    (term, task, end)
+                    Outcome { term, task, end, status_differs }
                 }
                 .boxed(),
             );
@@ -389,11 +405,27 @@ impl Run {
         self.jobs.len() > before
     }
 
-    fn end(&mut self, term: u64, task: &Task, end: End) {
+    /// Queues the work that a job has found.
+    fn follow_up(&mut self, task: &Task, status_differs: bool, now: Instant) {
+        let listed = std::mem::take(&mut self.shared.state().listed);
+        for task in listed.iter().filter_map(|key| Task::of_standing(key, &self.shared.options)) {
+            self.queue.add(task, Class::Status, now);
+        }
+        let Task::Record(key) = task else { return };
+        let status = Task::Status(key.clone());
+        // A write in progress may be replacing the status that was compared.
+        if status_differs || self.queue.class(&status).is_some() {
+            let is_urgent = self.queue.class(task) == Some(Class::Answers);
+            self.queue.add(status, if is_urgent { Class::AnswerStatus } else { Class::RecordStatus }, now);
+        }
+    }
+
+    fn end(&mut self, Outcome { term, ref task, end, status_differs }: Outcome) {
         if term != self.term {
             return;
         }
         let now = Instant::now();
+        self.follow_up(task, status_differs, now);
         match end {
             End::Done(rest) => {
                 // A job that sent no request says nothing about the server.
@@ -414,9 +446,13 @@ impl Run {
                 let is_first = matches!(error, ApiError::TimedOut { .. })
                     && self.timed_out.replace(task.clone()).is_none_or(|before| before == *task);
                 if error.is_of_the_server() && !is_first {
-                    let longer = self.outage.map_or(BACKOFF.first, |(_, pause)| BACKOFF.after(pause));
-                    let pause = longer.max(error.after().unwrap_or_default());
-                    self.outage = Some((now + pause, longer));
+                    // `Retry-After` holds even if another request in flight succeeds.
+                    self.opens = self.opens.max(now + error.after().unwrap_or_default());
+                    // Requests that fail together count once.
+                    if self.outage.is_none_or(|(until, _)| until <= now) {
+                        let pause = self.outage.map_or(BACKOFF.first, |(_, pause)| BACKOFF.after(pause));
+                        self.outage = Some((now + pause, pause));
+                    }
                 }
                 self.queue.retry(task, error.after().unwrap_or_default(), now);
             }
@@ -437,7 +473,7 @@ impl Run {
             Some(_) => None,
             None => due,
         };
-        [term, due, Some(self.rechecks), self.next_probe()].into_iter().flatten().min()
+        [term, due, Some(self.rechecks.max(self.opens)), self.next_probe()].into_iter().flatten().min()
     }
 
     fn next_probe(&self) -> Option<Instant> {
