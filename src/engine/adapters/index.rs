@@ -73,6 +73,11 @@ impl Discovery {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
+    /// Estimates the number of entries in the large indices, in constant time.
+    pub(crate) fn index_size(&self) -> usize {
+        self.derived.len() + self.children.len()
+    }
+
     /// Frees the spare room in the large indices.
     pub(crate) fn repack(&mut self) {
         repack(&mut self.derived);
