@@ -18,7 +18,7 @@ use hyper_util::{
         },
         proxy::matcher::Matcher,
     },
-    rt::TokioExecutor,
+    rt::{TokioExecutor, TokioTimer},
 };
 use kube::{
     Client, Config,
@@ -125,8 +125,11 @@ where
     let connector = https.enable_http1().wrap_connector(transport).map_future(|connecting| {
         Box::pin(tokio::time::timeout(CONNECT_TIME, connecting).unwrap_or_else(|late| Err(BoxError::from(late))))
     });
-    let http: HttpClient<_, Body> =
-        HttpClient::builder(TokioExecutor::new()).http1_max_buf_size(MAX_BUFFER).build(connector);
+    // Without a timer, the pool keeps expired connections open.
+    let http: HttpClient<_, Body> = HttpClient::builder(TokioExecutor::new())
+        .pool_timer(TokioTimer::new())
+        .http1_max_buf_size(MAX_BUFFER)
+        .build(connector);
     let http = http.map_err(BoxError::from);
     let builder = ClientBuilder::new(http, &config.default_namespace).with_layer(&config.extra_headers_layer()?);
     let base = config.base_uri_layer();
