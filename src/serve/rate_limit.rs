@@ -72,6 +72,18 @@ impl Default for RateLimit {
     }
 }
 
+impl RateLimit {
+    fn allows(self, rate: u64) -> bool {
+        // The rate settles at twice the number of answers per second; the limit is one below the largest rate, so that
+        // it can be reached.
+        rate < (u64::from(self.responses_per_second) * 2).min(MOST - 1)
+    }
+
+    fn exempts(self, reply: &Reply<'_>) -> bool {
+        reply.trusted || self.responses_per_second == 0
+    }
+}
+
 /// Counts of rate limiting since the start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RateLimitTotals {
@@ -162,16 +174,24 @@ impl RateLimiter {
         self.judge_at(self.start.elapsed().as_secs(), limit, client, reply)
     }
 
+    /// True if [`RateLimiter::judge`] would not send this answer now. It counts nothing.
+    pub(crate) fn is_limiting(&self, limit: RateLimit, client: IpAddr, reply: &Reply<'_>) -> bool {
+        if limit.exempts(reply) {
+            return false;
+        }
+        let (line, tag) = self.line(self.seed.hash_one((network(client, limit), Kind::of(reply))));
+        let mine = line.iter().map(|word| Bucket::unpack(word.load(Ordering::Relaxed))).find(|one| one.tag == tag);
+        mine.is_some_and(|bucket| !limit.allows(bucket.counted(self.start.elapsed().as_secs()).projected_rate()))
+    }
+
     fn judge_at(&self, now: u64, limit: RateLimit, client: IpAddr, reply: &Reply<'_>) -> Verdict {
-        if reply.trusted || limit.responses_per_second == 0 {
+        if limit.exempts(reply) {
             return Verdict::Send;
         }
         let network = network(client, limit);
         let kind = Kind::of(reply);
         let rate = self.count(self.seed.hash_one((network, kind)), now);
-        // The rate settles at twice the number of answers per second; the limit is one below the largest rate, so that
-        // it can be reached.
-        if rate < (u64::from(limit.responses_per_second) * 2).min(MOST - 1) {
+        if limit.allows(rate) {
             return Verdict::Send;
         }
         self.log(now, network, kind);
@@ -186,12 +206,18 @@ impl RateLimiter {
         verdict
     }
 
-    /// Counts one answer in the bucket of this hash, and returns the rate of the bucket.
-    fn count(&self, hash: u64, now: u64) -> u64 {
+    /// The line and the tag of the bucket with this hash.
+    #[inline]
+    fn line(&self, hash: u64) -> (&[AtomicU64; WAYS], u64) {
         let lines = self.lines.get_or_init(|| (0..LINES).map(|_| Line::default()).collect());
         // The lowest bits of the hash choose the line, the highest are the tag.
         let line = &lines[usize::try_from(hash % LINES as u64).unwrap_or(0)].0;
-        let tag = hash >> (u64::BITS - TAG_BITS);
+        (line, hash >> (u64::BITS - TAG_BITS))
+    }
+
+    /// Counts one answer in the bucket of this hash, and returns the rate of the bucket.
+    fn count(&self, hash: u64, now: u64) -> u64 {
+        let (line, tag) = self.line(hash);
         for _ in 0..TRIES {
             let words: [u64; WAYS] = array::from_fn(|way| line[way].load(Ordering::Relaxed));
             let mine = (0..WAYS).find(|&way| words[way] != 0 && Bucket::unpack(words[way]).tag == tag);
@@ -311,10 +337,12 @@ enum Kind {
 impl Kind {
     fn of(reply: &Reply<'_>) -> Self {
         match reply.rcode {
+            0 if reply.source > Reply::MISSING_NAME => match reply.record_type {
+                RecordType::ANY => Self::Any(reply.source),
+                _ => Self::Data(reply.source),
+            },
             0 if reply.source == 0 => Self::NoData(reply.zone),
-            0 if reply.record_type == RecordType::ANY => Self::Any(reply.source),
-            0 => Self::Data(reply.source),
-            3 => Self::NxDomain(reply.zone),
+            0 | 3 => Self::NxDomain(reply.zone),
             _ => Self::Error(reply.zone),
         }
     }

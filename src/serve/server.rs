@@ -236,6 +236,7 @@ impl Ports {
             policy: Cache::new(policy.shared()),
             responder: Responder::new(listener.options.clone())
                 .with_counters(&counters)
+                .with_limiter(&vitals.limiter, policy.shared())
                 .with_transfers(Arc::clone(store.transfers()))
                 .with_updates(store.updates().cloned())
                 .with_tsig_failures(Arc::clone(&vitals.tsig_failures)),

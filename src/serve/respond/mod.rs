@@ -76,7 +76,8 @@ pub struct Reply<'a> {
     /// if there is none.
     pub zone: u64,
     /// Identifies the RRset that answers (the last of a chain; the name servers of a referral) among all current ones;
-    /// a wildcard counts as one RRset for all names. 0 if there is none. For counting answers of one kind.
+    /// a wildcard counts as one RRset for all names, and so do the signed denials of all missing names. 0 if there is
+    /// none. For counting answers of one kind.
     pub source: usize,
     /// True if the client has proved, by a server cookie (RFC 7873 section 5.1) or a signature, that its address is not
     /// forged.
@@ -84,6 +85,9 @@ pub struct Reply<'a> {
 }
 
 impl<'a> Reply<'a> {
+    /// The `source` of a signed denial of a name, whose RCODE may be NOERROR (RFC 9824).
+    pub(crate) const MISSING_NAME: usize = 1;
+
     /// A reply of which only the message and the RCODE are known.
     pub fn new(octets: &'a [u8], rcode: u16) -> Self {
         Self { octets, rcode, truncated: false, record_type: RecordType(0), zone: 0, source: 0, trusted: false }
@@ -193,7 +197,7 @@ impl Responder {
             let requester = Requester::Source(&client.address);
             let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
             let rcode = chain.follow(question.record_type);
-            let rcode = chain.secure(rcode, &question, client.transport);
+            let rcode = chain.secure(rcode, &question, client.transport, false);
             let (zone, source) = (chain.zone, chain.source);
             // A client that uses EDNS is told why it is refused, and an answer that does not fit is tried again packed.
             if rcode != REFUSED && !message.truncated {

@@ -50,7 +50,8 @@ impl Responder {
             let mut message = Message::start(out, octets, question.end, limit, Some(edns));
             let mut chain = Chain { snapshot, name, scratch, message: &mut message, requester, zone: 0, source: 0 };
             let rcode = chain.follow(record_type);
-            let (rcode, zone, source) = (chain.secure(rcode, &question, client.transport), chain.zone, chain.source);
+            let (rcode, zone, source) =
+                (chain.secure(rcode, &question, client.transport, false), chain.zone, chain.source);
             if rcode == REFUSED || message.truncated {
                 return self.respond_unusual(request);
             }

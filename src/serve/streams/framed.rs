@@ -27,6 +27,7 @@ use std::{
 
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
+    task::yield_now,
     time::{Instant, Sleep, sleep_until},
 };
 
@@ -181,12 +182,17 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
                 ready!(self.poll_update(context))?;
                 continue;
             }
-            let mut moved = self.answer_kept(context)?;
+            let had_backlog = self.answer_kept(context)?;
+            let mut moved = had_backlog;
             if !moved && self.may_read() {
                 moved = self.poll_take(context)?.is_ready();
             }
             if self.output.octets.is_empty() {
                 moved |= self.continue_transfer(context)?;
+            }
+            // The answers to one read did not fit into one write. They may each have needed a new signature.
+            if had_backlog {
+                break;
             }
             if !moved {
                 if self.phase != Phase::Over || !self.transfers.is_empty() {
@@ -196,7 +202,8 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
                 return Pin::new(&mut self.stream).poll_shutdown(context);
             }
         }
-        context.waker().wake_by_ref();
+        // Unlike a direct wake-up, this lets the runtime poll the other sockets first.
+        let _ = pin!(yield_now()).poll(context);
         Poll::Pending
     }
 

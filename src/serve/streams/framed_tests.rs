@@ -113,6 +113,22 @@ async fn rest(stream: &mut DuplexStream) -> Vec<u8> {
 }
 
 #[test]
+fn a_connection_with_a_backlog_lets_others_take_their_turn() {
+    run(async {
+        let held = Held::new(ListenerOptions::default());
+        let (mut busy, _task) = held.open(100 * GATHER, Vec::new());
+        busy.write_all(&framed(&[0xff, 0xff]).repeat(64)).await.expect("sent");
+        let (mut other, _task) = held.open(64, Vec::new());
+        other.write_all(&framed(b"one")).await.expect("sent");
+        assert_eq!(next(&mut other).await, b"one");
+        assert!(held.counters.sum().tcp.queries <= 5, "{:?}", held.counters.sum().tcp);
+        for _ in 0..64 {
+            assert_eq!(next(&mut busy).await.len(), 0xffff);
+        }
+    });
+}
+
+#[test]
 fn messages_cut_at_any_place_get_the_same_answers() {
     run(async {
         let long = vec![7; 3 * READ];

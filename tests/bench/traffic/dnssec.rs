@@ -33,12 +33,14 @@ use crate::{
 
 /// The option of dnsperf that sets the DO bit.
 const DO: &str = "-D";
-/// Queries per second for non-existent names: half of the rate at which a thread of mcdns starts to truncate.
-const DENIAL_RATE: u32 = 5_000;
+/// Queries per second for non-existent names: about half of the rate at which a thread of mcdns starts to truncate.
+const DENIAL_RATE: u32 = 2_000;
 /// Queries per second of the lesser flood: more than one core can sign, but fewer than it can receive.
 const FLOOD_RATE: u32 = 40_000;
-/// Between two queries for the existing name during a flood.
+/// Between two pairs of queries for existing names during a flood.
 const PROBE_PERIOD: Duration = Duration::from_millis(2);
+/// The types of such a pair, and how many records each answer has.
+const PROBES: [(&str, usize); 2] = [("A", 1), ("AAAA", 0)];
 
 /// What a flood did to a server.
 #[derive(Debug)]
@@ -48,9 +50,9 @@ struct Flood {
     responses: u32,
     /// Resident memory in MiB before the flood, and its maximum during the flood.
     memory: (f64, f64),
-    /// Queries for the existing name, and their signed answers.
+    /// Queries for existing names, and their signed responses, for each of [`PROBES`].
     probes: u32,
-    signed: u32,
+    signed: [u32; 2],
 }
 
 /// Measures all parts; one that fails does not stop the others.
@@ -59,10 +61,6 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     let federation = weighted(records)?;
     report.attempt("signed weighted answers", |report| measure_answers(setup, &federation, records, report));
     report.attempt("non-existent names", |report| measure_denials(setup, &federation, records, report));
-    for rate in [Some(FLOOD_RATE), None] {
-        report
-            .attempt("flood of non-existent names", |report| measure_flood(setup, &federation, records, rate, report));
-    }
     report.attempt("dynamic updates", |report| control::updates::measure(setup, report));
     Ok(())
 }
@@ -115,7 +113,17 @@ fn measure_denials(setup: &Setup, federation: &Federation, records: u16, report:
     Ok(())
 }
 
-/// The servers are new, so that the growth of their memory includes filling the caches.
+/// Floods this build, the builds beside it and Knot, one after the other.
+pub(crate) fn measure_floods(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
+    let records = if setup.small { 200 } else { 5_000 };
+    let federation = weighted(records)?;
+    for rate in [Some(FLOOD_RATE), None] {
+        report.attempt("flood of random names", |report| measure_flood(setup, &federation, records, rate, report));
+    }
+    Ok(())
+}
+
+/// The servers are new, so their caches are cold, and the growth of their memory includes filling them.
 fn measure_flood(
     setup: &Setup,
     federation: &Federation,
@@ -123,48 +131,58 @@ fn measure_flood(
     rate: Option<u32>,
     report: &mut Report,
 ) -> anyhow::Result<()> {
-    let [ours, knot] = start_signing(setup, federation, records)?;
-    let seconds = setup.seconds * setup.rounds;
-    let (ours, knot) = (Flood::measure(&ours.server, seconds, rate)?, Flood::measure(&knot.server, seconds, rate)?);
-    let rates = |flood: &Flood| format!("{} responses to {} queries", flood.responses / seconds, flood.sent / seconds);
+    let seconds = setup.seconds * if rate.is_some() { 4 } else { 1 };
+    let measure = |server: Server| Flood::measure(&server, records, seconds, rate);
+    let mut floods = vec![("mcdns".to_owned(), measure(start_mcdns(&setup.mcdns, federation)?)?)];
+    for program in &setup.beside {
+        floods.push((program.display().to_string(), measure(start_mcdns(program, federation)?)?));
+    }
+    floods.push(("Knot".to_owned(), measure(start_knot(federation, records)?)?));
+    let of_all = |figure: &dyn Fn(&Flood) -> String| {
+        floods.iter().map(|(name, flood)| format!("{name} {}", figure(flood))).collect::<Vec<_>>().join("; ")
+    };
+    let ours = &floods[0].1;
     let what = format!("{} flood of random names for {seconds} s", if rate.is_some() { "paced" } else { "unlimited" });
-    report.information(format!("{what}, per second"), format!("mcdns {}; Knot {}", rates(&ours), rates(&knot)));
+    let rates = of_all(&|flood| format!("{} of {}", flood.responses / seconds, flood.sent / seconds));
+    report.information(format!("{what}, queries with a response per second"), rates);
     let (before, peak) = ours.memory;
     let measured = format!("{:.1} MiB, from {before:.1} MiB", peak - before);
     report.at_most(format!("{what}, growth of resident memory"), "at most 16 MiB", 16.0, peak - before, measured);
-    let measured = format!("{:.1} % of {} queries; Knot {:.1} %", ours.share(), ours.probes, knot.share());
-    report.at_least(
-        format!("{what}, signed answers for an existing name"),
-        "at least 99 %",
-        99.0,
-        ours.share(),
-        measured,
-    );
+    for (probe, responses) in ["A answers", "AAAA denials"].into_iter().enumerate() {
+        let what = format!("{what}, complete {responses} for existing names");
+        let shares = of_all(&|flood| format!("{:.1} %", flood.share(probe)));
+        report.at_least(what, "at least 99 %", 99.0, ours.share(probe), shares);
+    }
     Ok(())
 }
 
 impl Flood {
-    /// Floods a server, and meanwhile asks for an existing name at a steady rate, without retries.
-    fn measure(server: &Server, seconds: u32, rate: Option<u32>) -> anyhow::Result<Self> {
-        let (socket, existing) = (connect(server.address)?, name(1));
-        let receive_signed = || {
-            let (mut buffer, mut signed) = ([0; 4096], 0);
-            while let Ok(length) = socket.recv(&mut buffer) {
-                let response = dnssec::read(&buffer[..length], &existing);
-                signed += u32::from(response.is_ok_and(|one| one.answer.data.len() == 1 && !one.signers.is_empty()));
+    /// Floods a server, and meanwhile asks for one existing name after the other, without retries.
+    fn measure(server: &Server, records: u16, seconds: u32, rate: Option<u32>) -> anyhow::Result<Self> {
+        let (sockets, mut signed) = ([connect(server.address)?, connect(server.address)?], [0; 2]);
+        let mut receive = || {
+            let mut buffer = [0; 4096];
+            for ((socket, (kind, count)), signed) in sockets.iter().zip(PROBES).zip(&mut signed) {
+                while let Ok(length) = socket.recv(&mut buffer) {
+                    // A truncated response has no signatures.
+                    let response = dnssec::read(&buffer[..length], &format!("{APEX} {kind}"));
+                    *signed +=
+                        u32::from(response.is_ok_and(|one| one.answer.data.len() == count && !one.signers.is_empty()));
+                }
             }
-            signed
         };
-        let (query, before) = (dnssec::query(1, &existing), server.resident_memory()?);
-        let (mut probes, mut signed, mut peak) = (0, 0, before);
+        let before = server.resident_memory()?;
+        let (mut probes, mut peak) = (0, before);
         let (address, end) = (server.address, Instant::now() + Duration::from_secs(seconds.into()));
         let (sent, responses) = thread::scope(|scope| {
             let flood = scope.spawn(|| flood(address, end, rate));
-            while Instant::now() < end {
-                socket.send(&query)?;
+            for record in (0..records).cycle().take_while(|_| Instant::now() < end) {
+                for (socket, (kind, _)) in sockets.iter().zip(PROBES) {
+                    socket.send(&dnssec::query(record, &format!("{} {kind}", name(record))))?;
+                }
                 probes += 1;
                 thread::sleep(PROBE_PERIOD);
-                signed += receive_signed();
+                receive();
                 if probes % 100 == 0 {
                     peak = peak.max(server.resident_memory()?);
                 }
@@ -173,13 +191,13 @@ impl Flood {
         })?;
         // The last queries may still be in the server's receive buffer.
         thread::sleep(Duration::from_millis(200));
-        signed += receive_signed();
+        receive();
         Ok(Self { sent, responses, memory: (before, peak.max(server.resident_memory()?)), probes, signed })
     }
 
-    /// The percentage of the queries for the existing name that got a signed answer.
-    fn share(&self) -> f64 {
-        f64::from(self.signed) * 100.0 / f64::from(self.probes)
+    /// The percentage of the queries of one of [`PROBES`] that got a signed response.
+    fn share(&self, probe: usize) -> f64 {
+        f64::from(self.signed[probe]) * 100.0 / f64::from(self.probes)
     }
 }
 
@@ -218,20 +236,22 @@ fn connect(server: SocketAddr) -> std::io::Result<UdpSocket> {
 
 /// Starts mcdns and Knot. Both sign with ECDSA P-256, and neither limits its response rate.
 fn start_signing(setup: &Setup, federation: &Federation, records: u16) -> anyhow::Result<[Contender; 2]> {
+    let ours = Contender::new("mcdns", start_mcdns(&setup.mcdns, federation)?);
+    Ok([ours, Contender::new("Knot", start_knot(federation, records)?)])
+}
+
+fn start_mcdns(program: &Path, federation: &Federation) -> anyhow::Result<Server> {
     let arguments = |listen: SocketAddr| {
         // Only a rollover asks the parent.
         let dnssec = json!({"enabled": true, "parentServers": [listen.to_string()]});
         let serve = json!({"zones": [{"apex": APEX, "dnssec": dnssec}], "rateLimit": {"responsesPerSecond": 0}});
         federation.arguments(listen, &json!({"serve": serve}))
     };
-    let folder = federation.folder();
-    Ok([
-        Contender::new("mcdns", servers::start_with("mcdns", &setup.mcdns, folder, 1, arguments)?),
-        Contender::new(
-            "Knot",
-            peers::knot(folder, records, Steering::Weighted(&super::answers::WEIGHTS), &["mod-onlinesign"])?,
-        ),
-    ])
+    servers::start_with("mcdns", program, federation.folder(), 1, arguments)
+}
+
+fn start_knot(federation: &Federation, records: u16) -> anyhow::Result<Server> {
+    peers::knot(federation.folder(), records, Steering::Weighted(&super::answers::WEIGHTS), &["mod-onlinesign"])
 }
 
 /// Runs dnsperf with the DO bit, and fails unless the responses were signed and complete.

@@ -63,6 +63,11 @@ impl SteeringTable {
         is_steered.then_some(Steered(node.answers.as_ref()))
     }
 
+    /// True if the name exists here or in `zone`, without the help of a wildcard.
+    pub fn name_exists(&self, zone: &AuthoritativeZone, name: &QueryName, apex: usize) -> bool {
+        self.find(name.hash(0), &[], name.as_wire()).is_some() || zone.closest_encloser(name, apex, 0) == 0
+    }
+
     /// Returns the wildcard below the closest encloser among the names of both (RFC 4592 section 3.3.1).
     #[inline(never)]
     fn wildcard(&self, zone: &AuthoritativeZone, name: &QueryName, apex: usize) -> Option<&Node> {

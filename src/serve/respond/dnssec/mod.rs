@@ -3,34 +3,60 @@
 //! The chain writes the same records for signed and unsigned zones. This module reads them back, so every kind of
 //! answer is signed in the same way, and unsigned zones pay nothing for it. Signatures come from the zone's signer or
 //! from its master file. Signed answers have no additional section, except the glue of referrals.
+//!
+//! Random names need a new signature for every query. So that they cannot crowd out the names that exist, each [`Class`]
+//! of RRsets has its own cache and its own share of the thread's time. A UDP answer that needs a new signature is truncated
+//! if that share is spent, or if rate limiting would discard it. Streams cannot truncate; their connections take turns.
 
+mod budget;
 mod cache;
 mod compact;
+#[cfg(test)]
+mod tests;
 
-use std::{ops::Range, time::Instant};
+use std::{net::IpAddr, ops::Range, sync::Arc, time::Instant};
 
+use arc_swap::ArcSwap;
+use budget::Budget;
 use cache::{SignatureCache, Signatures};
 use mcdns_answer::{AuthoritativeZone, Claim, EncodedRrset, QueryName, RecordRef, Snapshot, Zone, ZoneSigner};
 use mcdns_dns::{OwnerName, RecordType, Ttl};
 
-use super::{Scratch, chain::Chain};
+use super::{Reply, Responder, Scratch, chain::Chain};
 use crate::{
     client::Transport,
     message::{Message, Owner, Section, Written},
+    policy::Policy,
+    rate_limit::RateLimiter,
     rcode::{FORMERR, NOERROR, NXDOMAIN, SERVFAIL, YXDOMAIN},
     request::{HEADER, Question},
 };
 
-/// Half the bytes that one responder keeps for the signatures of records, and for those of denials.
-const RECORD_CACHE: usize = 4 << 20;
-const DENIAL_CACHE: usize = 1 << 20;
+/// What an RRset says about its owner.
+#[derive(Debug, Clone, Copy)]
+enum Class {
+    /// Records or a denial at a name of the zone. Their number is limited, whichever types are asked for.
+    Existing,
+    /// Records from a wildcard or from SkyDNS keys, which answer for any number of names.
+    Synthesized,
+    /// The denial of a type at such a name.
+    SynthesizedDenial,
+    /// The denial of a name.
+    Missing,
+}
+
+/// For each [`Class`]: half the bytes of its cache, and the divisor of its share of time.
+const CLASSES: [(usize, u32); 4] = [(8 << 20, 2), (4 << 20, 8), (1 << 20, 8), (1 << 20, 8)];
 
 /// One responder's caches and buffers for signing.
 #[derive(Debug)]
 pub(super) struct Signing {
-    records: SignatureCache,
-    /// Separate, because anyone can fill it.
-    denials: SignatureCache,
+    classes: [(SignatureCache, Budget); CLASSES.len()],
+    timer: fn() -> Instant,
+    /// Set if the listener is rate limited.
+    limiter: Option<(Arc<RateLimiter>, Arc<ArcSwap<Policy>>)>,
+    /// The current query was refused a signature, so further attempts to make its answer fit are useless.
+    pub(super) is_refused: bool,
     /// The records that are yet to be signed, and those of the RRset in hand.
     unsigned: Vec<Written>,
     rrset: Vec<Written>,
@@ -61,42 +87,70 @@ struct Securer<'s, 'm> {
     proofs: Vec<(&'s AuthoritativeZone, &'s OwnerName, EncodedRrset<'s>)>,
     now: u64,
     over_udp: bool,
+    client: IpAddr,
+    /// The answer as rate limiting will count it, without its octets.
+    reply: Reply<'static>,
+    /// The last name of the chain does not exist.
+    is_missing: bool,
 }
 
 impl Default for Signing {
     fn default() -> Self {
-        let (records, denials) = (SignatureCache::new(RECORD_CACHE), SignatureCache::new(DENIAL_CACHE));
+        let classes = CLASSES.map(|(bytes, parts)| (SignatureCache::new(bytes), Budget::one_part_in(parts)));
         let (unsigned, rrset, data, ranges, key) = Default::default();
-        Self { records, denials, unsigned, rrset, data, ranges, key }
+        Self { classes, timer: Instant::now, limiter: None, is_refused: false, unsigned, rrset, data, ranges, key }
+    }
+}
+
+impl Responder {
+    /// Makes no signatures for answers that `limiter` will discard.
+    pub(crate) fn with_limiter(mut self, limiter: &Arc<RateLimiter>, policy: Arc<ArcSwap<Policy>>) -> Self {
+        self.scratch.signing.limiter = self.options.rate_limit.then(|| (Arc::clone(limiter), policy));
+        self
     }
 }
 
 impl Chain<'_, '_> {
     /// Signs what [`Chain::follow`] has written, if the client wants that, and returns the final RCODE.
+    /// `trusted` is as in [`Reply`].
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "servers without signed zones must pay only one comparison")]
-    pub(super) fn secure(&mut self, rcode: u16, question: &Question, transport: Transport) -> u16 {
+    pub(super) fn secure(&mut self, rcode: u16, question: &Question, transport: Transport, trusted: bool) -> u16 {
         if self.snapshot.has_signed_zones() && self.message.wants_dnssec() {
-            return self.secure_answer(rcode, question.record_type, question.end, transport);
+            return self.secure_answer(rcode, question.record_type, question.end, transport, trusted);
         }
         rcode
     }
 
     #[cold]
     #[inline(never)]
-    fn secure_answer(&mut self, rcode: u16, asked: RecordType, question_end: usize, transport: Transport) -> u16 {
+    fn secure_answer(
+        &mut self,
+        rcode: u16,
+        asked: RecordType,
+        question_end: usize,
+        transport: Transport,
+        trusted: bool,
+    ) -> u16 {
         if self.message.truncated || !matches!(rcode, NOERROR | NXDOMAIN | YXDOMAIN) {
             return rcode;
         }
-        let Self { snapshot, name, scratch: Scratch { extra, signing, clock, .. }, message, .. } = self;
-        let last = signed_zone(snapshot, name, asked);
+        let (client, over_udp) = (self.source_address(), transport == Transport::Udp);
+        let Self { snapshot, name, scratch: Scratch { extra, signing, clock, .. }, message, zone, source, .. } = self;
+        let last = if signing.is_refused { Err(Failure::Truncated) } else { signed_zone(snapshot, name, asked) };
         let has_alias = message.count(Section::Answer) > 0
             && matches!(message.written(question_end).record_type, RecordType::CNAME | RecordType::DNAME);
         if matches!(last, Ok(None)) && !has_alias {
             return rcode;
         }
-        let (now, over_udp) = (clock.now(), transport == Transport::Udp);
-        let mut securer = Securer { snapshot, message, signing, owner: extra, proofs: Vec::new(), now, over_udp };
+        let is_missing = rcode == NXDOMAIN;
+        if is_missing {
+            *source = Reply::MISSING_NAME;
+        }
+        let reply = Reply { record_type: asked, zone: *zone, source: *source, trusted, ..Reply::new(&[], NOERROR) };
+        let (now, owner, proofs) = (clock.now(), extra, Vec::new());
+        let mut securer =
+            Securer { snapshot, message, signing, owner, proofs, now, over_udp, client, reply, is_missing };
         last.and_then(|last| securer.secure(rcode, name, asked, question_end, last)).unwrap_or_else(|failure| {
             message.keep_question(question_end);
             message.truncated = failure == Failure::Truncated;
@@ -336,7 +390,7 @@ impl<'s> Securer<'s, '_> {
         if let Some(signer) = zone.signer() {
             let ttl = self.signing.rrset.iter().map(|record| record.ttl).fold(signer.max_ttl(), Ttl::min);
             self.signing.rrset.iter().for_each(|record| self.message.set_ttl(*record, ttl));
-            let signatures = self.signatures(signer, first.record_type, ttl)?;
+            let signatures = self.signatures(signer, self.class(zone, first.record_type), first.record_type, ttl)?;
             return signatures.iter().try_for_each(|data| fits(self.message.put_signature(section, first, ttl, data)));
         }
         let apex = self.owner.labels() - zone.apex().label_count();
@@ -349,9 +403,27 @@ impl<'s> Securer<'s, '_> {
         Ok(())
     }
 
+    /// Classifies the RRset in hand.
+    fn class(&self, zone: &AuthoritativeZone, record_type: RecordType) -> Class {
+        let apex = self.owner.labels() - zone.apex().label_count();
+        let view = zone.seen_from(self.snapshot.clients(), self.client, self.owner, apex).unwrap_or(zone);
+        match record_type {
+            RecordType::NSEC if self.is_missing => Class::Missing,
+            _ if self.snapshot.steering().name_exists(view, self.owner, apex) => Class::Existing,
+            RecordType::NSEC => Class::SynthesizedDenial,
+            _ => Class::Synthesized,
+        }
+    }
+
     /// Signs the RRset in hand, unless the cache has its signatures. The order of the records does not matter.
-    fn signatures(&mut self, signer: &dyn ZoneSigner, record_type: RecordType, ttl: Ttl) -> Result<Signatures> {
-        let Signing { records, denials, rrset, data, ranges, key, .. } = self.signing;
+    fn signatures(
+        &mut self,
+        signer: &dyn ZoneSigner,
+        class: Class,
+        record_type: RecordType,
+        ttl: Ttl,
+    ) -> Result<Signatures> {
+        let Signing { classes, timer, limiter, is_refused, rrset, data, ranges, key, .. } = self.signing;
         data.clear();
         ranges.clear();
         for record in rrset {
@@ -371,8 +443,21 @@ impl<'s> Securer<'s, '_> {
             key.extend_from_slice(&one.len().to_le_bytes()[..2]);
             key.extend_from_slice(one);
         }
-        let cache = if record_type == RecordType::NSEC { denials } else { records };
-        let sign = || signer.sign(owner, record_type, ttl, &sorted().collect::<Vec<_>>(), self.now);
-        cache.get(key, self.now, self.over_udp.then_some(Instant::now), sign)
+        let is_limited = |(limiter, policy): &(Arc<RateLimiter>, Arc<ArcSwap<Policy>>)| {
+            policy.load().rate_limit.is_some_and(|limit| limiter.is_limiting(limit, self.client, &self.reply))
+        };
+        let (cache, budget) = &mut classes[class as usize];
+        cache.get(key, self.now, || {
+            let start = self.over_udp.then(*timer);
+            if start.is_some_and(|start| budget.is_spent(start) || limiter.as_ref().is_some_and(is_limited)) {
+                *is_refused = true;
+                return Err(Failure::Truncated);
+            }
+            let signatures = signer.sign(owner, record_type, ttl, &sorted().collect::<Vec<_>>(), self.now);
+            if let Some(start) = start {
+                budget.charge(start, timer());
+            }
+            signatures.ok_or(Failure::NoKeys)
+        })
     }
 }
