@@ -24,15 +24,19 @@ pub(crate) struct Benchmarks {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS")]
     seconds: Option<u32>,
-    /// With `scale` and `memory`: only the shapes whose name contains this text; can be repeated.
+    /// With `scale`, `memory`, `discovery` and `writes`: only the shapes whose name contains this text; can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,
     /// The program to measure, such as that of `cargo xtask dist` [default: the release build].
     #[arg(long, value_name = "FILE")]
     mcdns: Option<PathBuf>,
-    /// With `dns`, `traffic` and `memory`: another build to measure in the same rounds; can be repeated.
+    /// Another build to measure in the same run; can be repeated. For `dns`, `traffic`, `dnssec`, `memory`,
+    /// `discovery`, `writes` and `churn`.
     #[arg(long, value_name = "FILE")]
     beside: Vec<PathBuf>,
+    /// Like `--beside`, with the last release. The first use builds it.
+    #[arg(long)]
+    beside_release: bool,
     /// Also build from nothing, in a folder of its own, and say how long that took.
     #[arg(long)]
     build: bool,
@@ -60,8 +64,12 @@ pub(crate) enum Benchmark {
     Memory,
     /// From API servers to answers, and what that costs.
     Control,
-    /// Start, memory and latency with names that are discovered from labels.
+    /// The leader's memory and its peaks, start time and cost of changes, with labelled Services.
     Discovery,
+    /// Writes to the host when a member fails, and report bytes for a changed answer.
+    Writes,
+    /// Whether memory still rises after half an hour of changes.
+    Churn,
     /// Writes of the site report, and how soon a host-only server and a new replica have its contents.
     SiteReport,
     /// Linked sites: the loss of a region, the delay between sites, and the cost of agents.
@@ -105,6 +113,9 @@ pub(crate) fn measure(top: &Path, wanted: &Benchmarks) -> anyhow::Result<()> {
     let program = Path::new(&target(top)?).join("release/bench");
     let mut bench = command(top, &program.to_string_lossy(), &[]);
     bench.args(wanted.arguments()).env("PATH", env::join_paths(folders)?);
+    if wanted.beside_release {
+        bench.arg("--beside").arg(tools::optimised_last_release()?);
+    }
     if with_servers {
         bench.arg(format!("--instructions={:.0}", instructions::counted(top)?));
     }

@@ -51,11 +51,10 @@ struct Arguments {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=60))]
     seconds: u32,
-    /// Run `traffic`, `probes`, `dnssec`, `discovery`, `site-report`, `sites`, `route53`, `rfc2136`, `memory` and `console`
-    /// with few records, to check that they work.
+    /// Use few records where a benchmark supports that, to check that it works.
     #[arg(long)]
     small: bool,
-    /// With `scale` and `memory`: only the shapes whose name contains this text; can be repeated.
+    /// With `scale`, `memory`, `discovery` and `writes`: only the shapes whose name contains this text; can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,
     /// Also build from nothing, and say how long that took.
@@ -67,7 +66,8 @@ struct Arguments {
     /// The program to measure; the one beside this program when not given.
     #[arg(long, value_name = "FILE")]
     mcdns: Option<PathBuf>,
-    /// With `dns`, `traffic` and `memory`: another build of mcdns to measure in the same rounds; can be repeated.
+    /// Another build to measure in the same run; can be repeated. For `dns`, `traffic`, `dnssec`, `memory`,
+    /// `discovery`, `writes` and `churn`.
     #[arg(long, value_name = "FILE")]
     beside: Vec<PathBuf>,
     /// Compute a federation in this process and print figures: how `compute` gets a process of its own.
@@ -115,8 +115,12 @@ enum Benchmark {
     Memory,
     /// From API servers to answers, and what that costs.
     Control,
-    /// Start, memory and latency with names that are discovered from labels.
+    /// The leader's memory and its peaks, start time and cost of changes, with labelled Services.
     Discovery,
+    /// Writes to the host when a member fails, and report bytes for a changed answer.
+    Writes,
+    /// Whether memory still rises after half an hour of changes.
+    Churn,
     /// Writes of the site report, and how soon a host-only server and a new replica have its contents.
     SiteReport,
     /// Linked sites: the loss of a region, the delay between sites, and the cost of agents.
@@ -131,8 +135,10 @@ enum Benchmark {
     Traffic,
     /// The time to fail over, and probes at scale against gdnsd.
     Probes,
-    /// Online signing against Knot, a flood of random names, and the delay of dynamic updates.
+    /// Online signing against Knot, and the delay of dynamic updates.
     Dnssec,
+    /// Queries for existing names during a flood of random names in a signed zone.
+    Flood,
     /// CPU time per `clusterset.local` answer, against CoreDNS.
     #[value(name = "clusterset")]
     ClusterSet,
@@ -210,6 +216,8 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
                 Ok(())
             }
             Benchmark::Discovery => control::discovery::measure(&setup, &mut report),
+            Benchmark::Writes => control::writes::measure(&setup, &mut report),
+            Benchmark::Churn => control::churn::measure(&setup, &mut report),
             Benchmark::SiteReport => control::site_report::measure(&setup, &mut report),
             Benchmark::Sites => {
                 control::sites::measure(&setup, &mut report);
@@ -227,6 +235,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
                 Ok(())
             }
             Benchmark::Dnssec => traffic::dnssec::measure(&setup, &mut report),
+            Benchmark::Flood => traffic::dnssec::measure_floods(&setup, &mut report),
             Benchmark::ClusterSet => cluster_set::measure(&setup, &mut report),
             Benchmark::Build => program::measure(&setup, &mut report),
         };

@@ -119,15 +119,20 @@ impl Server {
         };
         mebibytes(tree(self.child.id()).into_iter().filter_map(of).sum())
     }
-}
 
-impl Drop for Server {
-    fn drop(&mut self) {
+    /// Tells it to end, and waits for that.
+    pub(crate) fn stop(&mut self) {
         self.child.signal(Signal::TERM);
         let told = Instant::now();
         while self.child.ended().is_none() && told.elapsed() < PATIENCE {
             thread::sleep(Duration::from_millis(20));
         }
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.stop();
     }
 }
 

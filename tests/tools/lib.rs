@@ -184,7 +184,7 @@ impl Tool {
                 Err(error) => say(format_args!("{error:#}; falling back to a build from source")),
             }
         }
-        install_once(&cache, self.name, self.version, |prefix| self.build(prefix))
+        install_once(&cache, self.name, self.version, |prefix| self.build(prefix, "dev"))
     }
 
     /// [`Tool::provide`] for tests.
@@ -197,10 +197,11 @@ impl Tool {
         self.provide().expect("a required tool")
     }
 
-    fn build(&self, prefix: &Path) -> Result<()> {
+    /// `profile` applies to the recipes that use Cargo.
+    fn build(&self, prefix: &Path, profile: &str) -> Result<()> {
         let (here, bin) = (Path::new(env!("CARGO_MANIFEST_DIR")), prefix.join("bin"));
         let install = |folder: &Path, arguments: &[&str]| {
-            let mut install = cargo(folder, &["install", "--locked", "--debug", "--root"]);
+            let mut install = cargo(folder, &["install", "--locked", "--profile", profile, "--root"]);
             install.envs([("CARGO_PROFILE_DEV_DEBUG", "false"), ("CARGO_INCREMENTAL", "0")]);
             // A test inherits these, and a build with them would invalidate the dependencies of the workspace.
             install.env_remove("CARGO_TARGET_DIR").env_remove("RUSTC_BOOTSTRAP");
@@ -233,6 +234,12 @@ impl Tool {
             }
         }
     }
+}
+
+/// Like [`Tool::provide`] for [`LAST_RELEASE`], but with the profile that benchmarks use.
+pub fn optimised_last_release() -> Result<PathBuf> {
+    let version = format!("{}-release", LAST_RELEASE.version);
+    install_once(&cache()?, LAST_RELEASE.name, &version, |prefix| LAST_RELEASE.build(prefix, "release"))
 }
 
 /// Runs `install` on an absent prefix, unless an earlier call has completed. Concurrent callers wait for each other.

@@ -107,7 +107,7 @@ impl<'a> Fleet<'a> {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
         let (authority, host) = (Authority::new("sites of a benchmark"), cluster(SERVER));
         let acceptor = TlsAcceptor::from(authority.server().server_settings());
-        let address = serve(&runtime, &host, acceptor.clone())?;
+        let address = serve(&runtime, host.router(), acceptor.clone())?;
         host.put(server_site());
         for agent in 0..agents {
             host.put(agent_site(&name(agent)));
@@ -143,7 +143,7 @@ impl<'a> Fleet<'a> {
                 cluster.put(object);
             }
         }
-        let api = serve(&self.runtime, &cluster, self.acceptor.clone())?;
+        let api = serve(&self.runtime, cluster.router(), self.acceptor.clone())?;
         self.run(&json!({"name": name, "role": "agent"}), api, api, Vec::new())
     }
 

@@ -1,57 +1,92 @@
-//! Start, memory and latency with names that are discovered from labels, and no record objects.
-//!
-//! The API servers are part of this program. The latency runs from storing an object there to the first changed answer,
-//! so it includes encoding the event, TLS and the query: it is an upper bound of what mcdns adds.
+//! The leader's memory, start time and cost of changes, with labelled Services that are each in 4 of 20 members.
 
 use std::{
+    path::Path,
+    process::Command,
     thread,
     time::{Duration, Instant},
 };
 
 use anyhow::Context;
-use support::federation::Shape;
+use e2e::programs::try_output;
 
 use super::{
-    federation::Served,
-    served::{SHAPE, restless},
+    cases::{self, Case, Rows},
+    federation::{START, Served},
+    leader::Leader,
+    served::{restless, shape},
 };
 use crate::{Setup, question::Asker, report::Report, statistics::quantile};
 
+/// How long the members are silent after the first start.
+const DELAY: Duration = Duration::from_secs(20);
+/// The targets for resident memory and its peak, in MiB.
+const RESIDENT: Option<f64> = Some(250.0);
+const PEAK: Option<f64> = Some(400.0);
+/// How many Nodes join, one at a time.
+const NODES: u32 = 2;
 /// How often each of the chosen slices changes.
-const ROUNDS: u32 = 10;
+const ROUNDS: u32 = 4;
 /// Between two queries for a name that is about to change.
 const PAUSE: Duration = Duration::from_micros(50);
 /// Between an answer and the next change, so that each change is measured alone.
 const REST: Duration = Duration::from_millis(50);
-/// When to give up on a change.
-const DEADLINE: Duration = Duration::from_secs(10);
 
-/// Starts mcdns without state, and then changes one EndpointSlice at a time.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
-    let shape = if setup.small { Shape { records: 200, endpoints: 1_600, ..SHAPE } } else { SHAPE };
-    let served = Served::discovered(shape)?;
-    let started = served.start(setup)?;
-    let Shape { records, clusters, clusters_per_record, .. } = shape;
-    let what = format!("{records} discovered services, each in {clusters_per_record} of {clusters} members");
-    let seconds = started.ready_after.as_secs_f64();
-    report.at_most(format!("{what}, start to ready"), "at most 5 s", 5.0, seconds, format!("{seconds:.1} s"));
-    served.until_quiet(&started)?;
-    let memory = started.server.memory();
-    report.at_most(format!("{what}, memory"), "at most 300 MB", 286.1, memory, format!("{memory:.0} MiB"));
+    let case = |(name, size)| Case { name, size, prepare, measure: costs };
+    cases::run(setup, &[("medium", 1_000), ("large", 10_000)].map(case), report)
+}
 
-    let (mut slices, mut times) = (restless(&served, shape)?, Vec::new());
-    let mut asker = Asker::new(started.address, Duration::from_millis(100))?;
+fn prepare(_: &Setup, program: &Path, size: u32) -> anyhow::Result<Leader> {
+    Leader::start(program, Served::discovered(shape(size))?, DELAY)
+}
+
+fn costs(leader: &mut Leader, rows: &mut Rows<'_>) -> anyhow::Result<()> {
+    memory(leader, "first start with late members", rows)?;
+    leader.replace()?;
+    rows.add("new replica, until ready", leader.started.ready_after.as_secs_f64(), "s", Some(5.0));
+    latency(leader, rows)?;
+    leader.until_idle()?;
+    memory(leader, "new replica", rows)?;
+
+    let (idle, mut busy) = (leader.until_idle()?, 0.0);
+    for member in 0..NODES {
+        leader.add_node(member, "second")?;
+        busy += leader.until_idle()? / f64::from(NODES);
+    }
+    rows.add("a Node joins, CPU time above idle", (busy - idle).max(0.0), "s", Some(0.05));
+
+    let (mut simulate, start) = (Command::new(&leader.program), Instant::now());
+    simulate.env_clear().args(["simulate", "--fail-region=region-00", &format!("--admin={}", leader.started.admin)]);
+    try_output(&mut simulate).map_err(|error| anyhow::anyhow!("simulate: {error:.500}"))?;
+    rows.add("simulate a region's loss", start.elapsed().as_secs_f64(), "s", None);
+    rows.add("peak with simulate", leader.started.server.peak_memory()?, "MiB", PEAK);
+    Ok(())
+}
+
+fn memory(leader: &Leader, when: &str, rows: &mut Rows<'_>) -> anyhow::Result<()> {
+    let server = &leader.started.server;
+    rows.add(&format!("{when}, resident"), server.resident_memory()?, "MiB", RESIDENT);
+    rows.add(&format!("{when}, anonymous"), server.anonymous_memory()?, "MiB", None);
+    rows.add(&format!("{when}, peak"), server.peak_memory()?, "MiB", PEAK);
+    Ok(())
+}
+
+/// From storing an EndpointSlice in a member to the changed answer. This includes the event's encoding, TLS and the query.
+fn latency(leader: &Leader, rows: &mut Rows<'_>) -> anyhow::Result<()> {
+    let (mut slices, mut times) = (restless(&leader.served, leader.served.federation.shape())?, Vec::new());
+    let mut asker = Asker::new(leader.started.address, Duration::from_millis(100))?;
     for _ in 0..ROUNDS {
         for slice in &mut slices {
             thread::sleep(REST);
             let start = Instant::now();
             slice.toggle();
             let (name, wanted) = slice.wanted();
-            times.push(asker.until(&name, &wanted, start, DEADLINE, PAUSE)?.as_secs_f64() * 1e3);
+            times.push(asker.until(&name, &wanted, start, START, PAUSE)?.as_secs_f64() * 1e3);
         }
     }
     let at = |share| quantile(&times, share).context("nothing was changed");
-    let measured = format!("{:.2} ms; 99th percentile {:.2} ms", at(0.5)?, at(0.99)?);
-    report.at_most(format!("{what}, event to answer, median"), "at most 2 ms", 2.0, at(0.5)?, measured);
+    rows.add("event to answer, median", at(0.5)?, "ms", Some(2.0));
+    rows.add("event to answer, 99th percentile", at(0.99)?, "ms", None);
     Ok(())
 }

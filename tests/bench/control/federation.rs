@@ -8,12 +8,13 @@ use std::{
     io::{Read, Write},
     net::{Ipv4Addr, SocketAddr, TcpStream},
     path::{Path, PathBuf},
+    sync::Arc,
     thread,
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, ensure};
-use axum::serve::Listener;
+use axum::{Router, extract::Request, middleware::map_request, serve::Listener};
 use data_encoding::BASE64;
 use e2e::authority::Authority;
 use serde_json::{Value, json};
@@ -22,15 +23,15 @@ use support::{
     federation::{DOMAIN, Federation, Shape},
     free_address,
 };
-use tokio::{net::TcpListener, runtime::Runtime};
+use tokio::{net::TcpListener, runtime::Runtime, sync::RwLock};
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
-use crate::{Setup, process::Server, question::Asker, report::progress};
+use crate::{process::Server, question::Asker, report::progress};
 
 /// When to give up on a start.
 pub(super) const START: Duration = Duration::from_mins(3);
 /// When to give up on what a start makes it write: 20,000 writes at the 50 a second that it allows itself are 400 s.
-const WRITING: Duration = Duration::from_mins(10);
+pub(super) const WRITING: Duration = Duration::from_mins(10);
 /// Nothing was written for so long: what a start makes it write is written.
 const QUIET: Duration = Duration::from_secs(5);
 pub(super) const PAUSE: Duration = Duration::from_millis(1);
@@ -39,9 +40,11 @@ pub(super) const PAUSE: Duration = Duration::from_millis(1);
 pub(super) struct Served {
     shape: Shape,
     pub(super) federation: Federation,
-    host: ApiServer,
+    pub(super) host: ApiServer,
     pub(super) members: BTreeMap<String, ApiServer>,
-    kubeconfig: PathBuf,
+    /// Requests to members wait while this is locked for writing.
+    gate: Arc<RwLock<()>>,
+    pub(super) kubeconfig: PathBuf,
     /// The settings file, if there is one.
     settings: Option<PathBuf>,
     /// Where the host is, for those who ask it themselves.
@@ -52,7 +55,7 @@ pub(super) struct Served {
     /// Where the objects were written to, and where mcdns keeps its state.
     pub(super) folder: tempfile::TempDir,
     /// Serves for as long as it is there.
-    _runtime: Runtime,
+    runtime: Runtime,
 }
 
 /// mcdns that answers from a served federation.
@@ -60,6 +63,7 @@ pub(super) struct Started {
     pub(super) server: Server,
     /// Where it answers.
     pub(super) address: SocketAddr,
+    pub(super) admin: SocketAddr,
     began: Instant,
     /// From its start until it was ready.
     pub(super) ready_after: Duration,
@@ -108,7 +112,15 @@ impl Served {
         let acceptor = TlsAcceptor::from(authority.server().server_settings());
 
         let host = ApiServer::host();
-        let mut members = BTreeMap::new();
+        let (mut members, gate) = (BTreeMap::new(), Arc::new(RwLock::new(())));
+        let shared = Arc::clone(&gate);
+        let wait = map_request(move |request: Request| {
+            let open = Arc::clone(&shared).read_owned();
+            async {
+                drop(open.await);
+                request
+            }
+        });
         for object in objects(&directory.join("host"))?.into_iter().filter_map(edit) {
             let Some(name) = object["metadata"]["name"].as_str().filter(|_| object["kind"] == "KubeFedCluster") else {
                 host.put(object);
@@ -118,12 +130,12 @@ impl Served {
             for object in objects(&directory.join("members").join(&name))?.into_iter().filter_map(edit) {
                 member.put(object);
             }
-            let address = serve(&runtime, &member, acceptor.clone())?;
+            let address = serve(&runtime, member.router().layer(wait.clone()), acceptor.clone())?;
             host.put(secret(&name, &authority));
             host.put(cluster(object, address, &authority));
             members.insert(name, member);
         }
-        let address = serve(&runtime, &host, acceptor)?;
+        let address = serve(&runtime, host.router(), acceptor)?;
         let kubeconfig = folder.path().join("kubeconfig");
         fs::write(&kubeconfig, config(address, &authority).to_string())?;
         Ok(Self {
@@ -131,27 +143,37 @@ impl Served {
             federation,
             host,
             members,
+            gate,
             kubeconfig,
             settings: None,
             address,
             authority,
             folder,
-            _runtime: runtime,
+            runtime,
         })
     }
 
+    /// Lets the members answer no request until `delay` has passed.
+    pub(super) fn delay_members(&self, delay: Duration) {
+        let closed = self.runtime.block_on(Arc::clone(&self.gate).write_owned());
+        self.runtime.spawn(async move {
+            tokio::time::sleep(delay).await;
+            drop(closed);
+        });
+    }
+
     /// Starts a replica with empty state, and waits until it is ready.
-    pub(super) fn start(&self, setup: &Setup) -> anyhow::Result<Started> {
+    pub(super) fn start(&self, program: &Path) -> anyhow::Result<Started> {
         let settings = self.settings.iter().flat_map(|file| ["--settings".to_owned(), file.display().to_string()]);
-        self.start_with(setup, settings.collect())
+        self.start_with(program, settings.collect())
     }
 
     /// The same for a host-only server, which needs no settings.
-    pub(super) fn start_host_only(&self, setup: &Setup) -> anyhow::Result<Started> {
-        self.start_with(setup, vec!["--host-only".to_owned()])
+    pub(super) fn start_host_only(&self, program: &Path) -> anyhow::Result<Started> {
+        self.start_with(program, vec!["--host-only".to_owned()])
     }
 
-    fn start_with(&self, setup: &Setup, more: Vec<String>) -> anyhow::Result<Started> {
+    fn start_with(&self, program: &Path, more: Vec<String>) -> anyhow::Result<Started> {
         let (address, admin) = (free_address(), free_address());
         let text = |path: &Path| path.display().to_string();
         let log = self.folder.path().join(format!("log-{}", address.port()));
@@ -164,10 +186,10 @@ impl Served {
         ];
         let arguments: Vec<String> = arguments.into_iter().chain(files).chain(more).collect();
         let began = Instant::now();
-        let mut server = Server::start(&setup.mcdns, &arguments, address, None, &log)?;
+        let mut server = Server::start(program, &arguments, address, None, &log)?;
         let ready = self.until_ready(address, admin, began);
         server.check(&log)?;
-        Ok(Started { server, address, began, ready_after: ready? })
+        Ok(Started { server, address, admin, began, ready_after: ready? })
     }
 
     /// What was written to the host so far, without what is written because time goes by: leases, and the times of the
@@ -245,10 +267,9 @@ pub(super) fn config(address: SocketAddr, authority: &Authority) -> Value {
 }
 
 /// Serves one API server on a port of its own.
-pub(super) fn serve(runtime: &Runtime, server: &ApiServer, acceptor: TlsAcceptor) -> anyhow::Result<SocketAddr> {
+pub(super) fn serve(runtime: &Runtime, router: Router, acceptor: TlsAcceptor) -> anyhow::Result<SocketAddr> {
     let listener = runtime.block_on(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))?;
     let address = listener.local_addr()?;
-    let router = server.router();
     runtime.spawn(async move { axum::serve(Secured { listener, acceptor }, router).await });
     Ok(address)
 }

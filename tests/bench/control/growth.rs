@@ -78,7 +78,7 @@ fn shape(members: u32) -> Shape {
 impl Cost {
     fn measure(setup: &Setup, members: u32) -> anyhow::Result<Self> {
         let served = Served::new(shape(members))?;
-        let started = served.start(setup)?;
+        let started = served.start(&setup.mcdns)?;
         served.until_quiet(&started)?;
         let before = started.server.processor_time()?;
         thread::sleep(SPAN);

@@ -4,19 +4,25 @@
 //!   real:      etcd ── 5 API servers ── mcdns          how long a change takes, with everything that is real
 //!   served:    this program ── TLS ── mcdns            what mcdns itself needs, with API servers that cost it nothing
 //!   growth:    the same, with more and more members    what one more member costs
+//!   leader:    a real host, simulated members          memory and writes, for `discovery`, `writes` and `churn`
 //! ```
 //!
-//! mcdns is a process of its own in both, so that its time and memory are its own.
+//! mcdns is a process of its own in each, so that its time and memory are its own.
 
 mod agents;
+mod cases;
+pub(crate) mod churn;
 pub(crate) mod discovery;
 mod federation;
 mod growth;
+mod leader;
+mod meter;
 mod real;
 mod served;
 pub(crate) mod site_report;
 pub(crate) mod sites;
 pub(crate) mod updates;
+pub(crate) mod writes;
 
 use crate::{Setup, report::Report};
 

@@ -19,14 +19,7 @@ use support::{
 use super::federation::{PAUSE, START, Served, Started};
 use crate::{Setup, directory::run_arguments, process::Server, question::Asker, report::Report, statistics::median};
 
-pub(super) const SHAPE: Shape = Shape {
-    clusters: 20,
-    regions: 5,
-    availability_zones: 2,
-    records: 10_000,
-    clusters_per_record: 4,
-    endpoints: 80_000,
-};
+pub(super) const SHAPE: Shape = shape(10_000);
 /// Changes a second.
 pub(super) const RATE: u32 = 1_000;
 /// Times that a rest and such changes follow each other.
@@ -44,10 +37,15 @@ const QUESTIONS: u32 = 2_000;
 /// The threads of the server that answer over UDP are called so, with a number.
 const THREADS: &str = "udp-";
 
+/// Services with two endpoints in each of 4 of 20 members.
+pub(super) const fn shape(records: u32) -> Shape {
+    Shape { clusters: 20, regions: 5, availability_zones: 2, records, clusters_per_record: 4, endpoints: 8 * records }
+}
+
 /// Measures one thing after the other on one start.
 pub(super) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let served = Served::new(SHAPE)?;
-    let started = served.start(setup)?;
+    let started = served.start(&setup.mcdns)?;
     let seconds = started.ready_after.as_secs_f64();
     let Shape { records, clusters, clusters_per_record, .. } = SHAPE;
     let services = records * clusters_per_record;

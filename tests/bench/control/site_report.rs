@@ -9,11 +9,11 @@ use std::{
 };
 
 use anyhow::{Context, anyhow, ensure};
-use support::{api_server::Fault, federation::Shape};
+use support::api_server::Fault;
 
 use super::{
     federation::{PAUSE, Served},
-    served::{RATE, Restless, SHAPE, flip, restless_among},
+    served::{RATE, Restless, SHAPE, flip, restless_among, shape},
 };
 use crate::{Setup, question::Asker, report::Report, statistics::quantile};
 
@@ -28,13 +28,13 @@ const DEADLINE: Duration = Duration::from_mins(1);
 
 /// Measures one thing after the other on one start.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
-    let shape = if setup.small { Shape { records: 200, endpoints: 1_600, ..SHAPE } } else { SHAPE };
+    let shape = if setup.small { shape(200) } else { SHAPE };
     let span = Duration::from_secs(if setup.small { 5 } else { 30 });
     let what = format!("{} discovered names over {} members", shape.records, shape.clusters);
     let served = Served::discovered(shape)?;
-    let leader = served.start(setup)?;
+    let leader = served.start(&setup.mcdns)?;
     served.until_quiet(&leader)?;
-    let host_only = served.start_host_only(setup)?;
+    let host_only = served.start_host_only(&setup.mcdns)?;
     let mut asker = Asker::new(host_only.address, Duration::from_millis(100))?;
     let mut slices = restless_among(&served, shape, shape.records / CHANGING)?;
 
@@ -57,7 +57,7 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     // The first name is among those that a start checks, and only the report has its address in this member.
     slices[0].server.fail("", Fault::Hang);
     slices[0].server.cut_watches();
-    let seconds = served.start(setup)?.ready_after.as_secs_f64();
+    let seconds = served.start(&setup.mcdns)?.ready_after.as_secs_f64();
     let measured = format!("{seconds:.1} s");
     report.at_most(format!("{what}, new replica with a silent member"), "at most 5 s", 5.0, seconds, measured);
     Ok(())

@@ -27,7 +27,7 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     let served = Served::new(Shape { clusters: 4, regions: 2, records: 40, endpoints: 400, ..SHAPE })?
         .with_config_maps()
         .with_settings(&nsupdate::settings(APEX))?;
-    let replicas = [served.start(setup)?, served.start(setup)?];
+    let replicas = [served.start(&setup.mcdns)?, served.start(&setup.mcdns)?];
     let mut clients = replicas.each_ref().map(|replica| Nsupdate::start(replica.address, APEX));
     let (updates, mut times) = (if setup.small { 10 } else { 200 }, Vec::new());
     // The first update of each client is not counted: it includes the start of nsupdate.
