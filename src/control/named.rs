@@ -33,17 +33,12 @@ impl<K: Resource + Clone + Debug + Serialize + DeserializeOwned> NamedObject<K> 
     }
 
     /// Replaces exactly the version that `object` was read at, or creates it if it has none. A conflict has status 409.
-    pub async fn write(&self, object: K) -> kube::Result<()> {
-        self.write_and_read(object).await.map(drop)
-    }
-
-    /// Like [`Self::write`], and returns the object with its new version.
-    pub(crate) async fn write_and_read(&self, mut object: K) -> kube::Result<K> {
+    pub async fn write(&self, mut object: K) -> kube::Result<()> {
         object.meta_mut().name = Some(self.name.clone());
         let params = PostParams { field_manager: Some(MANAGER.to_owned()), ..PostParams::default() };
         match object.meta().resource_version {
-            Some(_) => self.api.replace(&self.name, &params, &object).await,
-            None => self.api.create(&params, &object).await,
+            Some(_) => self.api.replace(&self.name, &params, &object).await.map(drop),
+            None => self.api.create(&params, &object).await.map(drop),
         }
     }
 

@@ -14,7 +14,7 @@ use std::{
 
 use mcdns_api::report::{KIND, SiteReportSpec};
 use mcdns_config::Settings;
-use mcdns_model::{ObjectKey, site::StatementKey};
+use mcdns_model::{ObjectKey, report::SiteReport, site::StatementKey};
 use mcdns_publish::Leadership;
 use mcdns_report::{Encoded, Planner};
 use mcdns_runtime::{
@@ -29,7 +29,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use crate::named::Problem;
+use crate::{ApiError, named::Problem};
 use store::{Store, WriteError};
 
 /// The shortest time between two writes: at most 20 a second.
@@ -47,6 +47,8 @@ pub struct ReportWriter {
     changes: ReportChanges,
     /// Becomes true once there is something to report, or a report to keep up to date.
     is_needed: watch::Sender<bool>,
+    /// The sequence number of the report at the last commit.
+    sequence: u64,
     _task: JoinSet<()>,
 }
 
@@ -105,7 +107,7 @@ impl ReportWriter {
         };
         let (is_needed, mut task) = (watch::Sender::new(false), JoinSet::new());
         task.spawn(writer.run(is_needed.subscribe()));
-        Self { changes, is_needed, _task: task }
+        Self { changes, is_needed, sequence: 0, _task: task }
     }
 }
 
@@ -121,8 +123,10 @@ impl Subscriber for ReportWriter {
             }
             self.is_needed.send_replace(true);
         }
+        let is_read_back = std::mem::replace(&mut self.sequence, state.report_sequence()) != self.sequence;
+        let has_news = is_read_back || !commit.updates.is_empty() || !commit.statements.is_empty() || commit.sites;
         // A term starts with all entries.
-        if !state.role().leads || commit.updates.is_empty() && commit.statements.is_empty() && !commit.sites {
+        if !state.role().leads || !has_news {
             return;
         }
         let mut pending = self.changes.lock();
@@ -178,13 +182,16 @@ impl Writer {
                 self.changes.0.version.send_replace(None);
             }
             self.changes.0.written.send_replace(None);
-            let code = if let WriteError::Write(kube::Error::Api(status)) = &error { status.code } else { 0 };
             let is_conflict = matches!(error, WriteError::Changed);
             // The watch reports a missing CRD, a forbidden list, and the loss of the host.
-            let is_own_problem = matches!(error, WriteError::TooLarge(_)) || matches!(code, 400 | 403 | 413 | 422);
+            let is_own_problem = matches!(
+                error,
+                WriteError::TooLarge(_)
+                    | WriteError::Write(ApiError::Forbidden { .. } | ApiError::Invalid { .. } | ApiError::Terminating)
+            );
             let problem = is_own_problem.then(|| format!("{KIND} cannot be written: {}", error_chain(&error)));
             self.problem.set(&self.runtime, problem);
-            sleep(if is_conflict { CONFLICT_PAUSE } else { RETRY }).await;
+            sleep(if is_conflict { CONFLICT_PAUSE } else { RETRY.max(error.after().unwrap_or_default()) }).await;
             self.changes.0.version.send_replace(None);
         }
     }
@@ -192,9 +199,10 @@ impl Writer {
     /// Reads the report in the host, and then writes a version whenever one is due.
     async fn write_versions(&mut self) -> Result<Infallible, WriteError> {
         // Commits are noted only once the runtime knows of the term.
-        let term =
-            |state: &State| is_reporting(state).then(|| (state.report_sequence(), state.sites().roster.is_linked()));
-        let (seen, is_linked) = self.runtime.view(term).await.flatten().ok_or(WriteError::Changed)?;
+        let term = |state: &State| {
+            is_reporting(state).then(|| (state.report_sequence(), state.sites().roster.is_linked(), last_read(state)))
+        };
+        let (seen, is_linked, report) = self.runtime.view(term).await.flatten().ok_or(WriteError::Changed)?;
         self.changes.lock().is_unusable = false;
         let objects = self.store.list().await?;
         // The next version replaces this evidence of a restore.
@@ -207,7 +215,8 @@ impl Writer {
             self.runtime.execute(Input::Source(SourceEvent::new(SourceId("report"), changes, None)), |_, _| ()).await;
         }
         let seen = seen.max(self.changes.0.copied.load(Ordering::Relaxed));
-        let (mut planner, started) = (Planner::resume(&self.name, &objects, seen), Instant::now());
+        let (mut planner, started) = (Planner::resume_sharing(&self.name, &objects, seen, &report), Instant::now());
+        drop(report);
         let (mut objects, mut is_first) = (is_linked.then_some(objects), true);
         loop {
             let (changes, viewed) = (self.changes.clone(), Instant::now());
@@ -217,9 +226,12 @@ impl Writer {
                 let is_valid =
                     !pending.is_unusable && is_reporting(state) && state.sites().roster.is_linked() == is_linked;
                 update(&mut planner, state, pending, is_first);
-                is_valid.then_some(planner)
+                is_valid.then(|| (planner, last_read(state)))
             });
-            (planner, is_first) = (updated.await.flatten().ok_or(WriteError::Changed)?, false);
+            let (updated, report) = updated.await.flatten().ok_or(WriteError::Changed)?;
+            (planner, is_first) = (updated, false);
+            planner.share(&report);
+            drop(report);
             let writes = planner.plan(now(), started.elapsed())?;
             // The other servers do not wait for the host.
             if let Some(objects) = objects.as_mut().filter(|_| !writes.is_empty()) {
@@ -229,7 +241,7 @@ impl Writer {
                 self.changes.0.version.send_replace(version.map(Arc::new));
             }
             for (name, spec) in writes {
-                self.write(name, &spec).await?;
+                self.write(name, spec).await?;
             }
             self.changes.0.written.send_replace(self.changes.0.version.borrow().as_deref().map(Encoded::sequence));
             self.problem.set(&self.runtime, None);
@@ -243,18 +255,23 @@ impl Writer {
         }
     }
 
-    async fn write(&mut self, name: String, spec: &SiteReportSpec) -> Result<(), WriteError> {
+    async fn write(&mut self, name: String, spec: SiteReportSpec) -> Result<(), WriteError> {
         tokio::time::sleep_until(self.next_write).await;
         self.next_write = Instant::now() + WRITE_PAUSE;
         if !self.leadership.holds() {
             return Err(WriteError::Changed);
         }
-        self.store.write(name, spec).await
+        self.store.write(&[(name, spec)]).await
     }
 }
 
 fn is_reporting(state: &State) -> bool {
     state.role().leads && state.may_report()
+}
+
+/// Returns the last version of the own report that this replica has read, or an empty one.
+fn last_read(state: &State) -> Arc<SiteReport> {
+    state.sites().roster.own_report().cloned().unwrap_or_default()
 }
 
 /// Gives the planner the entries that have changed, or all of them.
@@ -271,6 +288,7 @@ fn update(planner: &mut Planner, state: &State, pending: Pending, all: bool) {
         planner.set(key, entry);
     }
     let sites = state.sites();
+    planner.set_role(sites.roster.own_link().map_or(sites.roster.options().role, |link| link.role));
     planner.set_header(sites.header(engine));
     for key in if all { sites.statement_keys().collect() } else { pending.statements } {
         let statement = sites.statement(&key);

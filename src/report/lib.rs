@@ -17,6 +17,7 @@ mod losses;
 mod merge;
 mod planner;
 mod reader;
+mod shard;
 #[cfg(test)]
 mod tests;
 mod wire;
@@ -29,7 +30,7 @@ use thiserror::Error;
 pub use copy::{COPY_NAME, Encoded};
 pub use losses::take_large_loss;
 pub use merge::{has_kept_entries, merged};
-pub use planner::{ENTRIES_PER_SHARD, MAX_HISTORY, Planner, TooLarge};
+pub use planner::{ENTRIES_PER_SHARD, MAX_HISTORY, Planner, TooLarge, shard_limit};
 pub use reader::{Reader, Version};
 pub use wire::{decode_entry, encode_entry};
 

@@ -8,24 +8,33 @@ use std::{
     time::Duration,
 };
 
-use mcdns_api::report::SiteReportSpec;
+use mcdns_api::{
+    report::SiteReportSpec,
+    site::{AGENT_SHARDS, SERVER_SHARDS},
+};
 use mcdns_model::{
     ObjectKey, ResourceKind, Scope, Timestamp,
-    report::{Entry, ListId, ListState, ScopeReport, Shard},
+    report::{Entry, ListId, ListState, ScopeReport, Shard, SiteReport},
     site::{
-        SiteHeader, Statement, StatementKey,
+        SiteHeader, SiteRole, Statement, StatementKey,
         facts::{self, Losses},
     },
 };
 use thiserror::Error;
 
 use crate::{
-    Objects, take_large_loss,
+    Objects,
+    shard::ShardState,
+    take_large_loss,
     wire::{Index, MAX_DATA, MAX_SHARDS, ShardContents, Slot, decode_shard, encode, encode_shard},
 };
 
 /// The number of shards doubles when they have more entries than this on average.
 pub const ENTRIES_PER_SHARD: usize = 1000;
+/// The same in a report of up to [`MAX_SMALL_SHARDS`]. A change rewrites its whole shard, so small shards save traffic.
+const ENTRIES_PER_SMALL_SHARD: usize = 125;
+/// A failover may change every shard, and the leader writes this many within two seconds.
+const MAX_SMALL_SHARDS: usize = 32;
 /// The minimum time between two writes of a shard in which only endpoint counts have changed.
 const COUNT_UPDATE_INTERVAL: Duration = Duration::from_secs(10);
 /// The maximum number of such shards in one version, so that they do not delay urgent changes.
@@ -35,6 +44,11 @@ const MAX_SKIPPED_RANGES: usize = 8;
 /// The maximum number of ranges in [`Losses::history`]; each start of a writer adds one. A reader whose last version is
 /// older than the history applies its own deletion guard.
 pub const MAX_HISTORY: usize = 64;
+
+/// Returns the number of shards that servers accept from a site with this role.
+pub fn shard_limit(role: SiteRole) -> usize {
+    if role == SiteRole::Server { SERVER_SHARDS } else { AGENT_SHARDS }
+}
 
 /// The report does not fit into its objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -53,6 +67,11 @@ pub struct Planner {
     /// No version has been planned yet.
     is_first_plan: bool,
     shards: Vec<ShardState>,
+    /// The slots that the stored index refers to.
+    slots: Vec<Slot>,
+    /// With fewer shards, one was too large for an object.
+    min_shards: usize,
+    role: SiteRole,
     entry_count: usize,
     /// The Domain and the list states in the stored index; `None` if there is no valid index.
     written: Option<(Arc<str>, BTreeMap<Scope, ScopeReport>)>,
@@ -73,38 +92,26 @@ pub struct Planner {
     is_header_written: bool,
 }
 
-/// The desired and the stored contents of one shard.
-#[derive(Debug, Default)]
-struct ShardState {
-    desired: ShardContents,
-    /// `None` if the host has no valid copy.
-    written: Option<ShardContents>,
-    /// The slot that the stored index refers to.
-    slot: Option<Slot>,
-    /// When to compare `desired` with `written`. Zero means at once; any other time means that only endpoint counts
-    /// have changed.
-    due: Option<Duration>,
-    written_at: Option<Duration>,
-}
-
 impl Planner {
     /// Continues the report in `objects`, with sequence numbers above both its own and `seen`. The desired report
     /// starts empty, so the caller must set all entries before it plans.
     pub fn resume(name: &str, objects: &Objects, seen: u64) -> Self {
+        Self::resume_sharing(name, objects, seen, &SiteReport::default())
+    }
+
+    /// Like [`Planner::resume`] followed by [`Planner::share`], but never holds a second copy of more than one shard.
+    pub fn resume_sharing(name: &str, objects: &Objects, seen: u64, report: &SiteReport) -> Self {
         let index = Index::read(objects, name).ok();
-        let slots = index.iter().flat_map(|(_, index)| &index.shards).enumerate();
-        let shards = slots.map(|(number, slot)| ShardState {
-            written: decode_shard(objects, &slot.object_name(name, number), slot.sequence).ok(),
-            slot: Some(*slot),
-            ..ShardState::default()
+        let slots: Vec<Slot> = index.iter().flat_map(|(_, index)| index.shards.clone()).collect();
+        let shards = slots.iter().enumerate().map(|(number, slot)| {
+            let mut shard = ShardState::new(decode_shard(objects, &slot.object_name(name, number), slot.sequence).ok());
+            shard.share(report, number);
+            shard
         });
         let mut shards: Vec<ShardState> = shards.collect();
-        shards.resize_with(shards.len().max(1), ShardState::default);
-        for shard in &mut shards {
-            shard.due = Some(Duration::ZERO);
-        }
+        shards.resize_with(shards.len().max(1), || ShardState::new(None));
         // The shards' sequence numbers are taken from the index, because a damaged object may have any number.
-        let sequences = shards.iter().filter_map(|shard| Some(shard.slot?.sequence));
+        let sequences = slots.iter().map(|slot| slot.sequence);
         Self {
             name: name.to_owned(),
             sequence: sequences.chain(index.iter().map(|(sequence, _)| *sequence)).fold(seen, u64::max),
@@ -117,6 +124,9 @@ impl Planner {
             written: index.map(|(_, index)| (index.domain.clone(), index.scopes())),
             is_first_plan: true,
             shards,
+            slots,
+            min_shards: 1,
+            role: SiteRole::Server,
             entry_count: 0,
             is_header_written: false,
             domain: "".into(),
@@ -124,6 +134,18 @@ impl Planner {
             lists: BTreeMap::new(),
             list_versions: BTreeMap::new(),
         }
+    }
+
+    /// Frees the planner's own copy of everything that is equal in a version that was read. It changes no plan.
+    pub fn share(&mut self, report: &SiteReport) {
+        for (number, shard) in self.shards.iter_mut().enumerate() {
+            shard.share(report, number);
+        }
+    }
+
+    /// Sets the role of the site. The report stays within its [`shard_limit`] whenever the entries fit.
+    pub fn set_role(&mut self, role: SiteRole) {
+        self.role = role;
     }
 
     /// Sets the Domain of three-level names, and the state of all lists.
@@ -159,10 +181,9 @@ impl Planner {
     pub fn set(&mut self, key: ObjectKey, entry: Option<Arc<Entry>>) {
         let number = shard_of(&key, self.shards.len());
         let shard = &mut self.shards[number];
-        let before = shard.desired.entries.remove(&key);
-        let entry = entry.map(|entry| &*shard.desired.entries.entry(key).or_insert(entry));
-        let due = match (&before, entry) {
-            _ if before.as_ref() == entry => return,
+        let before = shard.desired.entries.get(&key);
+        let due = match (before, &entry) {
+            _ if before == entry.as_ref() => return,
             (Some(before), Some(entry)) if before.is_equal_but_for_counts(entry) => {
                 shard.written_at.map_or(Duration::from_nanos(1), |at| at + COUNT_UPDATE_INTERVAL)
             }
@@ -170,6 +191,7 @@ impl Planner {
         };
         shard.due = Some(shard.due.map_or(due, |other| other.min(due)));
         self.entry_count = self.entry_count + usize::from(entry.is_some()) - usize::from(before.is_some());
+        shard.set(key, entry);
     }
 
     /// Sets the site header; `None` if the site is not linked.
@@ -183,9 +205,10 @@ impl Planner {
         let number = bucket(&key, self.shards.len());
         let shard = &mut self.shards[number];
         if shard.desired.statements.get(&key) != statement.as_ref() {
-            let before = shard.desired.statements.remove(&key);
+            let statements = Arc::make_mut(&mut shard.desired.statements);
+            let before = statements.remove(&key);
             self.entry_count = self.entry_count + usize::from(statement.is_some()) - usize::from(before.is_some());
-            shard.desired.statements.extend(statement.map(|statement| (key, statement)));
+            statements.extend(statement.map(|statement| (key, statement)));
             shard.due = Some(Duration::ZERO);
         }
     }
@@ -202,26 +225,26 @@ impl Planner {
         // other servers have seen.
         let sequence = self.sequence.saturating_add(1).max(now.0.try_into().unwrap_or_default());
         self.mark_mass_deletions(sequence);
-        while self.entry_count > self.shards.len() * ENTRIES_PER_SHARD && self.shards.len() < MAX_SHARDS {
-            self.split();
-        }
         let specs = loop {
+            self.reshard();
             let encoded = self
                 .take_due(elapsed)
                 .into_iter()
                 .map(|number| Some((number, encode_shard(&self.shards[number].desired, sequence)?)));
             match encoded.collect::<Option<Vec<_>>>() {
                 Some(shards) => break shards,
-                None if self.shards.len() < MAX_SHARDS => self.split(),
+                None if self.shards.len() < MAX_SHARDS => self.min_shards = self.shards.len() * 2,
                 None => return Err(TooLarge),
             }
         };
         let (mut objects, mut changed) = (Vec::new(), BTreeSet::new());
+        // Every added shard is in `specs`, and so starts in slot `a`.
+        self.slots.resize(self.shards.len(), Slot { slot: 'b', sequence });
         for (number, spec) in specs {
             let shard = &mut self.shards[number];
             changed.extend(shard.changed_scopes().unwrap_or_else(|| self.lists.keys().cloned().collect()));
-            let slot = Slot { slot: if shard.slot.is_some_and(|old| old.slot == 'a') { 'b' } else { 'a' }, sequence };
-            (shard.slot, shard.written, shard.written_at) = (Some(slot), Some(shard.desired.clone()), Some(elapsed));
+            let slot = Slot { slot: if self.slots[number].slot == 'a' { 'b' } else { 'a' }, sequence };
+            (self.slots[number], shard.written, shard.written_at) = (slot, Some(shard.desired.clone()), Some(elapsed));
             objects.push((slot.object_name(&self.name, number), spec));
         }
         let report = |(scope, lists): (&Scope, &BTreeMap<ResourceKind, ListState>)| {
@@ -244,12 +267,7 @@ impl Planner {
             return Ok(objects);
         }
         let origin = *self.origin.get_or_insert(sequence);
-        let mut index = Index::new(
-            origin,
-            desired.0.clone(),
-            &desired.1,
-            self.shards.iter().filter_map(|shard| shard.slot).collect(),
-        );
+        let mut index = Index::new(origin, desired.0.clone(), &desired.1, self.slots.clone());
         (index.site, index.written) = (self.header.clone(), self.header.as_ref().map(|_| now));
         index.losses = self.extend_history(sequence);
         if std::mem::take(&mut self.is_first_plan) {
@@ -338,7 +356,9 @@ impl Planner {
             }
             let shard: &mut ShardState = &mut self.shards[number];
             shard.due = None;
-            if shard.written.as_ref() != Some(&shard.desired) {
+            if let Some(written) = shard.written.as_ref().filter(|written| **written == shard.desired) {
+                shard.desired.clone_from(written);
+            } else {
                 numbers.push(number);
                 count_updates += usize::from(!at.is_zero());
             }
@@ -346,37 +366,24 @@ impl Planner {
         numbers
     }
 
-    /// Doubles the number of shards. All of them are written in the next version.
-    fn split(&mut self) {
-        let desired: Vec<ShardContents> =
-            self.shards.iter_mut().map(|shard| std::mem::take(&mut shard.desired)).collect();
-        let count = self.shards.len() * 2;
-        self.shards.resize_with(count, ShardState::default);
-        for ShardContents { entries, statements } in desired {
-            for (key, entry) in entries {
-                self.shards[shard_of(&key, count)].desired.entries.insert(key, entry);
+    /// Adapts the number of shards to the entries. If it changes, all shards are written in the next version.
+    fn reshard(&mut self) {
+        let needed = |per_shard| self.entry_count.div_ceil(per_shard).next_power_of_two();
+        let preferred = needed(ENTRIES_PER_SMALL_SHARD).min(MAX_SMALL_SHARDS).max(self.shards.len());
+        let count =
+            preferred.min(shard_limit(self.role)).max(needed(ENTRIES_PER_SHARD)).clamp(self.min_shards, MAX_SHARDS);
+        if count == self.shards.len() {
+            return;
+        }
+        for shard in std::mem::replace(&mut self.shards, (0..count).map(|_| ShardState::new(None)).collect()) {
+            let ShardContents { entries, statements } = shard.desired;
+            for (key, entry) in Arc::unwrap_or_clone(entries) {
+                self.shards[shard_of(&key, count)].set(key, Some(entry));
             }
-            for (key, statement) in statements {
-                self.shards[bucket(&key, count)].desired.statements.insert(key, statement);
+            for (key, statement) in Arc::unwrap_or_clone(statements) {
+                Arc::make_mut(&mut self.shards[bucket(&key, count)].desired.statements).insert(key, statement);
             }
         }
-        for shard in &mut self.shards {
-            shard.due = Some(Duration::ZERO);
-        }
-    }
-}
-
-impl ShardState {
-    fn written_keys(&self) -> impl Iterator<Item = &ObjectKey> {
-        self.written.iter().flat_map(|written| written.entries.keys())
-    }
-
-    /// The clusters whose entries differ from the written ones; `None` if those are unknown.
-    fn changed_scopes(&self) -> Option<BTreeSet<Scope>> {
-        let (written, desired) = (&self.written.as_ref()?.entries, &self.desired.entries);
-        let pairs = [(written, desired), (desired, written)].into_iter();
-        let changed = pairs.flat_map(|(one, other)| one.iter().filter(|(key, entry)| other.get(key) != Some(entry)));
-        Some(changed.map(|(key, _)| key.scope.clone()).collect())
     }
 }
 

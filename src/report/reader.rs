@@ -86,8 +86,8 @@ impl Reader {
                 statements.push(Arc::clone(&latest.statements[number]));
             } else {
                 let contents = decode_shard(objects, &name, slot.sequence)?;
-                shards.push(Arc::new(contents.entries));
-                statements.push(Arc::new(contents.statements));
+                shards.push(contents.entries);
+                statements.push(contents.statements);
                 changed.extend(objects.get(&name).map(|spec| (number, name.clone(), spec.clone())));
             }
         }

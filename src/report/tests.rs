@@ -6,6 +6,7 @@ use mcdns_model::{
     discovery::{SourceKind, targets},
     export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside, Path},
     report::{Entry, Exporter, ListId, ListState, Shard, SiteReport},
+    site::SiteRole,
 };
 use proptest::{collection::vec, option, prelude::*};
 
@@ -150,7 +151,7 @@ fn addresses_and_readiness_are_written_at_once_and_counts_after_ten_seconds() {
 #[test]
 fn a_new_leader_with_the_same_observations_writes_only_the_index() {
     let (_, mut objects, reader) = stored_report(&services(2500));
-    assert_eq!(reader.latest().unwrap().shards.len(), 4);
+    assert_eq!(reader.latest().unwrap().shards.len(), 32);
     let mut next = planner(&objects, reader.latest().unwrap().sequence, &services(2500));
     assert_eq!([write(&mut next, &mut objects, 0), write(&mut next, &mut objects, 99)], [1, 0]);
 }
@@ -203,11 +204,67 @@ fn a_list_that_a_new_leader_has_not_read_keeps_its_entries() {
     assert!(!Reader::new(NAME).read(&objects).unwrap().unwrap().report.knows(&list()));
 }
 
+#[test]
+fn the_planner_keeps_no_copy_of_entries_that_were_read_back() {
+    let copies = |all: &Shard| all.values().filter(|entry| Arc::strong_count(entry) > 1).count();
+    let all = services(300);
+    let (mut leader, mut objects, mut reader) = stored_report(&all);
+    assert_eq!(copies(&all), 300);
+    leader.set(key(0), Some(entry(0, 2, 1)));
+    leader.share(reader.latest().unwrap());
+    assert_eq!((copies(&all), write(&mut leader, &mut objects, 0)), (0, 2));
+    let report = reader.read(&objects).unwrap().unwrap().report;
+    assert_eq!(entries(&report)[&key(0)], entry(0, 2, 1));
+
+    let references = Arc::strong_count(&report.shards[0]);
+    let mut next = Planner::resume_sharing(NAME, &objects, 0, &report);
+    for (key, entry) in &all {
+        next.set(key.clone(), Some(entry.clone()));
+    }
+    assert_eq!((copies(&all), Arc::strong_count(&report.shards[0])), (1, references + 1));
+}
+
+#[test]
+fn a_decoded_entry_has_no_spare_capacity_and_no_repeated_name() {
+    let (_, _, reader) = stored_report(&services(1));
+    let (key, entry) = reader.latest().unwrap().shards[0].first_key_value().unwrap();
+    let Entry::Exporter(Exporter { exports, .. }) = &**entry else { panic!("{entry:?}") };
+    assert_eq!((exports.capacity(), exports[0].1.addresses.capacity()), (1, 1));
+    assert!(Arc::ptr_eq(&key.name, &exports[0].0.name.name));
+}
+
+#[test]
+fn one_change_among_2000_services_writes_less_than_2_kb() {
+    let all = (0..2000).zip((1..=251).cycle()).map(|(number, address)| (key(number), entry(number, address, 1)));
+    let (mut leader, ..) = stored_report(&all.collect());
+    leader.set(key(0), Some(entry(0, 1, 0)));
+    let writes = leader.plan(Timestamp(0), Duration::ZERO).unwrap();
+    let bytes: usize = writes.iter().map(|(_, spec)| spec.data.len()).sum();
+    assert!(writes.len() == 2 && bytes < 2000, "{bytes} bytes in {} writes", writes.len());
+}
+
+#[test]
+fn a_site_that_becomes_an_agent_returns_to_the_shards_that_servers_accept() {
+    let all = services(2500);
+    let (mut leader, mut objects, mut reader) = stored_report(&all);
+    for (role, count) in [(SiteRole::Agent, 16), (SiteRole::Server, 32)] {
+        leader.set_role(role);
+        for (name, spec) in leader.plan(Timestamp(0), Duration::ZERO).unwrap() {
+            let is_index = name == NAME;
+            objects.insert(name, spec);
+            assert_eq!(reader.read(&objects).unwrap().is_some(), is_index);
+        }
+        let report = reader.latest().unwrap();
+        assert_eq!((report.shards.len(), &entries(report)), (count, &all));
+        assert_eq!(write(&mut leader, &mut objects, 0), 0);
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
     #[test]
     fn readers_see_whole_versions_wherever_the_writer_stops(
-        rounds in vec((vec((0..1010_usize, option::of(1..4_u8)), 1..30), option::of(0..4_usize)), 1..5),
+        rounds in vec((vec((0..1010_usize, option::of(1..4_u8)), 1..30), option::of(0..18_usize)), 1..5),
     ) {
         let mut wanted = services(995);
         let (mut leader, mut objects, mut reader) = stored_report(&wanted);
@@ -232,6 +289,7 @@ proptest! {
             for stored in [&objects, &copy] {
                 prop_assert_eq!(&entries(&Reader::new(NAME).read(stored).unwrap().unwrap().report), &committed);
             }
+            leader.share(reader.latest().unwrap());
             if crash.is_some() {
                 leader = planner(&objects, 0, &wanted);
             }

@@ -7,7 +7,7 @@
 //! reader computes the answers itself.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashSet},
     ops::Range,
     sync::Arc,
 };
@@ -76,11 +76,11 @@ pub(crate) struct Index {
     pub(crate) skipped: Vec<Range<u64>>,
 }
 
-/// The contents of a shard.
+/// The contents of a shard. Clones share them until one changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ShardContents {
-    pub(crate) entries: Shard,
-    pub(crate) statements: Statements,
+    pub(crate) entries: Arc<Shard>,
+    pub(crate) statements: Arc<Statements>,
 }
 
 /// Which of a shard's two objects is in use (`a` or `b`), and the version in which it was written.
@@ -297,7 +297,7 @@ impl Index {
 
 /// Returns an object with these contents; `None` if they are too large.
 pub(crate) fn encode(contents: &impl Serialize, sequence: u64, summary: String) -> Option<SiteReportSpec> {
-    let data = BASE64.encode(&gzip::encode(contents, MAX_JSON, Compression::fast())?);
+    let data = BASE64.encode(&gzip::encode(contents, MAX_JSON, Compression::default())?);
     let mut spec = SiteReportSpec::default();
     (spec.format, spec.sequence, spec.summary, spec.data) = (FORMAT, sequence.try_into().ok()?, summary, data);
     (spec.data.len() <= MAX_DATA).then_some(spec)
@@ -317,7 +317,8 @@ fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T)
 
 /// Returns the object of a shard; `None` if it is too large.
 pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64) -> Option<SiteReportSpec> {
-    let mut wire = WireShard { statements: shard.statements.clone().into_iter().collect(), ..WireShard::default() };
+    let mut wire =
+        WireShard { statements: Statements::clone(&shard.statements).into_iter().collect(), ..WireShard::default() };
     for (index, (_, statement)) in wire.statements.iter().enumerate() {
         if let Statement::Config(config::Statement::Verdicts(verdicts)) = &**statement
             && !verdicts.views.is_empty()
@@ -325,7 +326,7 @@ pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64) -> Option<SiteR
             wire.views.insert(index, verdicts.views.clone());
         }
     }
-    for (key, entry) in &shard.entries {
+    for (key, entry) in shard.entries.iter() {
         wire.push(key, entry);
     }
     encode(
@@ -352,8 +353,9 @@ pub(crate) fn decode_shard(objects: &Objects, name: &str, sequence: u64) -> Resu
             Arc::make_mut(verdicts).views = views;
         }
     }
-    let statements = wire.statements.drain(..).collect();
-    let contents = wire.decode().map(|entries| ShardContents { entries, statements });
+    let statements = Arc::new(wire.statements.drain(..).collect());
+    wire.share_names();
+    let contents = wire.decode().map(|entries| ShardContents { entries: Arc::new(entries), statements });
     contents.ok_or_else(|| damaged("it has a kind or a source that this release does not know"))
 }
 
@@ -379,6 +381,23 @@ impl WireShard {
             Entry::Exporter(exporter) => self.objects.extend(WireObject::new(key, exporter)),
             Entry::Member(networks) => self.members.extend(member(&key.scope).map(|name| (name, networks.clone()))),
             Entry::Backend(backend) => self.backends.extend(WireBackend::new(key, backend)),
+        }
+    }
+
+    /// Makes equal names use one allocation.
+    fn share_names(&mut self) {
+        let objects = self.objects.iter_mut().chain(&mut self.routes).flat_map(|object| {
+            let exports = object.exports.iter_mut();
+            let names = exports.flat_map(|one| [&mut one.cluster, &mut one.workload.namespace, &mut one.workload.name]);
+            names.chain(&mut object.member).chain([&mut object.namespace, &mut object.name])
+        });
+        let backends = self.backends.iter_mut().flat_map(|one| [&mut one.member, &mut one.namespace, &mut one.name]);
+        let mut known = HashSet::<Arc<str>>::new();
+        for name in objects.chain(backends) {
+            match known.get(name) {
+                Some(first) => *name = Arc::clone(first),
+                None => known.extend([Arc::clone(name)]),
+            }
         }
     }
 
@@ -412,7 +431,7 @@ impl WireBackend {
         let kind = [ResourceKind::Service, ResourceKind::Ingress].into_iter().find(|one| one.as_str() == kind)?;
         let endpoints = endpoints.map(|(ready, total)| EndpointCount { ready, total });
         let key = ObjectKey { scope: Scope::Member(member), kind, namespace, name };
-        Some((key, Entry::Backend(Backend { addresses, endpoints, rules }.into())))
+        Some((key, Entry::Backend(Backend { addresses: addresses.map(compact), endpoints, rules }.into())))
     }
 }
 
@@ -489,8 +508,8 @@ impl WireObject {
         };
         let exporter = Exporter {
             created,
-            exports: exports.into_iter().map(WireExport::decode).collect::<Option<_>>()?,
-            client_policies: client_policies.into_iter().map(policy).collect::<Option<_>>()?,
+            exports: compact(exports.into_iter().map(WireExport::decode).collect::<Option<_>>()?),
+            client_policies: compact(client_policies.into_iter().map(policy).collect::<Option<_>>()?),
         };
         let kind = ResourceKind::from_reported_name(&kind).filter(|kind| kind.is_discovered())?;
         let key = ObjectKey { scope: scope(member), kind, namespace, name };
@@ -529,7 +548,7 @@ impl WireExport {
         let export = Export {
             source: SourceKind::OPTIONAL.iter().copied().find(|source| source.as_str() == self.source)?,
             cluster: self.cluster,
-            addresses: self.addresses,
+            addresses: compact(self.addresses),
             endpoints: self.endpoints.map(|(ready, total)| EndpointCount { ready, total }),
             allows_unready: self.allows_unready,
             is_placed: !self.not_placed,
@@ -560,6 +579,12 @@ impl WireRecord {
         let name = NamespacedName { namespace: self.namespace, name: self.name };
         Some(RecordId::of_workload(&WorkloadRef { kind: WorkloadKind::parse(&self.kind)?, name }, self.host.as_deref()))
     }
+}
+
+/// Frees the spare capacity of a parsed list, which is most of its memory if it has one item.
+fn compact<T>(mut items: Vec<T>) -> Vec<T> {
+    items.shrink_to_fit();
+    items
 }
 
 fn member(scope: &Scope) -> Option<ClusterName> {

@@ -168,7 +168,8 @@ impl Reports {
             (known, version)
         } else {
             self.is_copy = is_copy;
-            (version, known)
+            // An equal copy is dropped, because the reader of the host keeps the known version in memory anyway.
+            if is_copy && version == known { (known, version) } else { (version, known) }
         };
         newest.site.as_ref().and_then(|_| mcdns_report::merged(&newest, &other)).unwrap_or(newest)
     }

@@ -7,7 +7,7 @@ use mcdns_model::{
     site::Contact,
 };
 
-use crate::{Roster, agent_limits};
+use crate::{Roster, agent_limits, facts::near_limit};
 
 /// Returns the finding for a site whose merge has reached the limit of rounds.
 pub(crate) fn unsettled(site: &str) -> Diagnostic {
@@ -85,6 +85,14 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
         if !topics.is_empty() {
             let text = format!("and site {own} have different settings for: {topics}");
             add(site, Reason::SiteSettingsDiffer, Severity::Warning, &text, "install all servers with the same values");
+        }
+    }
+    for (site, link) in roster.links() {
+        let report = roster.peers().get(site).map_or(roster.own_report(), |peer| peer.report.as_ref());
+        if let Some(limit) = report.and_then(|report| near_limit(link.role, report)) {
+            let text = format!("reports at least 80% of the {limit} that servers accept from it");
+            let help = "move some of its clusters to another site; above the limit, its changes reach no other site";
+            add(site, Reason::SiteReportLarge, Severity::Warning, &text, help);
         }
     }
     findings.extend(roster.peers().iter().filter_map(|(site, peer)| agent_limits::finding(site, peer)));

@@ -155,7 +155,7 @@ async fn scenario(test: impl AsyncFnOnce(Hosts)) {
 async fn a_replica_follows_a_site_through_any_server_and_a_hanging_one_stops_no_other() {
     scenario(async |hosts| {
         let ohio = hosts.start("ohio", false).await;
-        hosts.0["ohio"].fail("/sitereports?&fieldManager", Fault::Hang);
+        hosts.0["ohio"].fail("/sitereports?fieldManager", Fault::Hang);
         let _tokyo = hosts.start("tokyo", true).await;
         hosts.copy_at("paris", 0).await;
         until(async || ohio.runtime.view(report_of_tokyo).await?).await;
@@ -166,6 +166,18 @@ async fn a_replica_follows_a_site_through_any_server_and_a_hanging_one_stops_no_
         };
         until(async || confirmed("paris")).await;
         assert_eq!(confirmed("ohio"), None);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_watches_of_other_sites_reports_leave_out_the_own_one() {
+    scenario(async |hosts| {
+        let _tokyo = hosts.start("tokyo", false).await;
+        for (server, namespace) in [("ohio", "mcdns-site-tokyo"), ("tokyo", SYSTEM)] {
+            let selector = format!("fieldSelector=metadata.namespace!={namespace}");
+            until(async || (hosts.0[server].requests(&selector) > 0).then_some(())).await;
+        }
     })
     .await;
 }

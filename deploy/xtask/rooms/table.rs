@@ -153,7 +153,7 @@ pub(super) const ROOMS: &[Room] = &[
     },
     Room {
         folder: "src/sites",
-        may_use: Rooms::PureAnd(&["src/api", "src/report"]),
+        may_use: Rooms::PureAnd(&["src/report"]),
         tests_may_use: NOBODY,
         tests: Tests::Not,
         never: &[RUNTIME, NETWORK, SYSTEM, CHANCE, KUBERNETES, VENDORS, PRESENTATION],

@@ -26,6 +26,8 @@ const ANSWER_LIMIT: usize = 8 << 20;
 const PAGE: usize = 500;
 /// Asks for a list of metadata only, where the server supports that.
 const METADATA: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
+/// The same for one object.
+const OBJECT_METADATA: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json";
 
 /// A kind as written in a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -64,6 +66,8 @@ pub(crate) const CLUSTERS: Resource =
 pub(crate) const POLICIES: Resource = Resource { group: "mcdns.io", version: "v1alpha1", plural: "trafficpolicies" };
 /// `drains`.
 pub(crate) const DRAINS: Resource = Resource { plural: "drains", ..POLICIES };
+/// `sitereports`. They are large, so responses have only their metadata.
+pub(crate) const REPORTS: Resource = Resource { plural: mcdns_api::report::PLURAL, ..POLICIES };
 
 /// `federatedservices` of KubeFed.
 pub(crate) const FEDERATED_SERVICES: Resource = federated("federatedservices");
@@ -275,7 +279,11 @@ impl Verb<'_> {
             Self::Merge => (Method::PATCH, format!("?fieldManager={MANAGER}"), Some("application/merge-patch+json")),
             Self::Delete => (Method::DELETE, String::new(), Some("application/json")),
         };
-        let accept = if matches!(self, Self::List(_)) { METADATA } else { "application/json" };
+        let accept = match self {
+            Self::List(_) => METADATA,
+            _ if place.resource == REPORTS => OBJECT_METADATA,
+            _ => "application/json",
+        };
         let mut request =
             Request::builder().method(method).uri(format!("{path}{query}")).header(header::ACCEPT, accept);
         if let Some(content) = content {

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use futures::future::try_join_all;
 use kube::{
     Api, Client,
     api::{ApiResource, DynamicObject, GroupVersionKind, ListParams},
@@ -12,7 +13,10 @@ use serde_json::json;
 use thiserror::Error;
 use tokio::time::timeout;
 
-use crate::named::NamedObject;
+use crate::{
+    ApiError,
+    host::{Host, Place, REPORTS},
+};
 
 #[derive(Debug, Error)]
 pub(crate) enum WriteError {
@@ -23,14 +27,23 @@ pub(crate) enum WriteError {
     #[error(transparent)]
     List(kube::Error),
     #[error(transparent)]
-    Write(kube::Error),
+    Write(ApiError),
     #[error(transparent)]
     TooLarge(#[from] TooLarge),
+}
+
+impl WriteError {
+    /// How long the API server asks to wait, if it does.
+    pub(crate) fn after(&self) -> Option<Duration> {
+        if let Self::Write(error) = self { error.after() } else { None }
+    }
 }
 
 /// Reads and writes the objects of a report.
 pub(crate) struct Store {
     api: Api<DynamicObject>,
+    host: Host,
+    namespace: String,
     name: String,
     /// The time limit of one request.
     limit: Duration,
@@ -40,8 +53,15 @@ pub(crate) struct Store {
 
 impl Store {
     pub(crate) fn new(client: Client, namespace: &str, name: &str, limit: Duration) -> Self {
-        let api = Api::namespaced_with(client, namespace, &resource());
-        Self { api, name: name.to_owned(), limit, versions: BTreeMap::new() }
+        let api = Api::namespaced_with(client.clone(), namespace, &resource());
+        Self {
+            api,
+            host: Host::new(client),
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            limit,
+            versions: BTreeMap::new(),
+        }
     }
 
     pub(crate) async fn list(&mut self) -> Result<Objects, WriteError> {
@@ -65,23 +85,68 @@ impl Store {
         if found == self.versions { Ok(()) } else { Err(WriteError::Changed) }
     }
 
-    pub(crate) async fn write(&mut self, name: String, spec: &SiteReportSpec) -> Result<(), WriteError> {
-        let mut object = DynamicObject::new(&name, &resource()).data(json!({"spec": spec}));
-        object.metadata.resource_version = self.versions.get(&name).cloned().flatten();
-        let exists = object.metadata.resource_version.is_some();
-        let named = NamedObject { api: self.api.clone(), name };
-        let written = match timeout(self.limit, named.write_and_read(object)).await.map_err(|_| WriteError::Timeout)? {
-            Err(kube::Error::Api(status)) if status.code == 409 || status.code == 404 && exists => {
-                return Err(WriteError::Changed);
-            }
-            written => written.map_err(WriteError::Write)?,
-        };
-        self.versions.insert(named.name, written.metadata.resource_version);
+    /// Writes the objects concurrently. After an error, the caller must call [`Store::list`] again.
+    pub(crate) async fn write(&mut self, objects: &[(String, SiteReportSpec)]) -> Result<(), WriteError> {
+        let versions = try_join_all(objects.iter().map(|(name, spec)| self.send(name, spec))).await?;
+        self.versions.extend(objects.iter().map(|(name, _)| name.clone()).zip(versions));
         Ok(())
+    }
+
+    /// Writes an object, and returns its new resource version.
+    async fn send(&self, name: &str, spec: &SiteReportSpec) -> Result<Option<String>, WriteError> {
+        let version = self.versions.get(name).and_then(Option::as_ref);
+        let mut object = json!({"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": name}, "spec": spec});
+        let place = Place::object(REPORTS, &self.namespace, name);
+        let written = if let Some(version) = version {
+            // One empty entry clears the managed fields, which are half of the metadata in every response and event.
+            object["metadata"] = json!({"name": name, "resourceVersion": version, "managedFields": [{}]});
+            self.host.replace(place, &object, self.limit).await
+        } else {
+            self.host.create(place, &object, self.limit).await
+        };
+        match written {
+            Ok(object) => Ok(object["metadata"]["resourceVersion"].as_str().map(str::to_owned)),
+            Err(ApiError::Conflict { .. }) => Err(WriteError::Changed),
+            Err(ApiError::NotFound | ApiError::KindMissing { .. }) if version.is_some() => Err(WriteError::Changed),
+            Err(ApiError::TimedOut { .. }) => Err(WriteError::Timeout),
+            Err(error) => Err(WriteError::Write(error)),
+        }
     }
 }
 
 fn resource() -> ApiResource {
     let (group, version) = API_VERSION.split_once('/').unwrap_or_default();
     ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, KIND), PLURAL)
+}
+
+#[cfg(test)]
+mod tests {
+    use support::api_server::ApiServer;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_write_is_one_request_and_overwrites_no_other_writer() {
+        let host = ApiServer::host();
+        let [mut old, mut new] = [(); 2].map(|()| Store::new(host.client(), "system", "r", Duration::from_mins(1)));
+        let shards = |sequence: u8| {
+            ["r.0a", "r.1a"].map(|name| (name.to_owned(), SiteReportSpec::parse(json!({"sequence": sequence}))))
+        };
+        for sequence in [1, 2] {
+            old.write(&shards(sequence)).await.expect("no other writer");
+        }
+        assert_eq!(host.requests("/sitereports"), 4);
+        assert_eq!(new.list().await.expect("a list"), shards(2).into());
+        new.write(&shards(3)).await.expect("current versions");
+        assert!(matches!(old.write(&shards(4)).await, Err(WriteError::Changed)));
+        new.verify().await.expect("no change");
+    }
+
+    #[tokio::test]
+    async fn a_response_does_not_repeat_the_data() {
+        let (host, place) = (Host::new(ApiServer::host().client()), Place::object(REPORTS, "system", "r"));
+        let object = json!({"metadata": {"name": "r"}, "spec": {"data": "A".repeat(10_000)}});
+        let response = host.create(place, &object, Duration::from_mins(1)).await.expect("a new object");
+        assert!(response.to_string().len() < 500, "{response}");
+    }
 }

@@ -38,6 +38,8 @@ use crate::{
 /// The time limits of a request for the report, and for the Lease.
 const REPORT_LIMIT: Duration = Duration::from_secs(10);
 const LEASE_LIMIT: Duration = Duration::from_secs(5);
+/// The number of shards that are written at once, so that a distant server does not cost a round trip for each.
+const CONCURRENT_WRITES: usize = 4;
 /// The pause after a failure.
 const RETRY: Duration = Duration::from_secs(2);
 /// The pause after the first failure, which may only mean that the Secret or a new permission is not in use yet.
@@ -131,7 +133,8 @@ impl Delivery {
             if let WriteError::Changed = error {
                 sleep(FIRST_RETRY).await;
             } else {
-                self.pause(Job::Report, error_chain(&error), &mut failures).await;
+                let requested = sleep(error.after().unwrap_or_default());
+                tokio::join!(self.pause(Job::Report, error_chain(&error), &mut failures), requested);
             }
         }
     }
@@ -164,13 +167,15 @@ impl Delivery {
                 continue;
             }
             adopt_until = None;
-            for (name, spec) in writes {
+            // The last write commits the version, so it waits for the others.
+            let (shards, last) = writes.split_at(writes.len().saturating_sub(1));
+            for batch in shards.chunks(CONCURRENT_WRITES).chain(last.chunks(1)) {
                 if !self.context.leadership.holds() {
                     return Err(WriteError::Changed);
                 }
-                store.write(name.clone(), &spec).await?;
-                objects.insert(name, spec);
+                store.write(batch).await?;
             }
+            objects.extend(writes);
             self.sequence.send_replace(Some(version.sequence()));
             self.set_error(Job::Report, None);
             // The server may have been restored or rebuilt.

@@ -105,6 +105,8 @@ reasons! {
         SiteTokenRejected = "site-token-rejected",
         /// The report of a linked site is damaged or too large, or exceeds what its Site permits.
         SiteReportRefused = "site-report-refused",
+        /// The report of a linked site has reached 80% of the size that servers accept.
+        SiteReportLarge = "site-report-large",
         /// A server lacks the report of a linked site that may have names.
         SiteReportMissing = "site-report-missing",
         /// Merging the reports of linked sites did not reach a stable result, which indicates a bug in mcdns.

@@ -11,7 +11,7 @@ use mcdns_model::{
     report::{Entry, SiteReport},
     site::{Link, SiteRole, Statement, StatementKey, facts},
 };
-use mcdns_report::MAX_HISTORY;
+use mcdns_report::{ENTRIES_PER_SHARD, MAX_HISTORY, shard_limit};
 
 /// The limit of exports per agent. Every server stores the age of each export in its own report.
 const MAX_EXPORTS: usize = 50_000;
@@ -52,10 +52,23 @@ pub fn admit(link: &Link, report: &SiteReport) -> Result<(), String> {
         if let Some(violation) = entry.violation(key, link) {
             return Err(format!("its entry for {} {violation}", shorten(&key.to_string())));
         }
-        exports += if let Entry::Exporter(exporter) = &**entry { exporter.exports.len().max(1) } else { 1 };
+        exports += export_count(entry);
     }
     if exports > MAX_EXPORTS {
         return Err(format!("it has {exports} names and objects, and an agent may have {MAX_EXPORTS}"));
     }
     Ok(())
+}
+
+/// Names the size limit of which a report uses 80% or more, if any.
+pub(crate) fn near_limit(role: SiteRole, report: &SiteReport) -> Option<String> {
+    let check = |used: usize, limit: usize, unit| (used * 5 >= limit * 4).then(|| format!("{limit} {unit}"));
+    let sizes = report.shards.iter().map(|shard| shard.len()).chain(report.statements.iter().map(|shard| shard.len()));
+    let of_agent = report.shards.iter().filter(|_| role == SiteRole::Agent).flat_map(|shard| shard.values());
+    check(sizes.sum(), shard_limit(role) * ENTRIES_PER_SHARD, "entries")
+        .or_else(|| check(of_agent.map(|entry| export_count(entry)).sum(), MAX_EXPORTS, "names and objects"))
+}
+
+fn export_count(entry: &Entry) -> usize {
+    if let Entry::Exporter(exporter) = entry { exporter.exports.len().max(1) } else { 1 }
 }

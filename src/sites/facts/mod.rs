@@ -40,6 +40,7 @@ use mcdns_model::{
     },
 };
 
+pub(crate) use self::admission::near_limit;
 pub use self::{admission::admit, name_servers::own_name_servers};
 use self::{claim_ages::ClaimAges, config_deletions::ConfigDeletions, entries::SiteEntries};
 use crate::{EngineChanges, RemoteChanges, Roster, digests::stable_hash};

@@ -5,9 +5,8 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, mem::take, sync::Arc};
 
-use mcdns_api::site::{AGENT_SHARDS, SERVER_SHARDS};
 use mcdns_model::site::{Link, Links, SiteName, SiteRole};
-use mcdns_report::{COPY_NAME, ENTRIES_PER_SHARD, Encoded, Objects, Reader, Version};
+use mcdns_report::{COPY_NAME, ENTRIES_PER_SHARD, Encoded, Objects, Reader, Version, shard_limit};
 
 use crate::{SiteEvent, facts::admit};
 
@@ -154,7 +153,7 @@ impl ReportCopies {
         if copy.header().is_none_or(|header| header.name != self.author) {
             return Err("it has the name of another site".to_owned());
         }
-        let shards = if self.author_is_server() { SERVER_SHARDS } else { AGENT_SHARDS };
+        let shards = shard_limit(self.link.role);
         if copy.shard_count() > shards {
             return Err(format!("it has more than {shards} shards"));
         }

@@ -95,10 +95,11 @@ fn route(inner: &Arc<Inner>, parts: &Parts, body: &Value) -> Response {
     let query = query(parts.uri.query().unwrap_or_default());
     let header =
         |name: header::HeaderName| parts.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let metadata_only = header(header::ACCEPT).contains("as=PartialObjectMetadata");
     if parts.method == Method::GET {
-        read(inner, &target, &query, header(header::ACCEPT).contains("as=PartialObjectMetadata"))
+        read(inner, &target, &query, metadata_only)
     } else {
-        write(inner, &parts.method, &target, &query, header(header::CONTENT_TYPE), body.clone())
+        write(inner, &parts.method, &target, &query, header(header::CONTENT_TYPE), body.clone(), metadata_only)
     }
 }
 
@@ -364,7 +365,15 @@ fn holds<'a>(requirement: &str, value: impl Fn(&str) -> Option<&'a str>) -> bool
     }
 }
 
-fn write(inner: &Inner, method: &Method, target: &Target, query: &Query, content_type: &str, body: Value) -> Response {
+fn write(
+    inner: &Inner,
+    method: &Method,
+    target: &Target,
+    query: &Query,
+    content_type: &str,
+    body: Value,
+    metadata_only: bool,
+) -> Response {
     let name = target.name.clone().map(|name| (target.namespace.clone(), name));
     let is_status = target.subresource == "status";
     let mut store = inner.store();
@@ -390,7 +399,7 @@ fn write(inner: &Inner, method: &Method, target: &Target, query: &Query, content
         }
         _ => return status(405, "method not allowed", None),
     };
-    match result {
+    match result.map(|object| Selection::new(target, query, metadata_only).show(&object)) {
         Ok(object) => json_response(if *method == Method::POST { 201 } else { 200 }, &object),
         Err(WriteError::NotFound) => match (store.collections.get(&target.path), &target.name) {
             (Some(collection), Some(name)) => missing(collection, name),

@@ -102,6 +102,7 @@ impl Discovery {
         }
         let (derived, (object, _)) = self.derived.get(key).zip(model.resource_at(key))?;
         let mut exporter = Exporter { created: object.created, ..Exporter::default() };
+        exporter.exports.reserve_exact(derived.records.len());
         for (record, cluster) in derived.records.iter().collect::<BTreeSet<_>>() {
             let exports = model.discovered.get(record)?.clusters.get(cluster)?.iter().filter(|one| one.key == *key);
             exporter.exports.extend(exports.map(|one| (record.clone(), one.export.clone())));

@@ -218,6 +218,23 @@ fn a_report_that_exceeds_the_limits_of_an_agent_is_refused() {
 }
 
 #[test]
+fn a_report_gives_a_warning_from_80_percent_of_either_limit() {
+    let mut world = World::new();
+    let export = (workload("shop", "web"), Export::new(SourceKind::Labels, "factory".into(), Vec::new()));
+    for (entries, exports, warns) in [(12_799, 1, false), (12_800, 1, true), (399, 100, false), (400, 100, true)] {
+        let entry =
+            Arc::new(Entry::Exporter(Exporter { exports: vec![export.clone(); exports], ..Exporter::default() }));
+        let key = |number| {
+            ObjectKey::member(&"factory".into(), ResourceKind::DiscoveredService, "shop", &format!("s{number}"))
+        };
+        let shards = vec![Arc::new((0..entries).map(|number| (key(number), entry.clone())).collect())];
+        let report = Arc::new(SiteReport { shards, ..(*world.report(AGENT).report).clone() });
+        world.send(AGENT, SiteEvent::Report("factory".into(), Version { report, objects: Vec::new() }));
+        assert_eq!(world.has_finding(AGENT, Reason::SiteReportLarge), warns, "{entries} entries");
+    }
+}
+
+#[test]
 fn the_uid_that_an_agent_reports_displaces_no_cluster() {
     let mut world = World::new();
     world.links.get_mut("factory").unwrap().namespaces = None;

@@ -32,6 +32,7 @@ use crate::kubernetes::{
     keeper::{Keeper, Signals},
     member::Common,
     member_spec::Reach,
+    resource::Resource,
     site_report::read_report,
     watch::Link,
 };
@@ -52,6 +53,8 @@ pub(super) struct Connection {
     own_copy: Option<oneshot::Receiver<Option<Arc<SiteReport>>>>,
     /// `None` at an agent.
     watches: Option<(Mirror<SiteReportSpec>, Mirror<Option<Heartbeat>>)>,
+    /// The field selector of the watch of the reports.
+    selector: String,
     /// When the watches reconnect, unless a Lease changes first.
     reconnect_at: Instant,
     is_quiet: bool,
@@ -77,6 +80,7 @@ impl Connection {
             opened: Instant::now(),
             own_copy: None,
             watches: None,
+            selector: String::new(),
             reconnect_at: Instant::now() + ISOLATION,
             is_quiet: false,
             is_rejected: None,
@@ -119,11 +123,15 @@ impl Connection {
         this
     }
 
-    /// Follows all reports and heartbeats, unless it does already. `site` is empty for the host.
-    pub(super) fn watch(&mut self, site: &str, wake: &Arc<Notify>) {
+    /// Follows the selected reports and all heartbeats, unless it does already. `site` is empty for the host.
+    pub(super) fn watch(&mut self, site: &str, selector: String, wake: &Arc<Notify>) {
+        if selector != self.selector {
+            (self.selector, self.watches) = (selector, None);
+        }
         let origin = Origin { site, link: &self.link, wake };
         self.watches.get_or_insert_with(|| {
-            let reports = Mirror::start(&origin, objects::reports(), objects::parse_report);
+            let reports = Resource { fields: self.selector.clone(), ..objects::reports() };
+            let reports = Mirror::start(&origin, reports, objects::parse_report);
             (reports, Mirror::start(&origin, objects::heartbeats(), |lease| objects::parse_heartbeat(&lease)))
         });
     }

@@ -313,7 +313,7 @@ impl SiteReader {
             };
             connection.set_reach(&site.reach);
             if own.link.role == SiteRole::Server {
-                connection.watch(if is_own { "" } else { name }, &self.wake);
+                connection.watch(if is_own { "" } else { name }, directory.others_selector(name), &self.wake);
             }
             self.connections.insert(name.clone(), connection);
         }

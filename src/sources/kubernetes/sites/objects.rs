@@ -220,6 +220,19 @@ impl Directory {
         }
     }
 
+    /// Returns the field selector that keeps this site's own report out of a watch at a server.
+    pub(super) fn others_selector(&self, server: &SiteName) -> String {
+        let inbox = self.own_site().filter(|_| *server != self.own).map(|own| &own.spec.namespace);
+        let namespace = inbox.unwrap_or(&self.namespace);
+        let is_own = self.author(server, namespace).is_some_and(|(author, _)| *author == self.own);
+        // A mistyped namespace must not make the selector invalid.
+        if is_own && !namespace.contains([',', '=', '\\']) {
+            format!("metadata.namespace!={namespace}")
+        } else {
+            String::new()
+        }
+    }
+
     /// Returns who writes to a namespace of a server, and the name of the report there.
     fn author<'a>(&'a self, server: &'a SiteName, namespace: &str) -> Option<(&'a SiteName, &'a str)> {
         match self.home_of(server) {

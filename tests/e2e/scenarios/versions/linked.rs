@@ -33,6 +33,10 @@ fn sites_exchange_changes_and_deny_no_name_during_an_upgrade_and_a_rollback() {
     let values = |join| json!({"site": {"join": join}, "settings": settings});
     let mut sites = Sites::install_program(&old, &[("ohio", values(false)), ("tokyo", values(true))]);
     sites.link();
+    // The versions divide a report of this size into different numbers of shards.
+    for number in 0..70 {
+        sites["tokyo"].deploy(&format!("bulk/service-{number}"), &sites["tokyo"].address(200));
+    }
     let print_ds = format!("dnssec ds {APEX} --admin {}", sites["ohio"].mcdns.admin);
     let ds = wait_for("Ohio has a key", || sites.try_run(&print_ds));
     exchange_changes(&sites, &destinations, 1);
