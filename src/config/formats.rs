@@ -95,7 +95,7 @@ formats! {
 
     Time: Duration = duration(), parse::duration, |time| parse::show_duration(*time);
     Interval: Duration = duration(), kubernetes::some_time, Time::show;
-    WriteRate: u32 = number(), kubernetes::write_rate, display;
+    WriteRate: u32 = at_least(kubernetes::LOWEST_WRITE_RATE), kubernetes::write_rate, display;
     LeaseTime: Duration = duration(), kubernetes::lease_duration, Time::show;
     IdleTime: Duration = duration(), listeners::idle_time, Time::show;
     SettleTime: Duration = duration(), |text| parse::duration_up_to(text, Duration::from_mins(1)), Time::show;
@@ -213,6 +213,12 @@ fn quantity(pattern: &str) -> Schema {
 
 fn number() -> Schema {
     quantity(r"^\+?[0-9]+$")
+}
+
+fn at_least(minimum: u32) -> Schema {
+    let mut schema = number();
+    schema.insert("minimum".to_owned(), minimum.into());
+    schema
 }
 
 fn decimal() -> Schema {

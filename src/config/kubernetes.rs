@@ -15,7 +15,7 @@ const SHORTEST_LEASE: Duration = Duration::from_secs(3);
 /// The maximum of `sources.kubernetes.lease.duration`.
 pub const LONGEST_LEASE: Duration = Duration::from_mins(2);
 /// At a lower rate, the health of members would be written too late for other replicas to use it.
-const LOWEST_WRITE_RATE: u32 = 10;
+pub(super) const LOWEST_WRITE_RATE: u32 = 10;
 
 /// Who maintains the status of KubeFedClusters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -133,7 +133,7 @@ sections! {
         system_namespace: Text, "Namespace of Domains and KubeFedClusters.";
         health: Health, "Member health checks.";
         lease: Lease, "Leader election.";
-        writes_per_second: WriteRate, "Average write rate of statuses and DNSEndpoints.";
+        writes_per_second: WriteRate, "Average write rate of statuses and DNSEndpoints; at least 10.";
     }
     Health {
         mode: Mode, "Who maintains the status of KubeFedClusters.";

@@ -109,6 +109,35 @@ fn publish(kubeconfig: &Path, service: &Route53) -> Finished {
 }
 
 #[test]
+fn dns_endpoints_that_are_turned_off_follow_changes_until_they_are_deleted() {
+    let stage = Stage::new();
+    let start =
+        |groups: &[&str]| Wanted::new(&stage.world).settings(&json!({"dnsEndpoints": {"groups": groups}})).start();
+    let mut mcdns = start(&["multiclusterdns.kubefed.io", "externaldns.k8s.io"]);
+    until_equal("the DNSEndpoint", &ENDPOINTS.map(str::to_owned).to_vec(), || stage.endpoints());
+    mcdns.stop();
+
+    let mut mcdns = start(&[]);
+    let move_to = |address| {
+        stage.world.api(2).balance(kinds::SERVICE, "test/nginx", &[address]);
+        let moved = ENDPOINTS.map(|line| line.replace(TWO, address)).to_vec();
+        until_equal("the watched group", &moved, || stage.world.endpoints(ENDPOINT));
+        moved
+    };
+    for address in ["192.0.2.20", "192.0.2.21"] {
+        until_equal("the group without a watch", &move_to(address), || stage.endpoints());
+    }
+    stage.world.host().delete(kinds::DNS_ENDPOINT_OF_EXTERNAL_DNS, ENDPOINT);
+    // The second change is written after the first has been handled in both groups.
+    move_to("192.0.2.22");
+    move_to(TWO);
+    let deleted = stage.world.host().read(kinds::DNS_ENDPOINT_OF_EXTERNAL_DNS, ENDPOINT);
+    assert!(matches!(deleted, Err(Refused { code: 404, .. })), "{deleted:?}");
+    mcdns.stop();
+    stage.end();
+}
+
+#[test]
 fn names_and_addresses_reach_route_53_through_the_dns_endpoints_that_external_dns_reads() {
     let stage = Stage::new();
     let groups = json!({"dnsEndpoints": {"groups": ["multiclusterdns.kubefed.io", "externaldns.k8s.io"]}});

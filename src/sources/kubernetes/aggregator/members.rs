@@ -62,7 +62,10 @@ impl Aggregator {
         let unlisted = |kind: &StandingKind| {
             // One watch covers both the annotations and the status of a Domain.
             let kind = if *kind == StandingKind::DomainStatus { StandingKind::DomainAnnotations } else { *kind };
-            self.host.watches.iter().any(|watched| watched.standing == Some(kind) && !watched.is_known())
+            let mut watches = self.host.watches.iter().filter(|watched| watched.standing == Some(kind)).peekable();
+            // This group is watched only on request, but may have DNSEndpoints from earlier settings.
+            kind == StandingKind::ExternalDnsEndpoint && watches.peek().is_none()
+                || watches.any(|watched| !watched.is_known())
         };
         // A member without a client needs an operator, so it is not awaited. The exception is discovery, whose names
         // record statuses cannot replace.
