@@ -139,10 +139,26 @@ impl Topic {
         );
         match (finding.reason, finding.code) {
             (Reason::ResourceForbidden, _) => Self::Permissions,
-            (Reason::CoordinatorMissing | Reason::CopySuperseded | Reason::CopiesDiffer | Reason::CopyFallback, _) => {
-                Self::Links
-            }
-            (reason, _) if reason.as_str().starts_with("site") => Self::Links,
+            (
+                Reason::CoordinatorMissing
+                | Reason::CopySuperseded
+                | Reason::CopiesDiffer
+                | Reason::CopyFallback
+                | Reason::SiteNotLinked
+                | Reason::SiteSettingsDiffer
+                | Reason::SitesOutdated
+                | Reason::SiteDeleted
+                | Reason::SiteUnreachable
+                | Reason::SiteInvalid
+                | Reason::SiteSilent
+                | Reason::SiteTokenRejected
+                | Reason::SiteReportRefused
+                | Reason::SiteReportLarge
+                | Reason::SiteReportMissing
+                | Reason::SitesUnsettled
+                | Reason::SiteTiersDiffer,
+                _,
+            ) => Self::Links,
             (_, Code::Held) => Self::Holds,
             (_, Code::PublisherFailing | Code::NotPublished) => Self::Publishing,
             _ if source == SourceId::PUBLISHERS => Self::Publishing,
@@ -150,8 +166,19 @@ impl Topic {
                 _,
                 Code::ZoneSigned | Code::ZoneStore | Code::UnsignedCopy | Code::DelegationChain | Code::DelegationDs,
             ) => Self::Signing,
-            (_, Code::NameServer | Code::ZoneNs | Code::ZoneGlue) => Self::NameServers,
-            (_, code) if code.as_str().starts_with("delegation") => Self::NameServers,
+            (
+                _,
+                Code::NameServer
+                | Code::ZoneNs
+                | Code::ZoneGlue
+                | Code::DelegationParent
+                | Code::DelegationMissing
+                | Code::DelegationNs
+                | Code::DelegationGlue
+                | Code::DelegationLame
+                | Code::DelegationTcp
+                | Code::DelegationSerial,
+            ) => Self::NameServers,
             (_, Code::ZoneTarget) if kind == Some(Kind::Domain) => Self::NameServers,
             (Reason::NoMembers, _) | (_, Code::ClusterUnready | Code::ClusterUnobserved | Code::LocalityMissing) => {
                 Self::Members

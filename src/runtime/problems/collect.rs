@@ -72,7 +72,7 @@ impl ProblemList {
             if accepted.iter().any(|entry| entry.matches(diagnostic)) {
                 diagnostic.finding.severity = Severity::Info;
             }
-            if diagnostic.reason.as_str().ends_with("-not-checked") {
+            if matches!(diagnostic.reason, Reason::DnsServiceNotChecked | Reason::DelegationNotChecked) {
                 append(self.summaries.entry(check.clone()).or_default(), &diagnostic.headline());
             }
         }
