@@ -1,4 +1,4 @@
-//! Turns changes into calls: in batches, and if one is refused, finds the culprit by halving it.
+//! Applies changes in batches. If the provider refuses a batch, bisects it to find the offending change.
 //!
 //! ```text
 //!   [a b c d e f]  refused
@@ -6,7 +6,7 @@
 //!                  [d] refused: quarantine   [e f] done
 //! ```
 //!
-//! A culprit among n changes costs at most 2 log2(n) extra calls, and none if the system names it.
+//! Finding one refused change among n costs at most 2 log2(n) extra calls, and none if the provider's error names it.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -19,26 +19,26 @@ use tracing::Instrument;
 
 use crate::{Batch, Leadership, Outcome, PublishError, Publisher};
 
-/// The results of some changes. Every name is in exactly one of the lists.
+/// The results of [`apply_changes`]. Every name is in exactly one of the lists.
 #[derive(Debug, Clone, Default)]
 pub struct Applied {
-    /// Made, with what the system holds now.
+    /// The applied names, with the records that the provider now has.
     pub done: BTreeMap<OwnerName, Option<Standing>>,
-    /// Refused, in the system's own words.
+    /// The refused names, with the provider's error message.
     pub refused: BTreeMap<OwnerName, String>,
-    /// Perhaps made, so the name has to be read again; in the system's own words.
+    /// The names whose result is unknown, with the provider's error message. They must be read again.
     pub unknown: BTreeMap<OwnerName, String>,
-    /// Not attempted, because of `error`.
+    /// The names that were not attempted, because of `error`.
     pub left: BTreeSet<OwnerName>,
-    /// The error that stopped it early.
+    /// The error that ended the run early.
     pub error: Option<PublishError>,
     /// Receipts for [`Publisher::verify`].
     pub receipts: Vec<String>,
-    /// Calls of [`Publisher::apply`].
+    /// The number of calls to [`Publisher::apply`].
     pub calls: usize,
 }
 
-/// Makes these changes of one zone in order, until an error stops it.
+/// Applies the changes of one zone in order, until an error prevents further calls.
 pub async fn apply_changes(
     publisher: &dyn Publisher,
     apex: &OwnerName,
@@ -46,13 +46,13 @@ pub async fn apply_changes(
     leadership: &Arc<dyn Leadership>,
     changes: Vec<Change>,
 ) -> Applied {
-    let most = publisher.capabilities().max_groups.max(1);
-    let mut open: VecDeque<Vec<Change>> = changes.chunks(most).map(<[Change]>::to_vec).collect();
+    let batch_size = publisher.capabilities().max_groups.max(1);
+    let mut batches: VecDeque<Vec<Change>> = changes.chunks(batch_size).map(<[Change]>::to_vec).collect();
     let mut applied = Applied::default();
-    while let Some(changes) = open.pop_front() {
+    while let Some(changes) = batches.pop_front() {
         if !leadership.holds() {
             applied.error = Some(PublishError::NotLeader);
-            open.push_front(changes);
+            batches.push_front(changes);
             break;
         }
         applied.calls += 1;
@@ -71,20 +71,20 @@ pub async fn apply_changes(
                         Some(Outcome::Done(standing)) => {
                             applied.done.insert(owner, standing.map(|standing| *standing));
                         }
-                        Some(Outcome::Refused(words)) => {
-                            applied.refused.insert(owner, words);
+                        Some(Outcome::Refused(message)) => {
+                            applied.refused.insert(owner, message);
                         }
                         Some(Outcome::Left(error)) => {
                             applied.left.insert(owner);
-                            // A name that merely waits hides no error of another.
+                            // A postponed change must not overwrite the error of another change.
                             if applied.error.is_none()
                                 || !matches!(error, PublishError::Throttled { after: Some(_), .. })
                             {
                                 applied.error = Some(error);
                             }
                         }
-                        Some(Outcome::Unknown(words)) => {
-                            applied.unknown.insert(owner, words);
+                        Some(Outcome::Unknown(message)) => {
+                            applied.unknown.insert(owner, message);
                         }
                         None => {
                             applied.unknown.insert(owner, "the system did not report on it".to_owned());
@@ -98,7 +98,7 @@ pub async fn apply_changes(
             }
             Err(PublishError::Refused { group, words }) => {
                 for part in split(batch.changes, group.as_ref(), &words, &mut applied).into_iter().rev() {
-                    open.push_front(part);
+                    batches.push_front(part);
                 }
             }
             Err(PublishError::Conflict { words }) => {
@@ -109,8 +109,8 @@ pub async fn apply_changes(
             Err(error) => {
                 let names = batch.changes.iter().map(|change| change.owner().clone());
                 if error.leaves_doubt() {
-                    let words = error.to_string();
-                    applied.unknown.extend(names.map(|name| (name, words.clone())));
+                    let message = error.to_string();
+                    applied.unknown.extend(names.map(|name| (name, message.clone())));
                 } else {
                     applied.left.extend(names);
                 }
@@ -119,21 +119,21 @@ pub async fn apply_changes(
             }
         }
     }
-    applied.left.extend(open.into_iter().flatten().map(|change| change.owner().clone()));
+    applied.left.extend(batches.into_iter().flatten().map(|change| change.owner().clone()));
     applied
 }
 
 /// The smaller batches to try instead of a refused one.
 fn split(
     mut changes: Vec<Change>,
-    culprit: Option<&OwnerName>,
-    words: &str,
+    offender: Option<&OwnerName>,
+    message: &str,
     applied: &mut Applied,
 ) -> Vec<Vec<Change>> {
-    let named = culprit.and_then(|culprit| changes.iter().position(|change| change.owner() == culprit));
+    let named = offender.and_then(|offender| changes.iter().position(|change| change.owner() == offender));
     if let Some(at) = named.or((changes.len() == 1).then_some(0)) {
-        let culprit = changes.remove(at);
-        applied.refused.insert(culprit.owner().clone(), words.to_owned());
+        let offender = changes.remove(at);
+        applied.refused.insert(offender.owner().clone(), message.to_owned());
         return if changes.is_empty() { Vec::new() } else { vec![changes] };
     }
     let rest = changes.split_off(changes.len() / 2);

@@ -1,6 +1,7 @@
 //! Shares a provider's token bucket among zones, by urgency.
 //!
-//! A zone claims tokens for its queued changes, and is granted what the claims ahead of it leave. Nothing here waits.
+//! A zone claims tokens for its queued changes, and gets those that remain after the claims of higher priority. No
+//! function here blocks.
 
 use std::{
     collections::BTreeMap,
@@ -13,12 +14,12 @@ use mcdns_dns::OwnerName;
 use mcdns_plan::{RateLimit, Urgency};
 use tokio::time::Instant;
 
-/// A claim that is not repeated for this long holds up no other.
+/// A claim that is not renewed within this time no longer delays other claims.
 const CLAIM_TTL: Duration = Duration::from_secs(1);
-/// An urgency that got nothing for this long goes first with one small batch.
+/// After this long without tokens, an urgency gets priority for one small batch.
 const MAX_WAIT: Duration = Duration::from_secs(30);
-/// The pauses of an urgency whose batches the provider throttles.
-const PAUSES: Backoff = Backoff { first: Duration::from_millis(250), max: Duration::from_secs(4) };
+/// The backoff for an urgency whose batches the provider throttles.
+const THROTTLE_BACKOFF: Backoff = Backoff { first: Duration::from_millis(250), max: Duration::from_secs(4) };
 
 /// The token bucket for the changes of one account.
 #[derive(Debug)]
@@ -48,7 +49,7 @@ struct Class {
 struct Claim {
     demand: Demand,
     since: Instant,
-    repeated: Instant,
+    renewed: Instant,
 }
 
 /// The cost of a zone's changes of one urgency.
@@ -88,7 +89,7 @@ impl Budget {
     /// Counts the tokens of a request that the provider did not throttle.
     pub fn spend(&self, tokens: u32) {
         let (mut bucket, now) = (self.lock(), Instant::now());
-        // Leases spend beyond what is granted, so the bucket can be a second in debt.
+        // Writes of the publishing lease spend tokens without a grant, so the bucket can be overdrawn by one second.
         let empty = now + bucket.limit.refill_time(bucket.limit.capacity.into()) + Duration::from_secs(1);
         bucket.full_at = empty.min(bucket.full_at.max(now) + bucket.limit.refill_time(tokens.into()));
     }
@@ -98,9 +99,9 @@ impl Budget {
         let (mut bucket, now) = (self.lock(), Instant::now());
         let key = |urgency| (publisher.to_owned(), apex.clone(), urgency);
         for (urgency, demand) in Urgency::ALL.into_iter().zip(demands) {
-            let earlier = bucket.claims.remove(&key(urgency)).filter(|claim| now < claim.repeated + MAX_WAIT);
+            let earlier = bucket.claims.remove(&key(urgency)).filter(|claim| now < claim.renewed + MAX_WAIT);
             let since = earlier.map_or(now, |claim| claim.since);
-            bucket.claims.extend(demand.map(|demand| (key(urgency), Claim { demand, since, repeated: now })));
+            bucket.claims.extend(demand.map(|demand| (key(urgency), Claim { demand, since, renewed: now })));
         }
         let (urgency, tokens) = bucket.share(publisher, apex, now)?;
         if let Some(claim) = bucket.claims.remove(&key(urgency)).filter(|claim| claim.demand.total > tokens) {
@@ -117,48 +118,49 @@ impl Budget {
 }
 
 impl Bucket {
-    /// What a zone may send now.
+    /// The urgency that a zone may send now, and its number of tokens.
     fn share(&self, publisher: &str, apex: &OwnerName, now: Instant) -> Option<(Urgency, u64)> {
         // Smaller batches would use up the provider's limit on requests.
-        let least = |demand: Demand| demand.total.min((self.limit.per_second / 2).into()).max(demand.first);
-        let mut line = Vec::new();
+        let min_grant = |demand: Demand| demand.total.min((self.limit.per_second / 2).into()).max(demand.first);
+        let mut queue = Vec::new();
         for ((name, zone, urgency), claim) in &self.claims {
             let class = self.classes[*urgency as usize];
-            if now < claim.repeated + CLAIM_TTL {
+            if now < claim.renewed + CLAIM_TTL {
                 // Starved claims have no rank, which sorts first.
                 let rank = (now < class.served.max(claim.since) + MAX_WAIT).then_some(*urgency);
-                line.push((rank, claim, *urgency, name == publisher && zone == apex && class.paused_until <= now));
+                queue.push((rank, claim, *urgency, name == publisher && zone == apex && class.paused_until <= now));
             }
         }
-        line.sort_by_key(|(rank, claim, ..)| (*rank, claim.since));
-        let position = line.iter().position(|(.., is_own)| *is_own)?;
-        let (rank, claim, urgency, _) = line[position];
-        let ahead = line[..position].iter().map(|(other, claim, ..)| {
-            if other.is_some() && *other < rank { claim.demand.total } else { least(claim.demand) }
+        queue.sort_by_key(|(rank, claim, ..)| (*rank, claim.since));
+        let position = queue.iter().position(|(.., is_own)| *is_own)?;
+        let (rank, claim, urgency, _) = queue[position];
+        let ahead = queue[..position].iter().map(|(other, claim, ..)| {
+            if other.is_some() && *other < rank { claim.demand.total } else { min_grant(claim.demand) }
         });
         let spent = self.full_at.saturating_duration_since(now).saturating_mul(self.limit.per_second);
         let taken = spent.as_secs() + u64::from(spent.subsec_nanos() > 0) + self.granted + ahead.sum::<u64>();
         let usable = self.limit.capacity - rank.map_or(0, |urgency| self.limit.reserve(urgency));
         let free = u64::from(usable).saturating_sub(taken);
-        let most = if rank.is_some() { claim.demand.total } else { least(claim.demand) };
-        // A change that costs more than its share goes when the bucket is full.
-        (free >= least(claim.demand) || taken == 0).then_some((urgency, free.min(most).max(claim.demand.first)))
+        let max_grant = if rank.is_some() { claim.demand.total } else { min_grant(claim.demand) };
+        // A change that costs more than its share is sent when the bucket is full.
+        (free >= min_grant(claim.demand) || taken == 0)
+            .then_some((urgency, free.min(max_grant).max(claim.demand.first)))
     }
 }
 
 impl Grant<'_> {
-    /// Notes the provider's answer. Returns how many batches of this urgency it has throttled in a row.
+    /// Records the provider's response. Returns how many batches of this urgency it has throttled in a row.
     pub(crate) fn finish(self, is_throttled: bool) -> u32 {
         let (mut bucket, now) = (self.budget.lock(), Instant::now());
-        // Other clients may have emptied the bucket. The limit on requests gives the same error, so a routine batch is
-        // no reason to write off the reserve.
+        // Other clients may have emptied the bucket. The request rate limit causes the same error, so a throttled
+        // routine batch does not prove that the tokens reserved for failovers are gone.
         if is_throttled && self.urgency != Urgency::Routine {
             let missing = u64::from(bucket.limit.capacity).saturating_sub(self.tokens / 2);
             bucket.full_at = bucket.full_at.max(now + bucket.limit.refill_time(missing));
         }
         let class = &mut bucket.classes[self.urgency as usize];
         if is_throttled {
-            class.paused_until = now + PAUSES.delay(class.throttled);
+            class.paused_until = now + THROTTLE_BACKOFF.delay(class.throttled);
         }
         class.throttled = if is_throttled { class.throttled.saturating_add(1) } else { 0 };
         class.throttled

@@ -13,14 +13,14 @@ use crate::{
     records::{is_removal, new_references, reference_target},
 };
 
-/// The maximum number of names that are read individually. For more, the whole zone is read.
+/// The maximum number of names that are read individually. For more, the entire zone is read.
 const MAX_SINGLE_READS: usize = 16;
 
 #[derive(Default)]
 pub(crate) struct ProviderCache {
     /// The provider's records; `None` until the zone has been read.
     current: Option<CurrentZone>,
-    /// The number of our names in `current`.
+    /// The number of mcdns's names in `current`.
     published: usize,
     /// Whether `current` was listed for the batch that is about to be sent.
     is_listing_fresh: bool,
@@ -70,12 +70,12 @@ impl ProviderCache {
         self.invalidated.insert(owner);
     }
 
-    /// Whether the whole zone must be read, because it is not cached or too many names are invalidated.
+    /// Whether the entire zone must be read, because it is not cached or too many names are invalidated.
     pub(crate) fn needs_reading(&self) -> bool {
         self.current.is_none() || self.invalidated.len() > MAX_SINGLE_READS
     }
 
-    /// True if this name can be planned without reading the whole zone.
+    /// True if this name can be planned without reading the entire zone.
     pub(crate) fn is_known(&self, owner: &OwnerName) -> bool {
         self.current.is_some() && !(self.needs_reading() && self.invalidated.contains(owner))
     }
@@ -89,7 +89,7 @@ impl ProviderCache {
         })
     }
 
-    /// The names to read before the scope is planned; `None` if the whole zone must be read.
+    /// The names to read before the scope is planned; `None` if the entire zone must be read.
     pub(crate) fn names_to_read(&self, scope: &Scope) -> Option<BTreeSet<OwnerName>> {
         let names = self.current().and(scope.names())? & &self.invalidated;
         (names.len() <= MAX_SINGLE_READS).then_some(names)
@@ -251,7 +251,7 @@ fn with_recent_changes(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{delete, listing, name};
+    use crate::fixture::{delete, listing, name};
 
     #[test]
     fn a_write_during_a_listing_overrides_it_and_is_read_again() {

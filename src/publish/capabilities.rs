@@ -6,7 +6,7 @@ use mcdns_dns::RecordType;
 use mcdns_plan::{Infrastructure, WantedName};
 use thiserror::Error;
 
-/// What a system can hold.
+/// The record types and features that a provider supports.
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own, and none follows from another")]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Capabilities {
@@ -18,8 +18,8 @@ pub struct Capabilities {
     pub identifiers: bool,
     /// Names whose first label is `*`.
     pub wildcard: bool,
-    /// NS records at the apex. If false, they belong to the system and are never planned, nor is the address of a name
-    /// server that only they need.
+    /// NS records at the apex. If false, the provider manages them, so plans omit them and the addresses of their name
+    /// servers.
     pub apex_ns: bool,
     /// The SOA record at the apex, likewise. A publisher without it needs no write when only the serial changes.
     pub soa: bool,
@@ -27,17 +27,18 @@ pub struct Capabilities {
     pub apex: bool,
     /// Largest number of groups in one call of [`Publisher::apply`](crate::Publisher::apply).
     pub max_groups: usize,
-    /// Largest number of records in one group; none if there is no limit.
+    /// Largest number of records in one group; `None` if there is no limit.
     pub max_records: Option<usize>,
 }
 
-/// Why a system cannot hold a name, as a sentence without a full stop.
+/// Why a provider cannot store a name, as a sentence without a full stop.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{0}")]
 pub struct Unpublishable(pub String);
 
 impl Capabilities {
-    /// A system for plain RRsets of these types, wildcards and the apex included, without SOA and NS of the apex.
+    /// Supports plain RRsets of these types, also at wildcards and at the apex, but not the SOA and NS records of the
+    /// apex.
     pub fn plain(types: impl IntoIterator<Item = RecordType>) -> Self {
         Self {
             types: types.into_iter().collect(),
@@ -52,11 +53,11 @@ impl Capabilities {
         }
     }
 
-    /// The part of a name that can be published there; none if nothing is left for the publisher.
+    /// Returns the part of a name that the publisher manages; `None` if nothing remains.
     ///
     /// # Errors
     ///
-    /// The name has records that the system cannot hold.
+    /// The name has records that the provider cannot store.
     pub fn fit(&self, mut wanted: WantedName) -> Result<Option<WantedName>, Unpublishable> {
         if wanted.is_apex() {
             wanted.rrsets.retain(|rrset| match rrset.record_type {
@@ -80,8 +81,8 @@ impl Capabilities {
             return Err(Unpublishable(format!("type {} is not supported there", rrset.record_type)));
         }
         let records: usize = wanted.rrsets.iter().map(|rrset| rrset.data().len()).sum();
-        if let Some(most) = self.max_records.filter(|&most| records > most) {
-            return Err(Unpublishable(format!("it has {records} records, but at most {most} are supported")));
+        if let Some(limit) = self.max_records.filter(|&limit| records > limit) {
+            return Err(Unpublishable(format!("it has {records} records, but at most {limit} are supported")));
         }
         Ok(Some(wanted))
     }

@@ -1,4 +1,4 @@
-//! Why a name is planned.
+//! The causes of changes, for the change log and the deletion guard.
 
 use std::{fmt, sync::Arc};
 
@@ -13,7 +13,7 @@ pub enum Cause {
     Event(Arc<str>),
     /// A dynamic update of this zone.
     DynamicUpdate(OwnerName),
-    /// A comparison of the whole zone.
+    /// A comparison of the entire zone.
     Comparison,
     /// An earlier attempt did not complete the change.
     Retry,

@@ -1,4 +1,4 @@
-//! The released items that have successors.
+//! Released APIs that are kept for compatibility. They delegate to their replacements.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 
@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::{Limitation, NamesToPublish, Publishing, RoutedName, SettingError, levels::OmittedLevels, parse_section};
 
-/// The names that an engine without views wants published, with empty levels treated as given.
+/// The names to publish from an engine without views. [`EmptyLevels`] says how to publish levels without addresses.
 #[derive(Debug, Clone, Copy)]
 pub struct EngineView<'e>(pub &'e Engine, pub EmptyLevels);
 
@@ -23,7 +23,7 @@ impl EngineView<'_> {
         NamesToPublish(&self.0.in_view(None)?, self.1, OmittedLevels::NONE).all(apex)
     }
 
-    /// Those of `owners` that exist; `None` if there is no such zone.
+    /// The names in `owners` that exist; `None` if there is no such zone.
     pub fn some(self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
         NamesToPublish(&self.0.in_view(None)?, self.1, OmittedLevels::NONE).some(apex, owners)
     }

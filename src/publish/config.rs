@@ -8,13 +8,13 @@ use mcdns_plan::{Change, Content, CurrentZone, Group, ManagerId, PlanOptions, Re
 
 use crate::{Neighbour, Publisher, delegation::Cuts, records::target_rdata};
 
-/// What all parts know about their zone. They call only the synchronous methods of the publisher.
+/// The settings that all parts of a `PublishedZone` share. The parts call only the publisher's synchronous methods.
 #[derive(Clone)]
 pub(crate) struct ZoneConfig {
     pub(crate) publisher: Arc<dyn Publisher>,
     pub(crate) manager: ManagerId,
     pub(crate) apex: OwnerName,
-    /// The neighbours whose apex is below this zone's.
+    /// The other zones at the same provider that are below this zone.
     pub(crate) child_zones: Vec<Neighbour>,
     pub(crate) cuts: Cuts,
     pub(crate) options: PlanOptions,

@@ -1,6 +1,7 @@
-//! The zones of `delegate`: their name servers, and the parent zones that refer to them. This module is no interface.
+//! Delegations for the setting `delegate`: the name servers of each zone, and its parent zone. This module is internal
+//! to mcdns.
 //!
-//! A delegation is planned by the task of its parent zone, and shares that zone's reading, queue and lease.
+//! The task of the parent zone plans each delegation, using that zone's cache, queue and publishing lease.
 
 mod plan;
 
@@ -18,14 +19,14 @@ use tokio::sync::watch;
 pub(crate) use self::plan::Planner;
 use crate::{Destination, Publisher, ownership::TxtRegistry};
 
-/// What the parent of a served zone should hold.
+/// The desired NS records and glue in the parent of a served zone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Delegation {
     /// The TTL of the NS records.
     pub ttl: Ttl,
     /// The name servers, with the A and AAAA records of those inside the zone.
     pub servers: BTreeMap<OwnerName, Vec<Rrset>>,
-    /// Why this may be incomplete or outdated. The parent then stays as it is.
+    /// Why this data may be incomplete or outdated. If set, the parent's records are not changed.
     pub doubt: Option<String>,
 }
 
@@ -35,7 +36,8 @@ pub(crate) struct Cuts {
     pub(crate) zones: Vec<OwnerName>,
     /// The parent is not in `zones`, so its other names are left alone.
     pub(crate) is_exclusive: bool,
-    /// The zones that the parent is known not to answer for. Changes and drains in the others concern it.
+    /// The child zones that are known to have no names published in the parent. The parent must follow changes and
+    /// drains in all other child zones.
     pub(crate) unpublished: watch::Sender<BTreeSet<OwnerName>>,
 }
 
@@ -91,7 +93,7 @@ pub(crate) fn is_cut(current: &CurrentZone, name: &OwnerName) -> bool {
     current.names.get(name).into_iter().flat_map(Standing::all_sets).any(|(set, _)| set.record_type == RecordType::NS)
 }
 
-/// The addresses of an RRset that the parent's clients can reach. The zone itself falls back to others.
+/// The addresses of an RRset that the parent's clients can reach. The served RRset may contain others as a fallback.
 fn usable_glue(served: &ServedView<'_>, rrset: &Rrset) -> Option<Rrset> {
     let is_usable = |address: IpAddr| {
         (!address.to_canonical().is_loopback() || served.traffic().options().limits.allow_loopback)

@@ -27,7 +27,7 @@ use mcdns_plan::{
 
 use self::{
     fallbacks::{flatten_blocked_fallbacks, skipped_levels},
-    name_servers::spare_name_servers,
+    name_servers::protect_name_servers,
     omitted::{explain_deletions, keep_omitted},
     other_writers::{check_other_writers, hold_last_addresses},
     outdated::Restrictions,
@@ -53,15 +53,15 @@ pub(crate) use self::{
 pub(crate) struct Inputs<'a> {
     pub(crate) zone: &'a ZoneConfig,
     pub(crate) source: &'a dyn WantedSource,
-    /// The names to plan; `None` for the whole zone.
+    /// The names to plan; `None` for the entire zone.
     pub(crate) names: Option<&'a BTreeSet<OwnerName>>,
     pub(crate) current: &'a CurrentZone,
     pub(crate) lease: Option<&'a ZoneLease>,
     /// The skipped names of the last plan.
     pub(crate) last_skipped: &'a [Skipped],
-    /// The holds in force; empty if the deletion guard will check the plan.
+    /// The holds in effect; empty if the deletion guard will check the plan.
     pub(crate) held: &'a [HeldChanges],
-    /// Whether the provider is asked to run health checks.
+    /// Whether the provider should run health checks.
     pub(crate) with_health_checks: bool,
 }
 
@@ -186,7 +186,7 @@ impl<'a> Draft<'a> {
         };
         let publisher = zone.publisher.name();
         let plan = plan_with_omissions(publisher, &zone.apex, current, records, omissions, names, zone.options);
-        let mut plan = spare_name_servers(zone, plan, source, current);
+        let mut plan = protect_name_servers(zone, plan, source, current);
         explain_deletions(&mut plan.changes, &desired.omitted_levels);
         hold_last_addresses(&plan, current, &mut desired);
         let deleted = plan.changes.iter().filter(|change| change.after().is_none());
@@ -288,8 +288,8 @@ mod tests {
 
     use super::*;
     use crate::{
-        battery::Wishes,
-        fixtures::{config, listing, name},
+        conformance::Wishes,
+        fixture::{config, listing, name},
     };
 
     #[test]

@@ -11,12 +11,12 @@ use crate::Publisher;
 /// One entry of `publish.to`, with its publisher.
 #[derive(Clone)]
 pub struct Destination {
-    /// The publisher, under its name.
+    /// The publisher.
     pub publisher: Arc<dyn Publisher>,
     /// Apexes of the zones to publish.
     pub zones: Vec<OwnerName>,
-    /// Zones that other destinations publish to the same system. Those below one of `zones` are left to them if the system
-    /// stores both together.
+    /// Zones that other destinations publish to the same provider. If the provider stores such a zone together with a
+    /// parent in `zones`, this destination does not touch its names.
     pub beside: Vec<Neighbour>,
     /// Policy and adoption.
     pub options: PlanOptions,
@@ -31,7 +31,7 @@ impl std::fmt::Debug for Destination {
 }
 
 impl Destination {
-    /// Every zone that is published to this system, for [`PublishedZone::beside`](crate::PublishedZone::beside).
+    /// Every zone that is published to this provider, for [`PublishedZone::beside`](crate::PublishedZone::beside).
     pub fn neighbours(&self) -> impl Iterator<Item = Neighbour> {
         let own = self.zones.iter().map(|apex| Neighbour { apex: apex.clone(), publisher: self.publisher.clone() });
         own.chain(self.beside.iter().cloned())

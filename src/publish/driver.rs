@@ -1,18 +1,17 @@
-//! The task behind each zone of each publisher, which decides when to do what.
+//! The background task of one zone at one publisher. It schedules reads, plans, batches and retries.
 //!
 //! ```text
 //!   a name changed ──► at once            ┐
-//!   every 10 min, jittered ──► whole zone ├─ one step at a time, while this program has the lock
-//!   a refused name is due           │
-//!   somebody else wrote (watch)           ┘
+//!   every 10 min, jittered ──► whole zone ├─ one step at a time, while this replica leads
+//!   a refused name is due                 │
+//!   a watch reports drift                 ┘
 //! ```
 //!
 //! A step plans what is due, and sends one batch of the queue, so an urgent change overtakes a long plan.
 //!
-//! Names that change during a step are collected and handled in the next one, in their newest state. An error makes the
-//! task wait, but never ends it. Zones of one publisher are read one after the other. Names that change in a zone while
-//! it is being read are published meanwhile: reading 10,000 names takes a noticeable time. A plan that a client asks for has
-//! a reading of its own.
+//! Names that change during a step are handled in the next step, in their newest state. After an error, the task backs
+//! off and retries. The zones of a publisher are listed one at a time. Listing 10,000 names is slow, so changed names
+//! are published meanwhile. A client's request for a plan uses a separate listing.
 
 use std::{
     collections::{BTreeSet, hash_map::DefaultHasher},
@@ -35,14 +34,15 @@ use tracing::{Instrument, info, warn};
 use crate::{
     Cause, Drift, PublishError, PublishedZone, Publisher, Reviewed, Scope, Step, Timing, WantedSource, ZoneHandle,
     ZoneReport,
-    inbox::{Ends, Inbox, Informed, Pending},
+    inbox::{AbortOnDrop, Inbox, Pending, SourceWithCauses},
     lease::{Fence, Knowledge, LeaseStatus, ZoneLease},
     pause::Pause,
     review::Review,
     usage::ZoneUsage,
 };
 
-/// The time between the first two comparisons of a new lease holder, and until the first after an unanswered write.
+/// The shortest interval between comparisons, used after acquiring the publishing lease or losing the response to a
+/// write.
 const FIRST_RECHECK: Duration = Duration::from_secs(10);
 
 /// Starts the task of a zone. `comparing` has one permit for each zone of the publisher that may be read concurrently.
@@ -53,10 +53,11 @@ pub fn start(
     timing: Timing,
 ) -> ZoneHandle {
     let inbox = Arc::new(Inbox::default());
-    let source = Arc::new(Informed { source, inbox: inbox.clone() });
-    let (told, report) = watch::channel(ZoneReport::new(zone.config()));
-    let (newest, receipts) = watch::channel(String::new());
-    let follower = follow(zone.publisher().clone(), zone.apex().clone(), (newest.clone(), receipts), inbox.clone());
+    let source = Arc::new(SourceWithCauses { source, inbox: inbox.clone() });
+    let (report_sender, report) = watch::channel(ZoneReport::new(zone.config()));
+    let (last_receipt, receipts) = watch::channel(String::new());
+    let verifier =
+        verify_receipts(zone.publisher().clone(), zone.apex().clone(), (last_receipt.clone(), receipts), inbox.clone());
     let (limitations, lease, cuts) = (zone.limitations().clone(), zone.lease().cloned(), zone.config().cuts.clone());
     let (notices, is_dry_run) = (zone.shared_notices(), zone.config().is_dry_run);
     let driver = Driver {
@@ -65,10 +66,10 @@ pub fn start(
         comparing,
         timing,
         inbox: inbox.clone(),
-        told,
+        report_sender,
         began: Instant::now(),
         failures: 0,
-        unsure: 0,
+        incomplete_steps: 0,
         pause: None,
         has_unplanned: true,
         next_comparison: None,
@@ -77,79 +78,79 @@ pub fn start(
         reading: None,
         read: None,
         previewing: None,
-        askers: Vec::new(),
+        preview_replies: Vec::new(),
         reviews: Vec::new(),
         applying: Vec::new(),
-        newest,
-        _follower: Ends(tokio::spawn(follower)),
+        last_receipt,
+        _verifier: AbortOnDrop(tokio::spawn(verifier)),
         lease: LeaseStatus::default(),
-        _renewer: lease.clone().map(|lease| Ends(tokio::spawn(lease.run()))),
+        _renewer: lease.clone().map(|lease| AbortOnDrop(tokio::spawn(lease.run()))),
         offer: None,
         is_compared: false,
         rounds: 0,
     };
     let span = tracing::debug_span!("publish", publisher = driver.zone.publisher().name(), zone = %driver.zone.apex());
     let task = tokio::spawn(driver.run().instrument(span));
-    ZoneHandle { inbox, report, limitations, notices, is_dry_run, lease, cuts, _task: Arc::new(Ends(task)) }
+    ZoneHandle { inbox, report, limitations, notices, is_dry_run, lease, cuts, _task: Arc::new(AbortOnDrop(task)) }
 }
 
 struct Driver {
     zone: PublishedZone,
-    source: Arc<Informed>,
+    source: Arc<SourceWithCauses>,
     comparing: Arc<Semaphore>,
     timing: Timing,
     inbox: Arc<Inbox>,
-    told: watch::Sender<ZoneReport>,
+    report_sender: watch::Sender<ZoneReport>,
     began: Instant,
     /// Errors in a row.
     failures: u32,
-    /// Consecutive steps that may not have done everything.
-    unsure: u32,
+    /// Consecutive steps that left names to retry without reporting an error.
+    incomplete_steps: u32,
     pause: Option<Pause>,
     /// Names have changed that could not be planned yet, so any of them may be a failover.
     has_unplanned: bool,
     next_comparison: Option<Instant>,
-    /// When a write last got no answer. It may still take effect after its names were read again.
+    /// When a write last got no response. It may still take effect after its names were read again.
     unanswered: Option<Instant>,
-    /// The whole zone is to be compared as soon as possible.
+    /// The entire zone is to be compared as soon as possible.
     stale: bool,
-    /// The next part of a comparison: waiting for the permit, then for the reading.
-    reading: Option<BoxFuture<'static, Reading>>,
-    /// A reading that has not been compared yet.
+    /// The running phase of a comparison: waiting for the permit, or listing the zone.
+    reading: Option<BoxFuture<'static, ListingProgress>>,
+    /// A listing that has not been compared yet.
     read: Option<Result<CurrentZone, PublishError>>,
-    /// The reading for a requested plan, and the clients that wait for it.
+    /// The listing for a requested plan, and the clients that wait for it.
     previewing: Option<BoxFuture<'static, Result<CurrentZone, PublishError>>>,
-    askers: Vec<oneshot::Sender<Result<Plan, PublishError>>>,
-    /// Requests to apply a plan, which wait for the same reading.
+    preview_replies: Vec<oneshot::Sender<Result<Plan, PublishError>>>,
+    /// Requests to apply a plan, which wait for the same listing.
     reviews: Vec<(String, bool, oneshot::Sender<Reviewed>)>,
     applying: Vec<Review>,
-    /// The receipt of the newest change, for the task that follows it; empty once there is nothing to wait for.
-    newest: watch::Sender<String>,
-    _follower: Ends<()>,
-    /// The status of the lease when it was last looked at.
+    /// The receipt of the newest change, for [`verify_receipts`]; empty if nothing remains to verify.
+    last_receipt: watch::Sender<String>,
+    _verifier: AbortOnDrop<()>,
+    /// The last observed status of the publishing lease.
     lease: LeaseStatus,
-    _renewer: Option<Ends<()>>,
+    _renewer: Option<AbortOnDrop<()>>,
     /// The current checksum in the release annotation.
     offer: Option<String>,
-    /// True if the zone has been compared since this program began to write.
+    /// True if the zone has been compared since this replica began to write.
     is_compared: bool,
     rounds: u64,
 }
 
 /// The progress of a comparison.
-enum Reading {
+enum ListingProgress {
     /// The permit has been granted.
-    Turn(Option<OwnedSemaphorePermit>),
+    Permit(Option<OwnedSemaphorePermit>),
     /// The zone has been read.
     Done(Result<CurrentZone, PublishError>),
 }
 
 /// What woke the task.
-enum Woken {
+enum WakeReason {
     Inbox,
     Time,
     Leadership,
-    Reading(Reading),
+    ListingProgress(ListingProgress),
     Preview(Result<CurrentZone, PublishError>),
     Drift(Option<Result<Drift, PublishError>>),
 }
@@ -158,23 +159,23 @@ impl Driver {
     async fn run(mut self) {
         let (publisher, apex) = (self.zone.publisher().clone(), self.zone.apex().clone());
         let mut drift = None;
-        let mut led = None;
+        let mut last_term = None;
         loop {
             self.zone.enter_term();
             let leadership = self.zone.leadership().clone();
             let leads = leadership.holds();
             let term = leads.then(|| leadership.fence().cloned());
-            if term != led {
-                led = term;
-                self.read_anew();
+            if term != last_term {
+                last_term = term;
+                self.reset_cache();
                 self.is_compared = false;
                 if let Some(checksum) = &self.offer {
-                    // Another zone may use the permit meanwhile.
+                    // A release from the annotation does not carry over to another term.
                     self.zone.withdraw(checksum);
                 }
-                (self.failures, self.unsure, self.pause) = (0, 0, None);
+                (self.failures, self.incomplete_steps, self.pause) = (0, 0, None);
                 drift = None;
-                self.told.send_modify(|report| report.begin_or_end(self.zone.config(), leads));
+                self.report_sender.send_modify(|report| report.reset_for_term(self.zone.config(), leads));
             }
             self.note_lease(leads);
             if !leads {
@@ -185,7 +186,7 @@ impl Driver {
                 // A new leader compares everything first.
                 pending.drop_changes();
             }
-            self.answer(leads);
+            self.handle_requests(leads);
             if leads && self.pause_end().is_none_or(|time| time <= Instant::now()) {
                 // A watch of etcd also renews the lease of the keys, which is a write.
                 if drift.is_none() && !self.zone.config().is_dry_run {
@@ -205,21 +206,21 @@ impl Driver {
             }
             let wake = if leads { self.next_wake() } else { None };
             let woken = tokio::select! {
-                () = self.inbox.filled.notified() => Woken::Inbox,
-                () = sleep_until(wake) => Woken::Time,
-                () = leadership.until(!leads) => Woken::Leadership,
-                () = lease_changed(leadership.fence(), &self.lease) => Woken::Leadership,
-                reading = finished(&mut self.reading) => Woken::Reading(reading),
-                read = finished(&mut self.previewing) => Woken::Preview(read),
-                event = next(&mut drift) => Woken::Drift(event),
+                () = self.inbox.filled.notified() => WakeReason::Inbox,
+                () = sleep_until(wake) => WakeReason::Time,
+                () = leadership.until(!leads) => WakeReason::Leadership,
+                () = lease_changed(leadership.fence(), &self.lease) => WakeReason::Leadership,
+                reading = finished(&mut self.reading) => WakeReason::ListingProgress(reading),
+                read = finished(&mut self.previewing) => WakeReason::Preview(read),
+                event = next(&mut drift) => WakeReason::Drift(event),
             };
             match woken {
-                Woken::Drift(Some(Ok(Drift::Name(owner)))) => {
+                WakeReason::Drift(Some(Ok(Drift::Name(owner)))) => {
                     self.zone.doubt(owner.clone());
                     self.inbox.lock().again.insert(owner, Cause::Drift);
                 }
-                Woken::Drift(Some(Ok(Drift::Zone))) => self.stale = true,
-                Woken::Drift(end) => {
+                WakeReason::Drift(Some(Ok(Drift::Zone))) => self.stale = true,
+                WakeReason::Drift(end) => {
                     // The stream has ended and changes may have been missed: compare, then watch again.
                     drift = None;
                     self.stale = true;
@@ -230,19 +231,19 @@ impl Driver {
                         self.pause = Some(Pause { until, urgent_until: until });
                     }
                 }
-                Woken::Reading(Reading::Turn(permit)) => {
+                WakeReason::ListingProgress(ListingProgress::Permit(permit)) => {
                     let reading = self.zone.begin_reading();
-                    // In a task of its own, so that neither its waiting nor its permit depends on a step.
+                    // A separate task keeps a slow step from delaying the listing or the release of its permit.
                     let reading = async move { (reading.await, drop(permit)).0 };
-                    let task = Ends(tokio::spawn(reading.in_current_span()));
-                    self.reading = Some(Box::pin(async move { Reading::Done(done(task).await) }));
+                    let task = AbortOnDrop(tokio::spawn(reading.in_current_span()));
+                    self.reading = Some(Box::pin(async move { ListingProgress::Done(join_listing(task).await) }));
                 }
-                Woken::Reading(Reading::Done(read)) => {
+                WakeReason::ListingProgress(ListingProgress::Done(read)) => {
                     self.reading = None;
                     self.read = Some(read);
                 }
-                Woken::Preview(read) => self.previewed(read).await,
-                Woken::Inbox | Woken::Time | Woken::Leadership => {}
+                WakeReason::Preview(read) => self.previewed(read).await,
+                WakeReason::Inbox | WakeReason::Time | WakeReason::Leadership => {}
             }
         }
     }
@@ -254,7 +255,7 @@ impl Driver {
         self.stale |= before.behind != self.lease.behind
             || before.gap != self.lease.gap
             || before.repeated != self.lease.repeated;
-        self.told.send_if_modified(|report| {
+        self.report_sender.send_if_modified(|report| {
             if !leads {
                 report.last_error = self.lease.error.as_ref().map(|error| format!("the lease record: {error}"));
                 report.last_error_kind = self.lease.error.as_ref().map(PublishError::kind);
@@ -264,16 +265,16 @@ impl Driver {
     }
 
     /// Answers requests for plans.
-    fn answer(&mut self, leads: bool) {
+    fn handle_requests(&mut self, leads: bool) {
         let (previews, reviews, releases, offer) = {
             let mut pending = self.inbox.lock();
             let Pending { previews, reviews, releases, offer, .. } = &mut *pending;
-            // Requests that arrive during a reading wait for the next one.
+            // Requests that arrive during a listing wait for the next one.
             let previews = if self.previewing.is_none() { std::mem::take(previews) } else { Vec::new() };
             let reviews = if self.previewing.is_none() || !leads { std::mem::take(reviews) } else { Vec::new() };
             (previews, reviews, std::mem::take(releases), offer.clone())
         };
-        self.take_offer(offer);
+        self.update_release_annotation(offer);
         for checksum in releases {
             self.zone.release(&checksum);
         }
@@ -282,48 +283,48 @@ impl Driver {
             self.end_reviews();
         }
         if self.previewing.is_none() && !(previews.is_empty() && self.reviews.is_empty()) {
-            self.askers = previews;
-            let task = Ends(tokio::spawn(self.zone.begin_preview().in_current_span()));
-            self.previewing = Some(Box::pin(done(task)));
+            self.preview_replies = previews;
+            let task = AbortOnDrop(tokio::spawn(self.zone.begin_preview().in_current_span()));
+            self.previewing = Some(Box::pin(join_listing(task)));
         }
     }
 
-    /// Answers the requests that waited for this reading, and queues the plans to apply.
+    /// Answers the requests that waited for this listing, and queues the plans to apply.
     async fn previewed(&mut self, read: Result<CurrentZone, PublishError>) {
         self.previewing = None;
         let (read, now) = (self.zone.end_preview(read), self.now());
         self.stale |= read.as_ref().is_ok_and(|read| self.zone.state().cache.differs_from(read));
-        if !self.askers.is_empty() {
+        if !self.preview_replies.is_empty() {
             let plan = match &read {
                 Ok(read) => self.zone.plan_from(read, &*self.source, now).await,
                 Err(error) => Err(error.clone()),
             };
-            for asker in self.askers.drain(..) {
-                // Whoever asked may have gone.
-                let _ = asker.send(plan.clone());
+            for reply in self.preview_replies.drain(..) {
+                // The client may have disconnected.
+                let _ = reply.send(plan.clone());
             }
         }
-        for (checksum, force, asker) in std::mem::take(&mut self.reviews) {
+        for (checksum, force, reply) in std::mem::take(&mut self.reviews) {
             let queued = match read.clone() {
                 Ok(read) => self.zone.queue_reviewed(&*self.source, read, &checksum, force, now).await,
                 Err(error) => Err(error),
             };
             match queued {
                 Ok(Some(names)) => {
-                    self.applying.push(Review::new(names, asker));
+                    self.applying.push(Review::new(names, reply));
                     self.pause = None;
                     self.refresh_with(|_| ());
                 }
-                Ok(None) => _ = asker.send(Reviewed::Outdated),
-                Err(error) => _ = asker.send(Reviewed::Failed(error)),
+                Ok(None) => _ = reply.send(Reviewed::Outdated),
+                Err(error) => _ = reply.send(Reviewed::Failed(error)),
             }
         }
     }
 
-    /// Tells the clients that apply plans that the term has ended.
+    /// Fails all requests to apply a plan, because the term has ended.
     fn end_reviews(&mut self) {
-        for (_, _, asker) in self.reviews.drain(..) {
-            let _ = asker.send(Reviewed::Failed(PublishError::NotLeader));
+        for (_, _, reply) in self.reviews.drain(..) {
+            let _ = reply.send(Reviewed::Failed(PublishError::NotLeader));
         }
         self.advance_reviews(&Step { error: Some(PublishError::NotLeader), ..Step::default() }, &[]);
     }
@@ -336,7 +337,7 @@ impl Driver {
     async fn send(&mut self, planned: Step) -> Step {
         let (step, done) = if planned.error.is_none() {
             let pending = self.zone.queued();
-            self.told.send_if_modified(|report| {
+            self.report_sender.send_if_modified(|report| {
                 report.pending = report.pending.max(pending);
                 pending > 0 && std::mem::take(&mut report.in_sync)
             });
@@ -348,12 +349,12 @@ impl Driver {
         for cut in self.zone.config().cuts.zones.iter().filter(|cut| done.contains(cut)) {
             self.inbox.fill(|pending| _ = pending.again.insert(cut.clone(), Cause::Delegation));
         }
-        // So does a takeover, whose second step may be held.
+        // Taking over a former owner's records also takes two steps, and the guard may hold the second.
         let skipped = &self.zone.last_plan().skipped;
         for name in done.iter().filter(|name| skipped.binary_search_by(|one| one.owner.cmp(name)).is_ok()) {
             self.inbox.fill(|pending| _ = pending.again.insert(name.clone(), Cause::Retry));
         }
-        // The checksum of a hold covers the published records.
+        // The checksum of a hold covers the published records, so it must be recomputed when they change.
         if let Some(name) = self.zone.last_plan().held_names().find(|name| done.contains(name)) {
             self.inbox.fill(|pending| _ = pending.again.insert(name.clone(), Cause::Retry));
         }
@@ -361,16 +362,17 @@ impl Driver {
         step
     }
 
-    /// Answers each barrier whose names the system holds, once the newest change is in force.
+    /// Completes each [`ZoneHandle::in_force`] request whose names are up to date, once the newest change has taken
+    /// effect.
     async fn pass_barriers(&mut self) {
         let barriers = std::mem::take(&mut self.inbox.lock().barriers);
-        for (names, mut asker) in barriers.into_iter().filter(|(_, asker)| !asker.is_closed()) {
+        for (names, mut reply) in barriers.into_iter().filter(|(_, reply)| !reply.is_closed()) {
             if self.zone.prioritize(&names) || self.is_comparing() || !self.zone.holds(&*self.source, &names).await {
-                self.inbox.lock().barriers.push((names, asker));
+                self.inbox.lock().barriers.push((names, reply));
                 continue;
             }
             let (publisher, apex) = (self.zone.publisher().clone(), self.zone.apex().clone());
-            let mut receipt = self.newest.borrow().clone();
+            let mut receipt = self.last_receipt.borrow().clone();
             if let Some(fence) = self.zone.leadership().fence() {
                 // Another site may have taken over unnoticed. This receipt also covers the previous holder's changes.
                 let Ok(renewal) = fence.renew(None).await else { continue };
@@ -380,17 +382,17 @@ impl Driver {
                 let is_in_force = receipt.is_empty()
                     || tokio::select! {
                         verified = publisher.verify(&apex, &receipt) => verified.is_ok(),
-                        () = asker.closed() => false,
+                        () = reply.closed() => false,
                     };
                 if is_in_force {
-                    let _ = asker.send(());
+                    let _ = reply.send(());
                 }
             });
         }
     }
 
-    /// Notes the checksum of the release annotation.
-    fn take_offer(&mut self, offer: Option<String>) {
+    /// Records the checksum of the release annotation.
+    fn update_release_annotation(&mut self, offer: Option<String>) {
         if offer == self.offer {
             return;
         }
@@ -405,7 +407,7 @@ impl Driver {
     /// Handles due names, and begins a comparison if one is due.
     async fn step(&mut self) {
         let now = self.now();
-        let mut looked_at = self.take_names();
+        let mut to_plan = self.take_names();
         if std::mem::take(&mut self.inbox.lock().zone) {
             (self.stale, self.has_unplanned) = (true, true);
         }
@@ -413,23 +415,23 @@ impl Driver {
         if !unread {
             let due = self.zone.due(now);
             self.zone.note_rechecked(due.iter().map(|owner| (owner.clone(), Cause::Retry)));
-            looked_at.extend(due);
+            to_plan.extend(due);
         }
         self.stale |= self.next_comparison.is_some_and(|time| time <= Instant::now());
         if self.reading.is_none() && (self.stale || unread) {
             self.begin_comparison();
         }
         // The comparison covers the other names too.
-        looked_at.retain(|owner| self.zone.is_known(owner));
-        let pending = looked_at.len() + self.zone.queued() + usize::from(self.is_comparing());
-        self.told.send_if_modified(|report| std::mem::replace(&mut report.pending, pending) != pending);
-        let (plans, queued) = (!looked_at.is_empty(), self.zone.queued());
+        to_plan.retain(|owner| self.zone.is_known(owner));
+        let pending = to_plan.len() + self.zone.queued() + usize::from(self.is_comparing());
+        self.report_sender.send_if_modified(|report| std::mem::replace(&mut report.pending, pending) != pending);
+        let (plans, queued) = (!to_plan.is_empty(), self.zone.queued());
         let planned =
-            if plans { self.zone.plan(&*self.source, Scope::Names(looked_at), now).await } else { Step::default() };
+            if plans { self.zone.plan(&*self.source, Scope::Names(to_plan), now).await } else { Step::default() };
         self.has_unplanned &= planned.error.is_some() || self.is_comparing();
         let step = self.send(planned).await;
         if plans || step.calls > 0 || step.error.is_some() || !step.again.is_empty() || queued != self.zone.queued() {
-            self.settle(step);
+            self.finish_step(step);
         }
     }
 
@@ -440,23 +442,23 @@ impl Driver {
             (std::mem::take(&mut pending.names), std::mem::take(&mut pending.again))
         };
         self.has_unplanned |= !names.is_empty();
-        let looked_at = names.keys().chain(again.keys()).cloned().collect();
+        let to_plan = names.keys().chain(again.keys()).cloned().collect();
         self.zone.note_changed(names.into_iter().collect());
         self.zone.note_rechecked(again);
-        looked_at
+        to_plan
     }
 
     fn begin_comparison(&mut self) {
         self.stale = false;
         self.next_comparison = None;
-        let turn = self.comparing.clone().acquire_owned();
+        let acquire = self.comparing.clone().acquire_owned();
         // The semaphore is never closed.
-        self.reading = Some(Box::pin(async move { Reading::Turn(turn.await.ok()) }));
+        self.reading = Some(Box::pin(async move { ListingProgress::Permit(acquire.await.ok()) }));
     }
 
-    /// Compares a reading of the zone with what is wanted.
+    /// Compares a listing of the zone with the desired records.
     async fn compare(&mut self, read: Result<CurrentZone, PublishError>) {
-        // This includes everything requested so far.
+        // The comparison covers all names in the inbox.
         self.take_names();
         let offer = self.offer.clone().filter(|_| !self.is_compared);
         if let Some(checksum) = &offer {
@@ -471,16 +473,16 @@ impl Driver {
         if step.error.is_none() {
             self.is_compared = true;
             self.rounds += 1;
-            self.next_comparison = Some(Instant::now() + self.jittered());
-            self.told.send_modify(|report| report.comparisons += 1);
+            self.next_comparison = Some(Instant::now() + self.comparison_interval());
+            self.report_sender.send_modify(|report| report.comparisons += 1);
         } else {
             self.stale = true;
         }
-        self.settle(step);
+        self.finish_step(step);
     }
 
-    /// Forgets what was read, because another program may have written since.
-    fn read_anew(&mut self) {
+    /// Discards the cached records and schedules a comparison, because another replica may have written since.
+    fn reset_cache(&mut self) {
         self.zone.forget();
         self.end_reviews();
         self.inbox.backlog.store(0, Ordering::Relaxed);
@@ -493,18 +495,18 @@ impl Driver {
     }
 
     /// Handles the result of a step.
-    fn settle(&mut self, step: Step) {
+    fn finish_step(&mut self, step: Step) {
         let (done, calls) = (step.done as u64, step.calls as u64);
         if calls > 0 && step.error.as_ref().is_some_and(PublishError::leaves_doubt) {
             self.unanswered = Some(Instant::now());
-            let soon = Instant::now() + self.jittered();
+            let soon = Instant::now() + self.comparison_interval();
             self.next_comparison = self.next_comparison.map(|time| time.min(soon));
         }
-        // Waiting for tokens says nothing about the provider.
+        // A step that only waited for the rate limiter is neither a success nor a failure.
         let is_waiting = calls == 0 && step.error.is_none() && self.zone.queued() > 0;
-        // The pause would otherwise grow with every batch, and hold up the changes that were never tried.
+        // The pause would otherwise grow with every batch, and delay the changes that were never tried.
         if self.zone.queued() > 0 {
-            self.unsure = 0;
+            self.incomplete_steps = 0;
         }
         if let Some(lease) = self.zone.lease().filter(|_| !is_waiting && step.error != Some(PublishError::NotLeader)) {
             lease.note_publishing(step.error.is_some());
@@ -514,17 +516,17 @@ impl Driver {
             None => {
                 self.failures = 0;
                 if step.again.is_empty() {
-                    (self.unsure, self.pause) = (0, None);
+                    (self.incomplete_steps, self.pause) = (0, None);
                 } else {
                     let backoff = Backoff { first: self.timing.first_wait, max: self.timing.last_wait };
-                    self.pause = Some(Pause::routine(backoff.delay(self.unsure)));
-                    self.unsure = self.unsure.saturating_add(1);
+                    self.pause = Some(Pause::routine(backoff.delay(self.incomplete_steps)));
+                    self.incomplete_steps = self.incomplete_steps.saturating_add(1);
                 }
-                self.told.send_modify(|report| (report.last_error, report.last_error_kind) = (None, None));
+                self.report_sender.send_modify(|report| (report.last_error, report.last_error_kind) = (None, None));
             }
             Some(error) => {
                 if *error == PublishError::NotLeader {
-                    self.read_anew();
+                    self.reset_cache();
                 }
                 self.failed(error);
                 if calls > 0
@@ -542,8 +544,8 @@ impl Driver {
         if done > 0 {
             info!(publisher, %zone, changes = done, calls, "published");
         }
-        if let Some(newest) = step.receipts.into_iter().next_back() {
-            self.newest.send_replace(newest);
+        if let Some(last_receipt) = step.receipts.into_iter().next_back() {
+            self.last_receipt.send_replace(last_receipt);
         }
         self.refresh_with(|report| {
             report.changes += done;
@@ -561,7 +563,7 @@ impl Driver {
         let backlog = self.zone.scheduler().backlog(self.zone.config());
         self.inbox.backlog.store(backlog.as_secs() + u64::from(backlog.subsec_nanos() > 0), Ordering::Relaxed);
         let pending = self.inbox.lock().waiting() + usize::from(self.is_comparing());
-        self.told.send_modify(|report| {
+        self.report_sender.send_modify(|report| {
             update(report);
             report.refresh(self.zone.state(), self.zone.scheduler(), pending, self.now());
         });
@@ -577,7 +579,7 @@ impl Driver {
         let (publisher, zone) = (self.zone.publisher().name(), self.zone.apex());
         let wait = self.pause_end().map(|end| end - Instant::now()).unwrap_or_default();
         warn!(publisher, %zone, kind = error.kind(), %error, wait = %format_args!("{wait:.0?}"), "publishing failed");
-        self.told.send_modify(|report| {
+        self.report_sender.send_modify(|report| {
             report.last_error = Some(error.to_string());
             report.last_error_kind = Some(error.kind());
             report.in_sync = false;
@@ -594,7 +596,7 @@ impl Driver {
         Some(if is_urgent && !self.zone.config().is_dry_run { pause.urgent_until } else { pause.until })
     }
 
-    /// When something is due; none if only an event can trigger the next step.
+    /// When something is due; `None` if only an event can trigger the next step.
     fn next_wake(&self) -> Option<Instant> {
         let unread = self.zone.needs_reading();
         let retry = self.zone.next_retry().filter(|_| !unread).map(|time| {
@@ -608,10 +610,11 @@ impl Driver {
         Some(self.pause_end().map_or(earliest, |time| earliest.max(time)))
     }
 
-    /// The time between comparisons, give or take a tenth, so that zones do not all compare at once.
+    /// The interval until the next comparison, with 10% jitter so that zones are not all compared at once.
     ///
-    /// For a new lease holder, and after an unanswered write, it starts short and doubles: a request may still arrive.
-    fn jittered(&self) -> Duration {
+    /// After acquiring the publishing lease or losing the response to a write, the interval starts short and doubles,
+    /// because a delayed request may still take effect.
+    fn comparison_interval(&self) -> Duration {
         let mut hasher = DefaultHasher::new();
         (self.zone.publisher().name(), self.zone.apex(), self.rounds).hash(&mut hasher);
         let share = u32::try_from(hasher.finish() % 201).unwrap_or_default();
@@ -620,22 +623,22 @@ impl Driver {
         self.timing.compare_every.min(quiet.max(FIRST_RECHECK)) * (900 + share) / 1000
     }
 
-    /// Milliseconds since the start: a clock that does not jump.
+    /// Monotonic milliseconds since the task started.
     fn now(&self) -> Timestamp {
         Timestamp(i64::try_from(self.began.elapsed().as_millis()).unwrap_or(i64::MAX))
     }
 }
 
-/// Waits until the newest change is in force, then follows the next newest. Earlier changes are in force by then, and
-/// polling for each would use up the calls that a busy zone needs for its changes.
-async fn follow(
+/// Repeatedly waits for the newest change to take effect. That implies all earlier changes, and polling for each would
+/// use up the requests that a busy zone needs for its writes.
+async fn verify_receipts(
     publisher: Arc<dyn Publisher>,
     zone: OwnerName,
-    (unverified, mut newest): (watch::Sender<String>, watch::Receiver<String>),
+    (unverified, mut last_receipt): (watch::Sender<String>, watch::Receiver<String>),
     inbox: Arc<Inbox>,
 ) {
-    while newest.changed().await.is_ok() {
-        let receipt = newest.borrow_and_update().clone();
+    while last_receipt.changed().await.is_ok() {
+        let receipt = last_receipt.borrow_and_update().clone();
         let verified = publisher.verify(&zone, &receipt).await;
         if let Err(error) = &verified {
             let publisher = publisher.name();
@@ -643,11 +646,11 @@ async fn follow(
         }
         // This also wakes the zone's task, whose maintenance may wait for the change.
         inbox.fill(|pending| pending.zone |= verified.is_err());
-        // A change that is merely slow may still take effect, so barriers keep asking about it.
+        // A slow change may still take effect, so its receipt is kept for barriers to verify.
         if !matches!(verified, Err(PublishError::Unavailable { .. })) {
             unverified.send_if_modified(|receipt| {
                 // A later change may have an equal receipt.
-                if matches!(newest.has_changed(), Ok(false)) {
+                if matches!(last_receipt.has_changed(), Ok(false)) {
                     receipt.clear();
                 }
                 false
@@ -656,7 +659,7 @@ async fn follow(
     }
 }
 
-async fn done(mut task: Ends<Result<CurrentZone, PublishError>>) -> Result<CurrentZone, PublishError> {
+async fn join_listing(mut task: AbortOnDrop<Result<CurrentZone, PublishError>>) -> Result<CurrentZone, PublishError> {
     let ended = |_| Err(PublishError::Unavailable { words: "the read ended without a result".to_owned() });
     (&mut task.0).await.unwrap_or_else(ended)
 }
@@ -697,19 +700,20 @@ mod tests {
 
     use futures::FutureExt;
 
-    use super::{Arc, Inbox, follow, watch};
-    use crate::fixtures::config;
+    use super::{Arc, Inbox, verify_receipts, watch};
+    use crate::fixture::config;
 
     #[test]
     fn a_repeated_receipt_is_verified_again() {
-        let (zone, inbox, (newest, receipts)) = (config(), Arc::new(Inbox::default()), watch::channel(String::new()));
-        let mut follower = pin!(follow(zone.publisher, zone.apex, (newest.clone(), receipts), inbox));
+        let (zone, inbox, (last_receipt, receipts)) =
+            (config(), Arc::new(Inbox::default()), watch::channel(String::new()));
+        let mut verifier = pin!(verify_receipts(zone.publisher, zone.apex, (last_receipt.clone(), receipts), inbox));
         for _ in 0..2 {
-            newest.send_replace("C1".to_owned());
-            follower.as_mut().now_or_never();
-            assert_eq!(*newest.borrow(), "C1");
+            last_receipt.send_replace("C1".to_owned());
+            verifier.as_mut().now_or_never();
+            assert_eq!(*last_receipt.borrow(), "C1");
         }
-        follower.now_or_never();
-        assert_eq!(*newest.borrow(), "");
+        verifier.now_or_never();
+        assert_eq!(*last_receipt.borrow(), "");
     }
 }

@@ -1,86 +1,87 @@
-//! What can go wrong with a publisher, by what to do about it.
+//! The errors of publishers, and how each is retried.
 
 use std::time::Duration;
 
 use mcdns_dns::OwnerName;
 use thiserror::Error;
 
-/// A call to the other system failed. No error ends the loop. `words` are the system's own, without secrets.
+/// A call to the provider failed. No error ends the publishing loop. `words` is the provider's error message, without
+/// secrets.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum PublishError {
-    /// The system wants fewer calls. Retry: after that time, or with growing pauses.
+    /// The provider's rate limit was exceeded. The call is retried after the given time, or with a backoff.
     #[error("throttled: {words}")]
     Throttled {
-        /// How long the system asked to be left alone.
+        /// The delay that the provider requested.
         after: Option<Duration>,
-        /// What it said.
+        /// The provider's error message.
         words: String,
     },
-    /// The system cannot be reached or does not work at the moment, or the answer did not come in time; changes may
-    /// have been made. Retry: with growing pauses, after reading again.
+    /// The provider is unreachable, failing or too slow, and changes may have been applied. The names are read again
+    /// and retried with a backoff.
     #[error("unavailable: {words}")]
     Unavailable {
-        /// What it said.
+        /// The provider's error message.
         words: String,
     },
-    /// Credentials are missing, expired or insufficient. Retry: slowly; a person has to act.
+    /// Credentials are missing, expired or insufficient. Retries are slow, because an operator must act.
     #[error("denied: {words}")]
     Denied {
-        /// What it said.
+        /// The provider's error message.
         words: String,
     },
-    /// The system has no such zone, or more than one that matches. Retry: slowly; a person has to act.
+    /// No zone or several zones match at the provider. Retries are slow, because an operator must act.
     #[error("no zone {apex}: {words}")]
     NoZone {
         /// The zone.
         apex: OwnerName,
-        /// What it said.
+        /// The provider's error message.
         words: String,
     },
-    /// The batch was refused as a whole and nothing was changed. Retry: never the same; the loop halves the batch
-    /// until the culprit is alone, or takes `group` out at once.
+    /// The provider refused the entire batch and changed nothing. The loop retries without `group`, or bisects the
+    /// batch to find the offending change.
     #[error("refused: {words}")]
     Refused {
-        /// The culprit, where the system names it.
+        /// The offending name, if the provider reports it.
         group: Option<OwnerName>,
-        /// What it said.
+        /// The provider's error message.
         words: String,
     },
-    /// Another client has written in the meantime, and nothing of the batch was applied. Retry: at once, after reading
-    /// again.
+    /// Another client changed the records concurrently, and the batch had no effect. The names are read again and
+    /// retried immediately.
     #[error("changed by somebody else: {words}")]
     Conflict {
-        /// What it said.
+        /// The provider's error message.
         words: String,
     },
-    /// The answer is not valid. Retry: with growing pauses; changes may have been made.
+    /// The response is invalid, and changes may have been applied. The call is retried with a backoff.
     #[error("unexpected answer: {words}")]
     Garbage {
-        /// What it said, shortened.
+        /// An excerpt of the response.
         words: String,
     },
-    /// This program lost the lock before or while it wrote. Retry: when it has it again, after reading.
+    /// This replica lost the leadership before or during a write. If it leads again, it reads the zone and retries.
     #[error("this program no longer holds the lock")]
     NotLeader,
 }
 
-/// What to do after an error.
+/// How to retry after an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Retry {
-    /// At once, after reading again; a few times.
+    /// Read again and retry immediately, a limited number of times.
     Now,
-    /// With growing pauses, of at least this time.
+    /// Back off, for at least this time.
     After(Duration),
-    /// With growing pauses that begin long: a person has to act.
+    /// Back off from a long initial delay, because an operator must act.
     Slowly,
-    /// Not the same batch.
+    /// Retry with a different batch.
     Differently,
-    /// When this program has the lock again.
+    /// Retry when this replica is the leader again.
     WhenLeading,
 }
 
 impl PublishError {
-    /// What to do.
+    /// How to retry after this error.
     pub fn retry(&self) -> Retry {
         match self {
             Self::Throttled { after, .. } => Retry::After(after.unwrap_or_default()),
@@ -97,7 +98,7 @@ impl PublishError {
         matches!(self, Self::Unavailable { .. } | Self::Garbage { .. } | Self::NotLeader)
     }
 
-    /// One of a fixed set of words, for metrics.
+    /// The kind of error, as a metric label.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Throttled { .. } => "throttled",

@@ -12,7 +12,7 @@ pub(crate) struct DeletionGuard {
     rule: Guard,
     /// Why each unfinished name has changed.
     causes: BTreeMap<OwnerName, Cause>,
-    /// The last accepted plan, with the held and skipped names of the whole zone.
+    /// The last accepted plan, with the held and skipped names of the entire zone.
     last_plan: Plan,
 }
 
@@ -209,7 +209,7 @@ fn merge_plans(last_plan: &Plan, plan: Plan, names: &BTreeSet<OwnerName>) -> Pla
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{config, delete, listing, name, plan};
+    use crate::fixture::{config, delete, listing, name, plan};
 
     const NAMES: [&str; 10] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
 

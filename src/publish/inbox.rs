@@ -30,11 +30,11 @@ const VERIFY_AGAIN: Duration = Duration::from_secs(5);
 /// The result of applying a reviewed plan.
 #[derive(Debug, Clone)]
 pub enum Reviewed {
-    /// Applied; what remains, if anything, is in the step.
+    /// The plan was applied. The step lists any names that remain.
     Applied(Step),
     /// The plan has changed since; nothing was applied.
     Outdated,
-    /// The zone could not be read, or this program does not write it.
+    /// The zone could not be read, or this replica does not write it.
     Failed(PublishError),
 }
 
@@ -48,19 +48,19 @@ pub struct ZoneHandle {
     pub(crate) is_dry_run: bool,
     pub(crate) lease: Option<ZoneLease>,
     pub(crate) cuts: Cuts,
-    pub(crate) _task: Arc<Ends<()>>,
+    pub(crate) _task: Arc<AbortOnDrop<()>>,
 }
 
 /// Aborts a task when dropped.
 #[derive(Debug)]
-pub(crate) struct Ends<T>(pub(crate) JoinHandle<T>);
+pub(crate) struct AbortOnDrop<T>(pub(crate) JoinHandle<T>);
 
 #[derive(Debug, Default)]
 pub(crate) struct Inbox {
     pending: Mutex<Pending>,
     /// Notifies the task of new requests.
     pub(crate) filled: Notify,
-    /// The seconds that the queued changes take.
+    /// The estimated time to send the queued changes, in seconds.
     pub(crate) backlog: AtomicU64,
     /// The size of the zone with the queued and refused changes, as of the last step.
     pub(crate) usage: Mutex<Option<ZoneUsage>>,
@@ -71,26 +71,26 @@ pub(crate) struct Inbox {
 /// Requests that wait for the task.
 #[derive(Debug, Default)]
 pub(crate) struct Pending {
-    /// The whole zone.
+    /// Whether to compare the entire zone.
     pub(crate) zone: bool,
-    /// Names whose wanted records may have changed, with the cause.
+    /// Names whose desired records may have changed, with the cause.
     pub(crate) names: BTreeMap<OwnerName, Cause>,
     /// Names to check for another reason.
     pub(crate) again: BTreeMap<OwnerName, Cause>,
     /// Checksums of held changes to release, once.
     pub(crate) releases: Vec<String>,
-    /// The checksum in the release annotation; it stays here.
+    /// The checksum in the release annotation. Unlike the other fields, the task does not consume it.
     pub(crate) offer: Option<String>,
     /// Requests for plans.
     pub(crate) previews: Vec<oneshot::Sender<Result<Plan, PublishError>>>,
     /// Requests to apply a plan: its checksum, and whether to include held changes.
     pub(crate) reviews: Vec<(String, bool, oneshot::Sender<Reviewed>)>,
-    /// Requests to report when these names are in force.
+    /// Requests to report when these names are in effect.
     pub(crate) barriers: Vec<(BTreeSet<OwnerName>, oneshot::Sender<()>)>,
 }
 
 impl ZoneHandle {
-    /// Reports names whose wanted records may have changed.
+    /// Reports names whose desired records may have changed.
     pub fn changed(&self, changed: &ChangedNames) {
         self.note_changes(changed, Cause::from_released);
     }
@@ -103,7 +103,7 @@ impl ZoneHandle {
         });
     }
 
-    /// Compares the whole zone soon.
+    /// Compares the entire zone soon.
     pub fn compare(&self) {
         self.inbox.fill(|pending| pending.zone = true);
     }
@@ -116,15 +116,15 @@ impl ZoneHandle {
         });
     }
 
-    /// Sets the checksum that a person has released in an annotation.
+    /// Sets the checksum from the Domain's release annotation.
     ///
-    /// A new checksum is valid until it is used. One that was there before this program began to write may be old, and
-    /// another program may have used it: it is valid for the first comparison only.
+    /// A new checksum is valid until it is used. A checksum that predates this replica's leadership may already have
+    /// been used by another replica, so it is valid only for the first comparison.
     pub fn offer(&self, checksum: Option<&str>) {
         self.inbox.fill(|pending| pending.offer = checksum.map(ToOwned::to_owned));
     }
 
-    /// The plan from a new reading; nothing is changed. Works on any replica.
+    /// Lists the zone and returns its plan, without changing anything. Works on any replica.
     ///
     /// # Errors
     ///
@@ -142,8 +142,8 @@ impl ZoneHandle {
         answer.await.unwrap_or(Reviewed::Failed(PublishError::NotLeader))
     }
 
-    /// Waits until this program writes the zone, and the addresses that are wanted at these names are in force. It waits
-    /// for as long as one of them is failing, held or skipped.
+    /// Waits until this replica publishes the zone, and the provider serves the desired addresses at these names. The
+    /// wait continues while any of the names is failing, held or skipped.
     pub async fn in_force(&self, names: BTreeSet<OwnerName>) {
         loop {
             let (sender, answer) = oneshot::channel();
@@ -189,14 +189,14 @@ impl ZoneHandle {
     }
 }
 
-/// The wanted names, together with causes that still wait in the inbox.
-pub(crate) struct Informed {
+/// Wraps a source, and adds the causes of the changes that are still in the inbox.
+pub(crate) struct SourceWithCauses {
     pub(crate) source: Arc<dyn WantedSource>,
     pub(crate) inbox: Arc<Inbox>,
 }
 
 #[warn(clippy::missing_trait_methods, reason = "a default would hide the answer of the source")]
-impl WantedSource for Informed {
+impl WantedSource for SourceWithCauses {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
         self.source.wanted_names(apex)
     }
@@ -255,12 +255,12 @@ impl WantedSource for Informed {
 }
 
 impl Pending {
-    /// Drops changes, which only the program that writes has to handle.
+    /// Discards the pending changes, which only the leader handles.
     pub(crate) fn drop_changes(&mut self) {
         self.zone = false;
         self.names.clear();
         self.again.clear();
-        self.barriers.retain(|(_, asker)| !asker.is_closed());
+        self.barriers.retain(|(_, reply)| !reply.is_closed());
     }
 
     /// Number of waiting names.
@@ -281,7 +281,7 @@ impl Inbox {
     }
 }
 
-impl<T> Drop for Ends<T> {
+impl<T> Drop for AbortOnDrop<T> {
     fn drop(&mut self) {
         self.0.abort();
     }

@@ -6,7 +6,7 @@ use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_target};
 use mcdns_engine::ServedView;
 use mcdns_plan::{Urgency, WantedName, level, type_family};
 
-/// The levels that one publisher omits. It is no interface.
+/// The levels that one publisher omits. This type is internal to mcdns.
 #[derive(Debug, Clone, Default)]
 pub struct OmittedLevels {
     /// Whether regional names are omitted.

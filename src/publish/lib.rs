@@ -1,18 +1,17 @@
-//! The loop that publishes: read, plan, guard, apply, verify.
+//! Publishes DNS records to external providers: read, plan, guard, apply, verify.
 //!
 //! ```text
 //!   changed names ──┐                             ┌── Publisher::read, read_name
-//!                   ├─► desired ─► plan ─► guard ─┤        Publisher::apply ─► report ─► what stands now
+//!                   ├─► desired ─► plan ─► guard ─┤        Publisher::apply ─► report ─► current records
 //!   every 10 min ───┘   (translate)               └── held, quarantined: reported and tried again
 //! ```
 //!
-//! A [`Publisher`] knows one system and nothing of the loop; the loop knows no system. [`Publisher`] says what every
-//! publisher must do; every implementor runs the battery, which tests it.
+//! The publishing loop is independent of any provider. Each provider implements [`Publisher`], and runs the conformance
+//! suite in [`battery`] to test that it meets the trait's contract.
 
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 
 mod apply;
-pub mod battery;
 mod budget;
 mod cache;
 mod capabilities;
@@ -22,6 +21,7 @@ mod change_log;
 mod compat;
 mod config;
 mod conflicts;
+mod conformance;
 #[doc(hidden)]
 pub mod delegation;
 mod desired;
@@ -29,7 +29,7 @@ mod destination;
 mod driver;
 mod error;
 #[cfg(test)]
-mod fixtures;
+mod fixture;
 mod guard;
 mod inbox;
 #[doc(hidden)]
@@ -42,6 +42,7 @@ mod notices;
 pub mod ownership;
 mod pause;
 mod publisher;
+mod publishing;
 mod quarantine;
 mod records;
 mod report;
@@ -51,7 +52,6 @@ mod scheduler;
 mod section;
 mod source;
 mod step;
-mod together;
 #[doc(hidden)]
 pub mod usage;
 mod views;
@@ -78,6 +78,9 @@ pub use levels::OmittedLevels;
 pub use limitations::{Limitation, Limitations};
 pub use pause::Timing;
 pub use publisher::{ApplyReport, Batch, Drift, Outcome, Publisher, ReadName, ZoneStore};
+#[doc(hidden)]
+pub use publishing::NamesToPublish;
+pub use publishing::{EngineSource, Publishing, ReportChanges, WithEngine};
 pub use quarantine::Quarantined;
 pub use report::{PublishedCondition, QuarantineReport, ZoneReport};
 pub use routed::{RoutedName, Translation};
@@ -85,8 +88,11 @@ pub use section::{Overlap, SettingError, parse_section};
 pub use source::WantedSource;
 pub use step::{Scope, Step};
 #[doc(hidden)]
-pub use together::NamesToPublish;
-pub use together::{EngineSource, Publishing, ReportChanges, WithEngine};
-#[doc(hidden)]
 pub use views::PublisherViews;
 pub use zone::PublishedZone;
+
+/// The conformance suite that every publisher must pass. Implement [`Subject`](battery::Subject) for the provider, and
+/// call [`run`](battery::run) from a test.
+pub mod battery {
+    pub use crate::conformance::*;
+}

@@ -41,13 +41,13 @@ impl Limitation {
 }
 
 impl Limitations {
-    /// Those at these names.
+    /// The limitations at these names.
     pub fn at<'a>(&self, names: impl IntoIterator<Item = &'a OwnerName>) -> BTreeSet<Limitation> {
         let by_name = self.lock();
         names.into_iter().filter_map(|name| by_name.get(name)).flatten().cloned().collect()
     }
 
-    /// Those at any name.
+    /// The limitations at all names.
     pub fn all(&self) -> BTreeSet<Limitation> {
         self.lock().values().flatten().cloned().collect()
     }

@@ -1,4 +1,4 @@
-//! The rules of a provider's zone that are known before a write. This module is no interface.
+//! The rules of a provider's zone that are known before a write. This module is internal to mcdns.
 
 use std::net::IpAddr;
 

@@ -1,5 +1,4 @@
-//! What an operator should know about names that are published. Unlike a skipped name, a notice does not put the zone
-//! out of sync. This module is no interface.
+//! Warnings and information about published names. Unlike a skipped name, a notice does not put the zone out of sync.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +21,7 @@ pub(crate) const PRIVATE_DELEGATION: &str =
 pub(crate) enum Notice {
     /// Another writer has the addresses of this type.
     ForeignAddresses(RecordType),
-    /// The name takes the place of another writer's wildcard, which is its sibling.
+    /// The name overrides another writer's wildcard, which is its sibling.
     OverridesWildcard,
     /// The name makes this ancestor exist, where another writer's wildcard answered before.
     HidesWildcard(OwnerName),
@@ -30,13 +29,13 @@ pub(crate) enum Notice {
     PrivateAddress(IpAddr),
     /// The name is delegated from a private zone.
     PrivateDelegation,
-    /// The name has our NS records, which would no longer be created without `delegate`.
+    /// The name has mcdns's NS records, which would no longer be created without `delegate`.
     UnrequestedDelegation,
     /// The provider answers for the name from this other zone.
     HiddenByZone(OwnerName),
     /// The TTL is raised to this minimum.
     TtlRaised(Ttl),
-    /// The provider cannot hold the records. A plan reports this as a skipped name instead.
+    /// The provider cannot store the records. A plan reports this as a skipped name instead.
     Unsupported(String),
 }
 

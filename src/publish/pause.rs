@@ -1,4 +1,4 @@
-//! The pause of a zone's task after an error.
+//! The backoff of a zone's task after an error, and its timing settings.
 
 use std::time::Duration;
 
@@ -16,11 +16,11 @@ const MAX_URGENT_PAUSE: Duration = Duration::from_secs(3);
 /// Times between comparisons and after errors.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
-    /// Time between comparisons of a whole zone, give or take a tenth.
+    /// The interval between full comparisons of a zone, before 10% jitter.
     pub compare_every: Duration,
     /// First wait after a temporary error.
     pub first_wait: Duration,
-    /// First wait after an error that needs a person.
+    /// First wait after an error that an operator must fix.
     pub slow_wait: Duration,
     /// Longest wait.
     pub last_wait: Duration,
@@ -46,7 +46,7 @@ pub(crate) struct Pause {
 }
 
 impl Pause {
-    /// A pause that holds up no failover.
+    /// A pause that does not delay failovers.
     pub(crate) fn routine(length: Duration) -> Self {
         let now = Instant::now();
         Self { until: now + length, urgent_until: now }

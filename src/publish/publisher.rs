@@ -1,4 +1,4 @@
-//! The interface of a system that records can be published to.
+//! The trait that every DNS provider implements, and the types of its requests and results.
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
@@ -13,42 +13,41 @@ use crate::{
     ownership::TxtRegistry,
 };
 
-/// One system that records are published to.
+/// A client that publishes records to one DNS provider.
 ///
-/// The laws that the battery tests:
-/// 1. **Convergence.** After [`apply`](Self::apply) returned [`Outcome::Done`], a reading gives what
-///    [`translate`](Self::translate) gave: the same set types, identifiers, TTLs, contents and properties, owned by us,
-///    without `legacy`. So `translate` rounds, cuts and sorts as the system does.
-/// 2. **Atomic groups.** A change is made as a whole, including its ownership records, or not at all. If the system
-///    cannot do that, the ownership record is written first and removed last, so that no record of ours is ever without
-///    one.
-/// 3. **Nothing else is touched.** Only `before.group`, its ownership records and `after` are changed; everything else
-///    stays.
-/// 4. **No late wins.** A change applies only to the state in `before`. If the system can compare, it does (a
-///    difference is a [`PublishError::Conflict`], or [`Outcome::Unknown`] for that name). Between its own calls,
-///    `apply` checks [`Batch::leadership`], and stops with [`PublishError::NotLeader`] if it is lost.
-/// 5. **Errors are values.** No answer causes a panic, and a failed reading is never an empty zone.
+/// The [conformance suite](crate::battery) tests this contract:
+/// 1. **Convergence.** After [`apply`](Self::apply) returns [`Outcome::Done`], a read returns the result of
+///    [`translate`](Self::translate): the same types, identifiers, TTLs, contents and properties, owned by this
+///    manager, without `legacy`. `translate` must therefore round, truncate and sort as the provider does.
+/// 2. **Atomicity.** A change is applied atomically with its ownership records. If the provider cannot do that, the
+///    ownership record is written first and removed last, so that no record is ever without one.
+/// 3. **Isolation.** Only `before.group`, its ownership records and `after` are changed.
+/// 4. **No stale writes.** A change applies only to the state in `before`. The publisher uses conditional writes where
+///    available, and reports a mismatch as [`PublishError::Conflict`], or [`Outcome::Unknown`] for that name. Between
+///    calls, `apply` checks [`Batch::leadership`], and stops with [`PublishError::NotLeader`] if it is lost.
+/// 5. **Error handling.** No response causes a panic, and a failed read is never reported as an empty zone.
 pub trait Publisher: Send + Sync + 'static {
     /// Name in the settings, used in logs, metrics and conditions.
     fn name(&self) -> &str;
 
-    /// What the system can hold.
+    /// The record types and features that the provider supports.
     fn capabilities(&self) -> &Capabilities;
 
-    /// The form in which the system holds a name; pure and cheap. If it is [`Unpublishable`], the existing records
-    /// stay. What the capabilities rule out has already been removed from `wanted` (see [`Capabilities::fit`]).
+    /// Converts a name to the form in which the provider stores it. It must be cheap and do no I/O. After an error, the
+    /// existing records stay. [`Capabilities::fit`] has already removed unsupported records from `wanted`.
     fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable>;
 
-    /// Asks the system for its form of these names, if only the system knows it; [`translate`](Self::translate) then
-    /// returns that. Called before planning, with names that fit the capabilities. Names that were not prepared are
-    /// still translated.
+    /// Fetches the provider's normalized form of these names, if it cannot be computed locally, for
+    /// [`translate`](Self::translate) to return. Called before planning, with names that fit the capabilities. Names
+    /// that were not prepared must still translate.
     fn prepare<'a>(&'a self, apex: &'a OwnerName, wanted: &'a [WantedName]) -> BoxFuture<'a, Result<(), PublishError>> {
         let _ = (apex, wanted);
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// Like [`translate`](Self::translate), for a name with its routed sets. The loop calls this; after an error it calls
-    /// it again with fewer types. By default, the plain RRsets are published and the routing is reported as ignored.
+    /// Like [`translate`](Self::translate), for a name with its routed sets. The loop calls this; after an error it
+    /// calls it again with fewer types. By default, the plain RRsets are published and the routing is reported as
+    /// ignored.
     fn translate_routed(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
         Ok(Translation { ignored: name.flattened()?, group: self.translate(&name.wanted)? })
     }
@@ -75,23 +74,23 @@ pub trait Publisher: Send + Sync + 'static {
         Box::pin(async move { self.prepare(apex, &plain).await })
     }
 
-    /// Apexes of the zones that can be written there, as far as the system can tell; for `plan` and for findings.
+    /// The apexes of the writable zones, as far as the provider reports them. Used by `plan` and for findings.
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>>;
 
-    /// Where the system stores the zone; by default, all zones are stored together.
+    /// Where the provider stores the zone; by default, all zones are stored together.
     fn store<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<ZoneStore, PublishError>> {
         let _ = apex;
         Box::pin(std::future::ready(Ok(ZoneStore::default())))
     }
 
-    /// The system's own name servers for a zone that it stores apart from the zone above. That delegates to them; if none,
-    /// it delegates to ours.
+    /// The provider's name servers for a zone that it stores separately from its parent. The parent delegates to them,
+    /// or to mcdns if this returns `None`.
     fn servers<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<Option<Vec<OwnerName>>, PublishError>> {
         let _ = apex;
         Box::pin(std::future::ready(Ok(None)))
     }
 
-    /// Reads the whole zone, with the owner of each name. Single names may be read and changed meanwhile; if they are
+    /// Reads the entire zone, with the owner of each name. Single names may be read and changed meanwhile; if they are
     /// few, they are read again afterwards.
     fn read<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<CurrentZone, PublishError>>;
 
@@ -105,25 +104,24 @@ pub trait Publisher: Send + Sync + 'static {
         Box::pin(std::future::ready(Ok(ReadName::Costly)))
     }
 
-    /// Makes the changes of a batch, in as few calls as the system allows, in their order where that matters.
+    /// Makes the changes of a batch, in as few calls as the provider allows, in their order where that matters.
     ///
     /// # Errors
     ///
-    /// As [`PublishError`] says. If a call fails after parts of a batch were done, return a report instead, in which
-    /// the rest is [`Outcome::Unknown`], [`Outcome::Refused`] or [`Outcome::Left`].
+    /// See [`PublishError`]. If a call fails after part of the batch was applied, return a report instead, in which the
+    /// rest is [`Outcome::Unknown`], [`Outcome::Refused`] or [`Outcome::Left`].
     fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>>;
 
-    /// Waits until what was applied is in force for clients (Route 53: `INSYNC`). Called once after each apply that
-    /// gave a receipt, without delaying the next. An error means that the changes are not in force, so the zone is
+    /// Waits until what was applied is in effect for clients (Route 53: `INSYNC`). Called once after each apply that
+    /// gave a receipt, without delaying the next. An error means that the changes are not in effect, so the zone is
     /// compared again. Being unable to check is not an error.
     fn verify<'a>(&'a self, apex: &'a OwnerName, receipt: &'a str) -> BoxFuture<'a, Result<(), PublishError>> {
         let _ = (apex, receipt);
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// Maintains what the system keeps for the zone beside its records, such as health checks. The leader calls it
-    /// between steps, when `current` is certain, so it must be cheap if nothing is to be done. Returns true to be called
-    /// again at once.
+    /// Maintains the zone's other resources at the provider, such as health checks. The leader calls it between steps
+    /// while `current` is up to date, so it must be cheap when idle. Returns true to be called again immediately.
     fn maintain<'a>(
         &'a self,
         apex: &'a OwnerName,
@@ -134,51 +132,52 @@ pub trait Publisher: Send + Sync + 'static {
         Box::pin(std::future::ready(false))
     }
 
-    /// Changes by others as they happen, if the system reports them. When the stream ends, the loop reads the zone and
-    /// asks for a new stream.
+    /// Watches for changes by other writers, if the provider supports that. When the stream ends, the loop lists the
+    /// zone and starts a new watch.
     fn changes<'a>(&'a self, apex: &'a OwnerName) -> Option<BoxStream<'a, Result<Drift, PublishError>>> {
         let _ = apex;
         None
     }
 
-    /// The rules of a zone, from the settings or the last reading; pure.
+    /// The rules of a zone, from the settings or the last listing. It must do no I/O.
     #[doc(hidden)]
     fn limits(&self, apex: &OwnerName) -> ZoneLimits {
         let _ = apex;
         ZoneLimits::default()
     }
 
-    /// The system's zones that answer in place of this one without a delegation, as of the last reading; pure.
+    /// The provider's zones that answer in place of this one without a delegation, as of the last listing. It must do
+    /// no I/O.
     #[doc(hidden)]
     fn hiding_zones(&self, apex: &OwnerName) -> Vec<OwnerName> {
         let _ = apex;
         Vec::new()
     }
 
-    /// The system's limit on changes. The loop waits for tokens, and the publisher [spends](Budget::spend) them.
+    /// The provider's limit on changes. The loop waits for tokens, and the publisher [spends](Budget::spend) them.
     ///
-    /// With a budget, [`PublishError::Throttled`] from [`apply`](Self::apply) returns changes to the queue. With `after`,
-    /// only those names wait, as for a health check. Without it, the system has throttled the batch.
+    /// With a budget, [`PublishError::Throttled`] from [`apply`](Self::apply) returns changes to the queue. With
+    /// `after`, only those names wait, as for a health check. Without it, the provider has throttled the batch.
     #[doc(hidden)]
     fn budget(&self) -> Option<&Budget> {
         None
     }
 
-    /// The tokens that a change costs; pure and cheap.
+    /// The tokens that a change costs. It must be cheap and do no I/O.
     #[doc(hidden)]
     fn cost(&self, apex: &OwnerName, change: &Change) -> u32 {
         let _ = (apex, change);
         1
     }
 
-    /// The time to create what these changes need beside records, such as health checks; pure.
+    /// The time to create what these changes need in addition to records, such as health checks. It must do no I/O.
     #[doc(hidden)]
     fn setup_time(&self, apex: &OwnerName, changes: &[&Change]) -> Duration {
         let _ = (apex, changes);
         Duration::ZERO
     }
 
-    /// The number of health checks that these changes would create; pure.
+    /// The number of health checks that these changes would create. It must do no I/O.
     #[doc(hidden)]
     fn missing_checks(&self, apex: &OwnerName, changes: &[Change]) -> usize {
         let _ = (apex, changes);
@@ -192,20 +191,20 @@ pub trait Publisher: Send + Sync + 'static {
         Duration::ZERO
     }
 
-    /// True if the system itself stops answering with this set when its target fails.
+    /// True if the provider itself stops answering with this set when its target fails.
     #[doc(hidden)]
     fn monitors(&self, set: &RecordSet) -> bool {
         let _ = set;
         false
     }
 
-    /// The lease of linked sites, if the system stores one. Without it, only the coordinator publishes.
+    /// The lease of linked sites, if the provider stores one. Without it, only the coordinator publishes.
     #[doc(hidden)]
     fn lease_store(&self) -> Option<&dyn LeaseStore> {
         None
     }
 
-    /// The registry of ownership records, if the system can hold delegations.
+    /// The registry of ownership records, if the provider can store delegations.
     #[doc(hidden)]
     fn registry(&self) -> Option<&TxtRegistry> {
         None
@@ -221,7 +220,7 @@ pub struct Batch {
     pub manager: ManagerId,
     /// The changes; each owner name at most once.
     pub changes: Vec<Change>,
-    /// Whether this program may still write.
+    /// Whether this replica may still write.
     pub leadership: Arc<dyn Leadership>,
 }
 
@@ -230,18 +229,18 @@ pub struct Batch {
 pub struct ApplyReport {
     /// One for each change, by owner name. A missing one counts as [`Outcome::Unknown`].
     pub outcomes: BTreeMap<OwnerName, Outcome>,
-    /// The receipt for [`Publisher::verify`]; none if everything is already in force.
+    /// The receipt for [`Publisher::verify`]; `None` if everything is already in effect.
     pub receipt: Option<String>,
 }
 
 /// The result of one change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// Made, with what a reading would now return (none: nothing).
+    /// The change was applied. Contains the records now at the name, if any.
     Done(Option<Box<Standing>>),
-    /// Not made; in the system's own words.
+    /// The change was refused, with this error message.
     Refused(String),
-    /// Perhaps made; in the system's own words. The name is read again before the next change.
+    /// The change may have been applied, despite this error message. The name is read again before its next change.
     Unknown(String),
     /// Not attempted, because of this earlier error. The loop continues as the error requires.
     Left(PublishError),
@@ -250,13 +249,13 @@ pub enum Outcome {
 /// The result of reading one name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReadName {
-    /// What the system holds at the name (none: nothing, not even an ownership record).
+    /// The records at the name; `None` if there is not even an ownership record.
     Standing(Option<Box<Standing>>),
     /// Reading one name costs as much as reading the zone.
     Costly,
 }
 
-/// A change by others.
+/// A change by another writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Drift {
     /// This name has changed; its content is not reported.
@@ -265,12 +264,12 @@ pub enum Drift {
     Zone,
 }
 
-/// The place where a system stores the names of a zone.
+/// Identifies where a provider stores the names of a zone, such as a hosted zone.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ZoneStore {
     /// The same for zones whose names are stored together.
     pub id: String,
-    /// Not everybody can ask it.
+    /// Whether only private networks can query the zone.
     pub private: bool,
 }
 

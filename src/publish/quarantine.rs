@@ -94,7 +94,7 @@ impl Quarantine {
         Plan::new(&publisher, zone, kept, skipped)
     }
 
-    /// Forgets the names that need no retry, because they are up to date, held, or not ours to change.
+    /// Forgets the names that need no retry, because they are up to date, held, or owned by another writer.
     pub(crate) fn note_plan(&mut self, plan: &Plan, scope: &Scope) {
         let changed: HashSet<&OwnerName> = plan.changes.iter().map(Change::owner).collect();
         let is_unresolved = |owner: &OwnerName| !scope.contains(owner) || changed.contains(owner);
@@ -114,7 +114,7 @@ impl Quarantine {
         now: Timestamp,
     ) {
         let recovered = applied.done.keys().filter_map(|owner| self.refused.remove(owner)).count();
-        // The obstacle may be gone for all names, so each success earns two more retries.
+        // The cause of the refusals may be fixed for all names, so each success brings two delayed retries forward.
         let delayed = self.refused.values_mut().filter(|entry| entry.until > entry.earliest.max(now));
         delayed.take(2 * recovered).for_each(|entry| entry.until = entry.earliest.max(now));
         self.attempts.retain(|owner, _| !changes.contains_key(owner) || applied.unknown.contains_key(owner));
@@ -177,7 +177,7 @@ impl Quarantine {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{config, create, delete, failover, name, plan};
+    use crate::fixture::{config, create, delete, failover, name, plan};
 
     #[test]
     fn a_refused_change_waits_longer_each_time_but_a_different_one_does_not() {

@@ -1,4 +1,4 @@
-//! Questions about record sets and changes that several modules ask.
+//! Shared helpers that inspect record sets and changes.
 
 use std::{collections::BTreeSet, net::IpAddr};
 

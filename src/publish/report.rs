@@ -1,4 +1,4 @@
-//! Reports on a zone at a publisher: in `/plan`, in conditions, in metrics.
+//! The status of a zone at a publisher, for `/plan`, conditions and metrics.
 
 use std::collections::BTreeSet;
 
@@ -23,30 +23,29 @@ pub struct ZoneReport {
     pub publisher: String,
     /// Apex of the zone.
     pub zone: OwnerName,
-    /// True if this program writes it.
+    /// Whether this replica publishes the zone.
     pub leading: bool,
-    /// True if, as far as known, the system holds everything as wanted; false if anything is skipped, held or
-    /// quarantined.
+    /// Whether the provider is known to have all desired records. False if any name is skipped, held or quarantined.
     pub in_sync: bool,
     /// Number of names waiting to be compared.
     pub pending: usize,
     /// Number of names published by mcdns.
     pub published: usize,
-    /// Names refused by the system.
+    /// Names refused by the provider.
     pub quarantined: Vec<QuarantineReport>,
-    /// Changes that are held until someone confirms them.
+    /// Changes that are held until an operator releases them.
     pub held: Vec<HeldChanges>,
     /// Names left unchanged.
     pub skipped: Vec<Skipped>,
     /// The last error, until a call succeeds again.
     pub last_error: Option<String>,
-    /// Its kind, from a fixed set of words.
+    /// The kind of that error; see [`PublishError::kind`](crate::PublishError::kind).
     pub last_error_kind: Option<&'static str>,
-    /// Changes made since the start.
+    /// Changes made since startup.
     pub changes: u64,
-    /// Calls to apply changes since the start.
+    /// Calls to apply changes since startup.
     pub calls: u64,
-    /// Comparisons of the whole zone since the start.
+    /// Comparisons of the entire zone since startup.
     pub comparisons: u64,
 }
 
@@ -56,7 +55,7 @@ pub struct ZoneReport {
 pub struct QuarantineReport {
     /// The name.
     pub owner: OwnerName,
-    /// Why, in the system's own words.
+    /// The provider's error message.
     pub words: String,
     /// Number of refusals.
     pub attempts: u32,
@@ -72,9 +71,9 @@ pub struct QuarantineReport {
 pub struct PublishedCondition {
     /// `True`, `False`, or `Unknown` while nothing was read.
     pub status: &'static str,
-    /// A word in CamelCase.
+    /// The reason, in CamelCase.
     pub reason: &'static str,
-    /// Message for a person; empty if there is no problem.
+    /// A human-readable message; empty if there is no problem.
     pub message: String,
 }
 
@@ -132,8 +131,9 @@ impl ZoneReport {
         }
     }
 
-    /// A term begins or ends. What was held or failed is the next holder's to tell; the counts go on.
-    pub(crate) fn begin_or_end(&mut self, zone: &ZoneConfig, leading: bool) {
+    /// Resets the report when a term begins or ends, because the next leader reports holds and errors. The counters are
+    /// kept.
+    pub(crate) fn reset_for_term(&mut self, zone: &ZoneConfig, leading: bool) {
         let Self { changes, calls, comparisons, .. } = *self;
         *self = Self { leading, changes, calls, comparisons, ..Self::new(zone) };
     }
@@ -258,7 +258,7 @@ fn blocked_changes(state: ZoneState<'_>, scheduler: &Scheduler) -> impl Iterator
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{Parts, create};
+    use crate::fixture::{Parts, create};
 
     #[test]
     fn unsent_changes_put_a_zone_out_of_sync_but_are_not_pending_in_a_dry_run() {

@@ -8,17 +8,17 @@ use tokio::sync::oneshot;
 use crate::{PublishedZone, Reviewed, Step};
 
 pub(crate) struct Review {
-    /// Until the end, `again` has the names that are not done.
+    /// The accumulated result. While the plan is being applied, `again` has the unfinished names.
     step: Step,
-    asker: oneshot::Sender<Reviewed>,
+    reply: oneshot::Sender<Reviewed>,
 }
 
 impl Review {
-    pub(crate) fn new(names: BTreeSet<OwnerName>, asker: oneshot::Sender<Reviewed>) -> Self {
-        Self { step: Step { again: names, ..Step::default() }, asker }
+    pub(crate) fn new(names: BTreeSet<OwnerName>, reply: oneshot::Sender<Reviewed>) -> Self {
+        Self { step: Step { again: names, ..Step::default() }, reply }
     }
 
-    /// Notes a step. Answers the client after an error, or once no more of the plan can be sent.
+    /// Records a step. Answers the client after an error, or once no more of the plan can be sent.
     pub(crate) fn advance(mut self, zone: &PublishedZone, step: &Step, done: &[OwnerName]) -> Option<Self> {
         let done = done.iter().filter(|owner| self.step.again.remove(*owner)).count();
         self.step.add(Step { done, again: BTreeSet::new(), ..step.clone() });
@@ -28,8 +28,8 @@ impl Review {
             }
             self.step.again.retain(|owner| zone.scheduler().queue().is_queued(owner));
         }
-        // The client may have gone.
-        let _ = self.asker.send(Reviewed::Applied(self.step));
+        // The client may have disconnected.
+        let _ = self.reply.send(Reviewed::Applied(self.step));
         None
     }
 }

@@ -1,4 +1,4 @@
-//! Names with routed sets, and the part of a name that a provider can hold.
+//! Names whose record sets have routing properties, and their reduction to what a provider supports.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -9,7 +9,7 @@ use mcdns_plan::{Content, Group, Omission, RecordSet, RoutedSet, Standing, Wante
 
 use crate::{Capabilities, Unpublishable};
 
-/// A wanted name with its routed sets.
+/// A desired name with its routed sets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RoutedName {
     /// The name and its plain RRsets.
@@ -23,7 +23,7 @@ pub struct RoutedName {
 /// A name in a provider's form.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Translation {
-    /// What the provider holds.
+    /// The record sets to store.
     pub group: Group,
     /// One message for each thing that the provider ignores.
     pub ignored: Vec<String>,
@@ -86,7 +86,7 @@ impl RoutedName {
         Ok(Group::new(self.wanted.owner.clone(), sets))
     }
 
-    /// What a provider without routing ignores.
+    /// Describes the properties that a provider without routing ignores.
     pub(crate) fn flattened(&self) -> Result<Vec<String>, Unpublishable> {
         let mut ignored = BTreeSet::new();
         for set in &self.routed {
@@ -116,7 +116,7 @@ impl RoutedName {
         let mut part = self.clone();
         part.wanted.rrsets.retain(|rrset| keep(rrset.record_type));
         part.routed.retain(|set| keep(set.record_type));
-        // A policy stands for both address families.
+        // A policy covers both address families, so it is dropped with either.
         let is_address = |rrset: &&Rrset| type_family(rrset.record_type) == RecordType::A;
         part.policy.take_if(|_| self.wanted.rrsets.iter().filter(is_address).any(|rrset| !keep(rrset.record_type)));
         part
@@ -126,11 +126,11 @@ impl RoutedName {
     /// those that are published already come first, then addresses.
     pub(crate) fn largest_part<T>(
         &self,
-        standing: Option<&Standing>,
+        published: Option<&Standing>,
         convert: impl Fn(&Self) -> Result<T, Unpublishable>,
     ) -> (Option<T>, Vec<Omission>) {
-        if let Ok(whole) = convert(self) {
-            return (Some(whole), Vec::new());
+        if let Ok(complete) = convert(self) {
+            return (Some(complete), Vec::new());
         }
         // A routed set can replace the RRsets of its whole family.
         let routed: BTreeSet<RecordType> = self.routed.iter().map(|set| type_family(set.record_type)).collect();
@@ -138,7 +138,7 @@ impl RoutedName {
         let types = self.wanted.rrsets.iter().map(|rrset| rrset.record_type);
         let types: BTreeSet<RecordType> = types.chain(self.routed.iter().map(|set| set.record_type)).collect();
         let mut units = Vec::from_iter(types.iter().map(|&one| unit(one)).collect::<BTreeSet<_>>());
-        let existing = standing.map(|standing| standing.group.sets()).unwrap_or_default();
+        let existing = published.map(|published| published.group.sets()).unwrap_or_default();
         units.sort_by_key(|&one| {
             (!existing.iter().any(|set| type_family(set.record_type) == type_family(one)), type_family(one))
         });

@@ -23,7 +23,7 @@ use crate::{
     records::has_same_result,
 };
 
-/// How often a zone that waits for tokens asks the rate limiter again.
+/// How often a zone that waits for tokens polls the rate limiter.
 const TOKEN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Without a rate limit, one in this many batches starts with a lower urgency, so that no urgency starves.
 const FAIRNESS_INTERVAL: usize = 8;
@@ -34,19 +34,19 @@ const TIME_SLICE: Backoff = Backoff { first: Duration::from_millis(200), max: Du
 
 pub(crate) struct Scheduler {
     queue: Queue,
-    /// When to ask the rate limiter again, if it had no tokens.
+    /// When to poll the rate limiter again, if it had no tokens.
     next_claim: Option<Instant>,
     /// Number of batches that could not take the whole queue.
     partial_batches: usize,
     /// Batches in a row that were interrupted before they had a result.
-    fruitless_batches: u32,
+    stalled_batches: u32,
     /// Urgent batches in a row that went ahead of routine changes.
     overtaking_batches: usize,
     /// The average in the last batch, for estimating the backlog.
     time_per_change: Duration,
 }
 
-/// The state of the other parts, for reading.
+/// Read-only access to the parts of a `PublishedZone` other than the scheduler.
 #[derive(Clone, Copy)]
 pub(crate) struct ZoneState<'a> {
     pub(crate) zone: &'a ZoneConfig,
@@ -83,7 +83,7 @@ impl Scheduler {
             queue: Queue::default(),
             next_claim: None,
             partial_batches: 0,
-            fruitless_batches: 0,
+            stalled_batches: 0,
             overtaking_batches: 0,
             time_per_change: Duration::from_millis(1),
         }
@@ -250,8 +250,7 @@ impl Scheduler {
 
     /// How long a batch runs before a failover may interrupt it; `None` if it has no routine changes.
     pub(crate) fn time_slice(&self, batch: &[Arc<Change>]) -> Option<Duration> {
-        let length =
-            if self.fruitless_batches == 0 { Duration::ZERO } else { TIME_SLICE.delay(self.fruitless_batches) };
+        let length = if self.stalled_batches == 0 { Duration::ZERO } else { TIME_SLICE.delay(self.stalled_batches) };
         let mut entries = batch.iter().filter_map(|change| self.queue.get(change.owner()));
         entries.any(|one| one.urgency == Urgency::Routine).then_some(length)
     }
@@ -266,8 +265,8 @@ impl Scheduler {
     ) {
         let has_routine = self.time_slice(batch).is_some();
         if has_routine {
-            let is_fruitless = is_preempted && applied.done.is_empty() && applied.refused.is_empty();
-            self.fruitless_batches = if is_fruitless { self.fruitless_batches.saturating_add(1) } else { 0 };
+            let is_stalled = is_preempted && applied.done.is_empty() && applied.refused.is_empty();
+            self.stalled_batches = if is_stalled { self.stalled_batches.saturating_add(1) } else { 0 };
         }
         let has_overtaken = !has_routine && self.queue.first(Urgency::Routine).is_some();
         self.overtaking_batches = if has_overtaken { self.overtaking_batches + 1 } else { 0 };
@@ -332,7 +331,7 @@ impl Scheduler {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{Parts, create, failover, name, plan};
+    use crate::fixture::{Parts, create, failover, name, plan};
 
     #[test]
     fn failovers_have_their_own_batches_and_starve_no_routine_change() {

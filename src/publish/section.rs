@@ -1,4 +1,5 @@
-//! How a provider reads its settings: each key by itself, so that all that is wrong is told at once, with its key.
+//! Parses a provider's section of the settings. Each key is parsed separately, so that all errors are reported
+//! together.
 
 use std::fmt;
 
@@ -7,15 +8,14 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use serde_path_to_error::Segment;
 
-/// How much of what one section of a provider leads to is reached by another one too. Two entries with one manager would
-/// delete each other's records there.
+/// Whether two publishers write to the same zones. With the same manager, they would delete each other's records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Overlap {
-    /// Nothing: another system, or other zones of it.
+    /// They use different providers or different zones.
     Nothing,
-    /// Perhaps some zones; only the system knows.
+    /// They may share zones; the settings alone do not show it.
     Perhaps,
-    /// All.
+    /// They share all zones.
     All,
 }
 
@@ -67,33 +67,34 @@ impl fmt::Display for SettingError {
 
 impl std::error::Error for SettingError {}
 
-/// Reads the section of a provider, in which every key can be missing; `help` has each key with what would be right.
+/// Parses a provider's section, in which every key is optional. `help` lists each key with a description of its valid
+/// values.
 ///
 /// A key with an error is read as if it were missing, so that the keys that depend on it can be checked too.
 pub fn parse_section<T: DeserializeOwned + Default>(section: &Value, help: &[(&str, &str)]) -> (T, Vec<SettingError>) {
-    let (mut good, mut faults) = (Map::new(), Vec::new());
+    let (mut valid, mut errors) = (Map::new(), Vec::new());
     for (key, value) in section.as_object().into_iter().flatten() {
-        let Some((_, right)) = help.iter().find(|(known, _)| known == key) else {
-            let meant = suggestion(key, help.iter().map(|(known, _)| *known), "settings");
-            faults.push(SettingError::new(key, "is not a known setting").with_help(meant));
+        let Some((_, expected)) = help.iter().find(|(known, _)| known == key) else {
+            let hint = suggestion(key, help.iter().map(|(known, _)| *known), "settings");
+            errors.push(SettingError::new(key, "is not a known setting").with_help(hint));
             continue;
         };
         match coerce(Map::from_iter([(key.clone(), value.clone())]).into(), &|value| {
             serde_path_to_error::deserialize::<_, T>(value).err()
         }) {
-            Ok(mut alone) => _ = good.insert(key.clone(), alone[key].take()),
-            Err(error) => faults.push(
+            Ok(mut single) => _ = valid.insert(key.clone(), single[key].take()),
+            Err(error) => errors.push(
                 SettingError::new(error.path().to_string(), error.inner().to_string())
-                    .with_help(format!("write {right}")),
+                    .with_help(format!("write {expected}")),
             ),
         }
     }
-    let section = serde_json::from_value(good.into()).unwrap_or_else(|error| {
-        // One key may stand there under two names.
-        faults.push(SettingError::new("", error.to_string()));
+    let section = serde_json::from_value(valid.into()).unwrap_or_else(|error| {
+        // A key may be set twice, through an alias.
+        errors.push(SettingError::new("", error.to_string()));
         T::default()
     });
-    (section, faults)
+    (section, errors)
 }
 
 type PathError = serde_path_to_error::Error<serde_json::Error>;
@@ -109,7 +110,7 @@ fn coerce(mut value: Value, check: &dyn Fn(Value) -> Option<PathError>) -> Resul
                 Segment::Seq { index } => inner.get_mut(*index),
                 _ => None,
             })?;
-            *scalar = other_readings(scalar).into_iter().nth(index)?;
+            *scalar = interpretations(scalar).into_iter().nth(index)?;
             Some(value)
         };
         let is_solved = |value: &Value| {
@@ -125,8 +126,8 @@ fn coerce(mut value: Value, check: &dyn Fn(Value) -> Option<PathError>) -> Resul
     Ok(value)
 }
 
-/// A scalar as a switch, a number, a text and a comma-separated list.
-fn other_readings(value: &Value) -> Vec<Value> {
+/// The interpretations of a scalar as a boolean, a number, a string and a comma-separated list.
+fn interpretations(value: &Value) -> Vec<Value> {
     let text = match value {
         Value::String(text) => text.clone(),
         Value::Bool(_) | Value::Number(_) => value.to_string(),
@@ -160,17 +161,17 @@ mod tests {
             json!({"batch": 30, "ownership": {"write": true, "prefix": ["a-", "b-"], "formerOwners": ["7", "8"]}}),
         );
         assert_eq!(loose, (strict.0, Vec::new()));
-        let (_, faults) = read(json!({"ownership": {"write": "maybe"}}));
-        assert!(faults[0].starts_with("ownership.write: ") && faults[0].contains("expected a boolean"), "{faults:?}");
+        let (_, errors) = read(json!({"ownership": {"write": "maybe"}}));
+        assert!(errors[0].starts_with("ownership.write: ") && errors[0].contains("expected a boolean"), "{errors:?}");
     }
 
     #[test]
-    fn all_that_is_wrong_is_told_with_its_key() {
+    fn all_errors_are_reported_with_their_keys() {
         let section = json!({"batch": 256, "tls": true, "zonetype": "x", "zoneType": "y"});
-        let (read, faults) = read_section::<Keys>(&section, &[("zoneType", "a word"), ("batch", "1 to 255")]);
+        let (read, errors) = read_section::<Keys>(&section, &[("zoneType", "a word"), ("batch", "1 to 255")]);
         assert_eq!(read, Keys { zone_type: "y".to_owned(), ..Keys::default() });
         assert_eq!(
-            faults,
+            errors,
             [
                 "batch: invalid value: integer `256`, expected u8; help: write 1 to 255",
                 "tls: is not a known setting; help: known settings: zoneType, batch",

@@ -11,7 +11,7 @@ use mcdns_plan::WantedName;
 
 use crate::{Cause, RoutedName, delegation::Delegation};
 
-/// The source of a zone's desired records. It is queried again for every plan.
+/// The source of a zone's desired records. It is queried again forevery plan.
 pub trait WantedSource: Send + Sync + 'static {
     /// All names, with empty levels according to the publisher's settings; `None` if there is no such zone.
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>>;

@@ -40,14 +40,14 @@ impl Step {
 /// The part of a zone to reconcile.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scope {
-    /// The whole zone, which is read from the provider first.
+    /// The entire zone, which is read from the provider first.
     Zone,
     /// Only these names, which are compared with the cached records.
     Names(BTreeSet<OwnerName>),
 }
 
 impl Scope {
-    /// The listed names; `None` for the whole zone.
+    /// The listed names; `None` for the entire zone.
     pub(crate) fn names(&self) -> Option<&BTreeSet<OwnerName>> {
         match self {
             Self::Zone => None,
@@ -62,7 +62,7 @@ impl Scope {
         }
     }
 
-    /// Returns the listed names, or an empty set for the whole zone.
+    /// Returns the listed names, or an empty set for the entire zone.
     pub(crate) fn into_names(self) -> BTreeSet<OwnerName> {
         match self {
             Self::Zone => BTreeSet::new(),

@@ -1,4 +1,4 @@
-//! How full a provider's zone is, and how long its denials are cached. This module is no interface.
+//! A zone's use of its record set quota, and its negative caching TTL. This module is internal to mcdns.
 
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::check::{Diagnostic, Reason, Severity};
@@ -10,7 +10,7 @@ use crate::publisher::Publisher;
 /// The share of the quota from which a zone gets a warning.
 const WARNING_PERCENT: usize = 80;
 
-/// The figures of one zone at one publisher.
+/// The quota usage and negative caching TTL of one zone at one publisher.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ZoneUsage {
@@ -38,7 +38,7 @@ fn growth(change: &Change) -> isize {
 }
 
 impl ZoneUsage {
-    /// The figures after these changes; `None` if the zone is unread or the provider has none.
+    /// The usage after these changes; `None` if the zone is unread or the provider reports neither value.
     pub fn of<'a>(
         publisher: &dyn Publisher,
         zone: &OwnerName,
@@ -59,7 +59,7 @@ impl ZoneUsage {
         (usage.record_sets.is_some() || usage.negative_ttl.is_some()).then_some(usage)
     }
 
-    /// The figures as text.
+    /// Describes the usage on one line.
     pub fn summary(&self) -> String {
         let record_sets = self.record_sets.map(|RecordSets { current, planned, quota }| {
             let pending =

@@ -136,12 +136,12 @@ impl PublishedZone {
         &self.config.publisher
     }
 
-    /// Tells whether this replica may write now.
+    /// Whether this replica may write now.
     pub fn leadership(&self) -> &Arc<dyn Leadership> {
         &self.leadership
     }
 
-    /// The plan of the last comparison of the whole zone, with skipped and held names.
+    /// The plan of the last comparison of the entire zone, with skipped and held names.
     pub fn last_plan(&self) -> &Plan {
         self.guard.last_plan()
     }

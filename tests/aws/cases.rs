@@ -10,7 +10,7 @@ use crate::sandbox::Sandbox;
 
 /// Shared cases that test nothing unless the service fails on demand.
 const NEED_FAULTS: [&str; 3] =
-    ["a_fault_at_any_call_is_made_good", "throttling_passes", "a_refused_name_keeps_nobody_else_from_being_published"];
+    ["publishing_recovers_from_a_fault_at_any_call", "throttled_calls_are_retried", "a_refused_name_blocks_no_other"];
 
 /// The properties of two sets of one name. Each row replaces the one before.
 const ROUTING: [(&str, &str, &str); 6] = [

@@ -83,7 +83,7 @@ impl Account {
     #[track_caller]
     fn finish(&self, process: Process, code: i32, texts: &[&str]) {
         self.proxy.release();
-        let output = process.finish().expect_code(code).told();
+        let output = process.finish().expect_code(code).summary();
         assert!(texts.iter().all(|text| output.contains(text)), "expected {texts:?} in {output}");
     }
 
@@ -144,7 +144,7 @@ fn a_signal_waits_for_the_write_in_flight_and_cleans_up(#[case] signal: Signal, 
 #[rstest]
 #[case::answer("change_batches", "twice", &["model: CREATE twice", "AWS:   CREATE twice"])]
 #[case::routed("routed_sets", "www", &["AWS:   failed: nested: ", "model: nested: www."])]
-#[case::foreign_write("what_others_hold", "taken", &["AWS:   failed: "])]
+#[case::foreign_write("foreign_records_are_not_changed", "taken", &["AWS:   failed: "])]
 fn an_unexpected_refusal_is_reported(#[case] case: &str, #[case] label: &str, #[case] texts: &[&str]) {
     let account = Account::new();
     let (process, name) = account.start_until(&["--only", case], "POST ");

@@ -1,7 +1,7 @@
-//! Plans all names at and below one zone cut; pure.
+//! Plans the changes at and below one zone cut, without I/O.
 //!
-//! The NS records change only if one of the wanted servers has its address afterwards. Other records of ours are
-//! deleted only if the cut already hides them and no NS record needs them.
+//! The NS records change only if at least one desired name server will have an address. Other records that mcdns owns
+//! are deleted only if the cut already hides them and no NS record needs them.
 
 use std::{collections::BTreeSet, iter};
 
@@ -46,29 +46,29 @@ impl Planner<'_> {
         if let Some(above) = self.cut.parent().and_then(|parent| self.existing_cut(parent)) {
             return Err(SkipReason::occluded(&above));
         }
-        let is_foreign = |standing: &Standing, ownership: &Ownership| match ownership {
+        let is_foreign = |existing: &Standing, ownership: &Ownership| match ownership {
             Ownership::Ours => false,
             Ownership::Unowned => !self.options.adopt,
-            Ownership::Foreign(_) => standing.former_owner(ownership).is_none(),
+            Ownership::Foreign(_) => existing.former_owner(ownership).is_none(),
         };
-        if let Some(standing) = self.current.names.get(self.cut)
-            && let Some((_, ownership)) = standing.all_sets().find(|(set, _)| set.record_type == RecordType::NS)
+        if let Some(existing) = self.current.names.get(self.cut)
+            && let Some((_, ownership)) = existing.all_sets().find(|(set, _)| set.record_type == RecordType::NS)
         {
-            return if is_foreign(standing, ownership) { Err(SkipReason::NotOurs(ownership.clone())) } else { Ok(()) };
+            return if is_foreign(existing, ownership) { Err(SkipReason::NotOurs(ownership.clone())) } else { Ok(()) };
         }
-        if let Some((name, words)) = self.current.unreadable.iter().find(|(name, _)| name.is_at_or_below(self.cut)) {
-            return Err(SkipReason::Unreadable(format!("{name}: {words}")));
+        if let Some((name, message)) = self.current.unreadable.iter().find(|(name, _)| name.is_at_or_below(self.cut)) {
+            return Err(SkipReason::Unreadable(format!("{name}: {message}")));
         }
-        for (name, standing) in &self.current.names {
+        for (name, existing) in &self.current.names {
             let is_hidden = name.is_at_or_below(self.cut);
-            for (set, ownership) in standing.all_sets().filter(|(set, _)| set.record_type != RecordType::DS) {
-                let is_inherited = standing.former_owner(ownership).is_some() && !self.options.adopt;
-                let is_in_use = (is_inherited || is_foreign(standing, ownership)) && !name.labels().any(is_lease_label);
+            for (set, ownership) in existing.all_sets().filter(|(set, _)| set.record_type != RecordType::DS) {
+                let is_inherited = existing.former_owner(ownership).is_some() && !self.options.adopt;
+                let is_in_use = (is_inherited || is_foreign(existing, ownership)) && !name.labels().any(is_lease_label);
                 let why = if is_hidden && is_in_use {
-                    let whose =
-                        standing.former_owner(ownership).map_or(ownership.to_string(), |one| format!("owned by {one}"));
+                    let owned_by =
+                        existing.former_owner(ownership).map_or(ownership.to_string(), |one| format!("owned by {one}"));
                     format!(
-                        "the delegation would hide {name} {}, which is {whose}; move it into the zone",
+                        "the delegation would hide {name} {}, which is {owned_by}; move it into the zone",
                         set.record_type
                     )
                 } else if !is_hidden && matches!(&set.content, Content::Alias(to) if to.is_at_or_below(self.cut)) {
@@ -141,10 +141,10 @@ impl Planner<'_> {
         Ok(self.plan_name(&group, "delegation of", &frozen))
     }
 
-    /// Deletes our records below the cut, except the glue of this and of other delegations.
+    /// Deletes mcdns's records below the cut, except the glue of this and of other delegations.
     fn deletions(&self, is_glue: impl Fn(&OwnerName) -> bool) -> Vec<Change> {
         let outside = self.current.names.iter().filter(|(name, _)| !name.is_at_or_below(self.cut));
-        let of_others = name_servers(outside.flat_map(|(_, standing)| standing.all_sets()).map(|(set, _)| set));
+        let of_others = name_servers(outside.flat_map(|(_, existing)| existing.all_sets()).map(|(set, _)| set));
         let hidden = self.current.ours().filter(|name| name.is_below(self.cut));
         let delete = |name: &OwnerName| {
             let has_ds = self.sets_after(name, None).iter().any(|set| set.record_type == RecordType::DS);
@@ -154,7 +154,7 @@ impl Planner<'_> {
         hidden.filter(|name| !is_glue(name) && !of_others.contains(*name)).filter_map(delete).collect()
     }
 
-    /// True if only the parent can have the address of a server, and has none.
+    /// Whether the parent zone is authoritative for a server's name, and has no address for it.
     fn lacks_address(&self, server: &OwnerName) -> bool {
         let is_address = |set: &&RecordSet| matches!(set.record_type, RecordType::A | RecordType::AAAA);
         server.is_at_or_below(self.apex)

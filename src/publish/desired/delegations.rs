@@ -48,7 +48,7 @@ impl<'a> Delegations<'a> {
     /// The desired delegation; `None` if the child zone is not served.
     pub(crate) fn delegation(&self, cut: &OwnerName) -> Option<Delegation> {
         // Checked before and after, because a report may arrive or a link be removed while the source is read.
-        let doubt = || self.inputs.lease.and_then(ZoneLease::doubt_about_servers);
+        let doubt = || self.inputs.lease.and_then(ZoneLease::outdated_servers_reason);
         let (before, wanted) = (doubt(), self.inputs.source.delegation(cut)?);
         Some(Delegation { doubt: wanted.doubt.or(before).or_else(doubt), ..wanted })
     }
@@ -98,8 +98,8 @@ impl<'a> Delegations<'a> {
         };
         // Other records at the cut are updated first, because the provider may refuse the NS records.
         cut_changes.retain(|change| published.iter().all(|other| other.owner() != change.owner()));
-        // The child zone answers for our own names from now on, so deleting them bypasses the guard. Changes to
-        // another owner's records do not.
+        // The child zone answers for mcdns's names from now on, so deleting them bypasses the guard. Changes to another
+        // owner's records do not.
         let is_ours = |name: &&OwnerName| current.names.get(*name).is_some_and(is_entirely_ours);
         desired.withdrawn.extend(cut_changes.iter().map(Change::owner).filter(is_ours).cloned());
         if let Some(why) = cut_changes.iter().find_map(|change| private_handover(zone, change, current)) {

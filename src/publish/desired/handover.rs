@@ -1,7 +1,7 @@
 //! When a zone moves from `zones` to `delegate`, its names stay published in the parent until the NS records exist.
 //! This period is the *handover*.
 //!
-//! The provider is not asked to run health checks for these names, because nothing would maintain them afterwards.
+//! The provider does not run health checks for these names, because nothing would maintain them afterwards.
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, parse_txt};
 use mcdns_plan::{Change, CurrentZone, Ownership, Plan, Skipped, WantedName};
@@ -14,7 +14,7 @@ const MARKER_LABEL: &[u8] = b"_mcdns-handover";
 const MARKER_TEXT: &str = "published here until the zone is delegated";
 const MARKER_TTL: Ttl = 300;
 
-/// Whether the child zone is not delegated yet, and the parent still has our records for it.
+/// Whether the child zone is not delegated yet, and the parent still has mcdns's records for it.
 pub(crate) fn is_in_handover(zone: &ZoneConfig, cut: &OwnerName, current: &CurrentZone) -> bool {
     !is_cut(current, cut)
         && current.names.iter().any(|(name, existing)| {

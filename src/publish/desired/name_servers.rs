@@ -1,4 +1,4 @@
-//! Protects the name servers of the provider's zone. Changing their addresses would redirect the whole zone.
+//! Protects the name servers of the provider's zone. Changing their addresses would redirect the entire zone.
 
 use std::{cell::LazyCell, collections::BTreeSet};
 
@@ -10,7 +10,7 @@ use crate::{WantedSource, config::ZoneConfig, records::name_servers};
 
 /// Removes the changes of the names that the provider's NS records at the apex point to, and adoptions of the
 /// name servers of other writers' delegations.
-pub(super) fn spare_name_servers(
+pub(super) fn protect_name_servers(
     zone: &ZoneConfig,
     mut plan: Plan,
     source: &dyn WantedSource,

@@ -21,7 +21,7 @@ pub(super) fn keep_omitted(inputs: Inputs<'_>, may_delete: bool, wanted: &mut Ve
     wanted.retain(|name| !owners.contains(&name.wanted.owner));
     for mut name in kept {
         repair_fallback(&mut name.wanted, |target| inputs.current.names.get(target).is_some_and(is_published));
-        // They differ during a handover.
+        // During a handover, the name comes from the child zone but is published in the parent.
         name.wanted.apex.clone_from(&inputs.zone.apex);
         wanted.push(name);
     }

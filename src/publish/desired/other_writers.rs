@@ -1,4 +1,4 @@
-//! Finds the effects of our names on the records of other writers.
+//! Finds the effects of mcdns's names on the records of other writers.
 
 use std::{collections::HashMap, iter};
 
@@ -39,8 +39,8 @@ fn hiding_cut(zone: &ZoneConfig, group: &Group, current: &CurrentZone) -> Option
     Some(Omission { types: vec![kind], why })
 }
 
-/// A wildcard answers only below the closest ancestor that exists (RFC 4592 section 3.3.1). `exists` caches which
-/// names would exist without ours.
+/// Finds another writer's wildcard that this name hides. A wildcard matches only below the closest existing ancestor
+/// (RFC 4592 section 3.3.1). `exists` caches which names would exist without mcdns's records.
 fn hidden_wildcard(
     zone: &ZoneConfig,
     owner: &OwnerName,
@@ -56,8 +56,8 @@ fn hidden_wildcard(
     (!*exists).then(|| if top == *owner { Notice::OverridesWildcard } else { Notice::HidesWildcard(top) })
 }
 
-/// Holds the removal of our last addresses beside another writer's. The name would be theirs from then on, so a short
-/// outage of the workload would become permanent.
+/// Holds the removal of mcdns's last addresses from a name where another writer also has addresses. That writer would
+/// then own the name, so a short outage of the workload would become permanent.
 pub(super) fn hold_last_addresses(plan: &Plan, current: &CurrentZone, desired: &mut DesiredRecords) {
     let is_shared = |change: &&mcdns_plan::Change| {
         change.before().is_some_and(|one| one.former.is_none() && one.foreign_address_type().is_some())

@@ -56,7 +56,7 @@ pub(super) fn keep_unread_addresses(
     routed
 }
 
-/// Returns an empty, unsettled name, for one that no known workload asks for any longer.
+/// Returns an empty, unsettled entry for a name that no known workload requests any longer.
 fn placeholder(zone: &ZoneConfig, owner: &OwnerName) -> RoutedName {
     RoutedName::from(WantedName {
         owner: owner.clone(),

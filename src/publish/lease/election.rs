@@ -1,11 +1,12 @@
-//! Decides when a site takes, renews and gives up a lease. There is no I/O here, and no clock is read.
+//! Decides when a site acquires, renews and gives up a publishing lease. It does no I/O and reads no clock.
 //!
-//! The times only decide how soon a site tries. That one site writes at a time follows from the conditional writes.
+//! Conditional writes ensure that only one site publishes at a time. The timeouts only decide when a site tries.
 //!
 //! A new leader of the holder's site takes the lease at once. Another site takes it when it has expired, or when that
-//! site has outranked the holder for some time. A site outranks the holder if it hears more servers, or if only the
-//! holder fails to publish. A site that lacks a report or a link waits longer, so that a site with complete data comes
-//! first. If the record is missing, its last holder creates it at once; the coordinator creates the first one.
+//! site has outranked the holder for some time. A site outranks the holder if it is in contact with more servers, or if
+//! only the holder fails to publish. A site that lacks a report or a link waits longer, so that a site with complete
+//! data comes first. If the record is missing, its last holder creates it at once; the coordinator creates the first
+//! one.
 
 use std::{
     cmp::Reverse,
@@ -31,17 +32,17 @@ const UNLINKED_POLL_PERIOD: Duration = Duration::from_mins(10);
 const BLOCKED_POLL_PERIOD: Duration = Duration::from_mins(1);
 /// A lease that has not changed for this long may be taken.
 const EXPIRY: Duration = Duration::from_secs(30);
-/// How long a site must outrank a silent holder. Sites notice a partition up to one heartbeat apart.
+/// How long a site must outrank an unreachable holder. Sites notice a partition up to one heartbeat apart.
 const OUTRANK_SILENT: Duration = Duration::from_secs(20);
-/// The same for a holder that the site hears, which may still be reconnecting after a partition.
-const OUTRANK_HEARD: Duration = Duration::from_mins(1);
+/// How long a site must outrank a reachable holder, which may still be reconnecting after a partition.
+const OUTRANK_REACHABLE: Duration = Duration::from_mins(1);
 /// How long an unlinked server stays listed. A site whose Sites are all being deleted must not lock the others out.
 const UNLINK_DELAY: Duration = Duration::from_secs(10);
 /// The longest wait of a new holder for the first results of probes.
 const PROBES_LIMIT: Duration = Duration::from_secs(15);
-/// The time in which a leader reports the facts that it has published.
+/// The time within which a leader's published changes appear in its site report.
 const REPORT_DELAY: Duration = Duration::from_secs(5);
-/// A site that is heard for this long has delivered its earlier facts: otherwise it would have become silent.
+/// After this long in contact, a site's earlier changes have arrived. Otherwise it would have been marked as silent.
 const DELIVERY_LIMIT: Duration = Duration::from_secs(45);
 /// How long a former holder remembers that it could not publish, so that two failing sites seldom trade the lease.
 const FAILURE_MEMORY: Duration = Duration::from_mins(10);
@@ -56,7 +57,7 @@ pub(super) struct Term {
     pub(super) is_leased: bool,
 }
 
-/// What one process knows of one lease. Times are those of [`Election::advance`].
+/// One process's state of one publishing lease. All times come from [`Election::advance`].
 #[derive(Debug, Default)]
 pub(super) struct Election {
     /// `None` at a provider that stores no lease.
@@ -67,26 +68,26 @@ pub(super) struct Election {
     terms: u64,
     /// The value as last read or written.
     pub(super) stored: Option<Vec<u8>>,
-    /// `stored`, unless it is damaged.
+    /// The parsed form of `stored`; `None` if that is missing or corrupt.
     record: Option<LeaseRecord>,
     /// False before the first read, and after a write that was not confirmed.
     pub(super) is_certain: bool,
-    /// The value of that write.
+    /// The value of the unconfirmed write.
     attempt: Option<String>,
     /// The last valid record, with the newest epoch and reports of all earlier ones.
     known: LeaseRecord,
-    /// The destination has a lease, or had one less than [`EXPIRY`] ago.
+    /// The provider has a lease, or had one less than [`EXPIRY`] ago.
     is_leased: bool,
     /// The highest counter read or sent.
     counter: u64,
     error: Option<PublishError>,
-    /// Names that this site has wanted or changed. It may delete them although it is behind.
+    /// Names that this site has desired or changed. It may delete them even if its site reports are outdated.
     pub(super) own_names: BTreeMap<OwnerName, Knowledge>,
-    /// Some of those changes may come from a report that was outdated when it arrived.
+    /// Some changes in `own_names` may come from a site report that was outdated when it arrived.
     pub(super) has_older_edit: bool,
-    /// The [`OtherAgents`] of another writer whose reports may be older here, each with the sequence number that would
-    /// disprove that, and the time of the reading.
-    doubted: BTreeMap<SiteName, (u64, Duration)>,
+    /// The agents in [`OtherAgents`] for which another writer may have published a newer report. Each has the sequence
+    /// number that would rule this out, and the time at which the lease was read.
+    unconfirmed: BTreeMap<SiteName, (u64, Duration)>,
     now: Duration,
     last_read: Duration,
     next_call: Duration,
@@ -98,7 +99,7 @@ pub(super) struct Election {
     failed: Option<Duration>,
     outranks_since: Option<Duration>,
     probes_since: Option<Duration>,
-    heard_since: BTreeMap<SiteName, Duration>,
+    in_contact_since: BTreeMap<SiteName, Duration>,
     /// The servers that were unlinked while this process ran, with epoch and time.
     unlinked: BTreeMap<SiteName, (u64, Duration)>,
 }
@@ -112,8 +113,8 @@ impl Election {
         self.store.unwrap_or(Arbiter::Coordinator)
     }
 
-    /// Whether the provider fails to store a coordinator's lease. Dead addresses must still go, so the coordinator publishes
-    /// without one, and assumes that any silent site has published more than it has reported here.
+    /// Whether the provider fails to store a coordinator's lease. Failed addresses must still be withdrawn, so the
+    /// coordinator publishes without a lease. It assumes that any silent site has published more than it has reported.
     fn is_unstored(&self) -> bool {
         self.store == Some(Arbiter::Coordinator) && self.error.is_some() && self.record.is_none()
     }
@@ -142,17 +143,17 @@ impl Election {
                 || before.sites.get(name).is_some_and(|site| site.config != self.view.sites[name].config)
         });
         self.has_older_edit = has_older_edit;
-        self.settle_doubts();
-        self.settle_term();
+        self.confirm_agents();
+        self.update_term();
     }
 
-    /// Notes the time, and whether this replica leads its site. Returns true if a call to the destination is due.
+    /// Records the time, and whether this replica leads its site. Returns true if a call to the provider is due.
     pub(super) fn advance(&mut self, now: Duration, leads: bool) -> bool {
         self.now = now;
         self.probes_since = self.view.awaits_probes.then(|| self.probes_since.unwrap_or(now));
         let heard = self.view.servers().filter(|(_, site)| site.is_heard);
-        self.heard_since =
-            heard.map(|(name, _)| (name.clone(), self.heard_since.get(name).copied().unwrap_or(now))).collect();
+        self.in_contact_since =
+            heard.map(|(name, _)| (name.clone(), self.in_contact_since.get(name).copied().unwrap_or(now))).collect();
         if !leads || self.arbiter() == Arbiter::Destination && self.has_passed(self.renewed, EXPIRY) {
             self.term.take_if(|term| term.is_leased);
         }
@@ -160,7 +161,7 @@ impl Election {
             (self.next_call, self.is_certain, self.error) = (Duration::ZERO, false, None);
             (self.record, self.outranks_since) = (None, None);
             self.own_names.clear();
-            self.settle_term();
+            self.update_term();
             return false;
         }
         if self.term.is_none() {
@@ -168,7 +169,7 @@ impl Election {
         } else if self.behind().next().is_none() && self.repeated().next().is_none() {
             self.own_names.clear();
         }
-        self.settle_doubts();
+        self.confirm_agents();
         if self.is_certain {
             self.unchanged_since.get_or_insert(now);
         }
@@ -176,7 +177,7 @@ impl Election {
         if is_due && self.arbiter() == Arbiter::Coordinator {
             let is_blocked = self.is_excluded() || self.error.as_ref().is_some_and(|one| one.retry() == Retry::Slowly);
             self.next_call = now + if is_blocked { BLOCKED_POLL_PERIOD } else { POLL_PERIOD };
-            return self.is_unstored() || self.term.is_none_or(|term| term.is_leased && self.has_news());
+            return self.is_unstored() || self.term.is_none_or(|term| term.is_leased && self.needs_update());
         }
         if is_due {
             let expiry = self.unchanged_since.map(|since| since + EXPIRY).filter(|expiry| now < *expiry);
@@ -188,9 +189,9 @@ impl Election {
         is_due
     }
 
-    /// Whether a lease without renewals must be written although no record changes: the links or the coordinator's term
-    /// differ, or unreported facts have been reported since.
-    fn has_news(&self) -> bool {
+    /// Whether a coordinator's lease, which is not renewed periodically, needs an update: the links or the
+    /// coordinator's term have changed, or published changes have since appeared in a site report.
+    fn needs_update(&self) -> bool {
         let (Some(old), new) = (&self.record, self.draft(false)) else { return true };
         (&old.sites, old.linked_epoch, old.coordinator_term) != (&new.sites, new.linked_epoch, new.coordinator_term)
             || old.reports.iter().any(|(site, version)| version.2 && new.reports.get(site) != Some(version))
@@ -209,25 +210,25 @@ impl Election {
         !self.is_certain || self.arbiter() == Arbiter::Coordinator || !self.holds_lease() && self.last_read < self.now
     }
 
-    /// Takes over a value that was read. Any change but our own ends the term.
+    /// Records a lease value that was read. A change by any other writer ends the term.
     pub(super) fn note_read(&mut self, value: Option<Vec<u8>>) {
-        let is_ours = self.attempt.take().is_some_and(|attempt| value.as_deref() == Some(attempt.as_bytes()));
+        let is_own_write = self.attempt.take().is_some_and(|attempt| value.as_deref() == Some(attempt.as_bytes()));
         self.record = value.as_deref().and_then(LeaseRecord::parse);
         if value != self.stored {
             self.unchanged_since = None;
-            if !is_ours && self.term.take().is_some() {
+            if !is_own_write && self.term.take().is_some() {
                 self.next_call = Duration::ZERO;
             }
             if let Some(record) = self.record.clone() {
-                self.note_record(record, is_ours);
+                self.note_record(record, is_own_write);
             }
         }
         self.is_leased = value.is_some() || self.is_leased && !self.is_expired();
         (self.stored, self.is_certain, self.last_read) = (value, true, self.now);
-        self.settle_term();
+        self.update_term();
     }
 
-    fn note_record(&mut self, record: LeaseRecord, is_ours: bool) {
+    fn note_record(&mut self, record: LeaseRecord, is_own_write: bool) {
         self.counter = self.counter.max(record.counter);
         if record.holder != self.known.holder {
             self.outranks_since = None;
@@ -237,32 +238,32 @@ impl Election {
             // The holder has published this site's changes.
             self.own_names.clear();
         }
-        if !is_ours && record.counter >= self.known.counter {
-            self.doubt_agents(&record);
+        if !is_own_write && record.counter >= self.known.counter {
+            self.mark_agents_unconfirmed(&record);
         }
         let earlier = std::mem::replace(&mut self.known, record);
         self.known.merge(earlier);
     }
 
-    fn doubt_agents(&mut self, record: &LeaseRecord) {
+    fn mark_agents_unconfirmed(&mut self, record: &LeaseRecord) {
         let unlisted = self.view.agents().filter(|(name, _)| !record.reports.contains_key(*name));
         let unlisted = unlisted.map(|(name, site)| (name.clone(), site.version())).collect();
-        self.doubted = match record.other_agents.filter(|others| Some(*others) != OtherAgents::of(&unlisted)) {
+        self.unconfirmed = match record.other_agents.filter(|others| Some(*others) != OtherAgents::of(&unlisted)) {
             Some(others) => unlisted.into_keys().map(|name| (name, (others.sequence, self.now))).collect(),
             None => BTreeMap::new(),
         };
-        self.settle_doubts();
+        self.confirm_agents();
     }
 
-    /// An agent that is still heard some time later has confirmed its report meanwhile.
-    fn settle_doubts(&mut self) {
-        self.doubted.retain(|name, (sequence, since)| {
+    /// Removes from `unconfirmed` the agents whose report is new enough, or that have stayed in contact long enough.
+    fn confirm_agents(&mut self) {
+        self.unconfirmed.retain(|name, (sequence, since)| {
             let is_confirmed = |site: &LinkedSite| site.is_heard && self.now >= *since + EXPIRY + POLL_PERIOD;
             self.view.sites.get(name).is_some_and(|site| site.sequence < *sequence && !is_confirmed(site))
         });
     }
 
-    /// Notes that the write that [`Election::propose`] began has succeeded.
+    /// Records that the write that [`Election::propose`] began has succeeded.
     pub(super) fn confirm(&mut self) {
         self.note_read(self.attempt.clone().map(String::into_bytes));
         self.renewed = self.now;
@@ -275,17 +276,17 @@ impl Election {
         if self.term.is_none() {
             self.acquired = self.now;
             self.begin_term(true);
-            self.settle_term();
+            self.update_term();
         }
     }
 
-    /// Notes the result of a tick. Without a link, the zone's own calls report an outage.
+    /// Records the result of a tick. Without a link, the zone's own calls report an outage.
     pub(super) fn note_error(&mut self, error: Option<PublishError>) {
         // Messages may differ in every call, and each new one would be written to the Domain.
         if error.as_ref().map(PublishError::kind) != self.error.as_ref().map(PublishError::kind) {
             self.error = error.filter(|_| self.view.is_linked());
         }
-        self.settle_term();
+        self.update_term();
     }
 
     pub(super) fn note_publishing(&mut self, has_failed: bool) {
@@ -320,12 +321,12 @@ impl Election {
             let is_agreed = !is_first || view.is_coordinator || coordinator.is_some_and(|site| site.sequence > 0);
             return is_agreed && has_verdicts && self.is_expired();
         };
-        // Any site that has all links and reports goes first.
+        // Sites that have all links and reports take precedence.
         if (self.lacks_link() || view.lacks_report) && !self.holds_lease() {
             return has_verdicts
                 && self.unchanged_since.is_some_and(|since| self.has_passed(since, EXPIRY + RENEW_PERIOD));
         }
-        // Within a site, its own election decides.
+        // Within a site, leader election has already chosen the writer.
         if record.holder == view.name {
             return true;
         }
@@ -333,10 +334,10 @@ impl Election {
         let holder = view.sites.get(&record.holder).filter(|holder| holder.epoch <= epoch);
         let unlinked = self.unlinked.get(&record.holder);
         let is_unlinked = unlinked.is_some_and(|(last, at)| epoch <= *last && self.has_passed(*at, UNLINK_DELAY));
-        let (ours, theirs) = ((self.failed.is_none(), self.hears()), (!record.failing, record.hears));
-        let outranks = ours > theirs || ours == theirs && holder.is_none();
+        let (own_rank, holder_rank) = ((self.failed.is_none(), self.hears()), (!record.failing, record.hears));
+        let outranks = own_rank > holder_rank || own_rank == holder_rank && holder.is_none();
         self.outranks_since = outranks.then(|| self.outranks_since.unwrap_or(self.now));
-        let wait = if holder.is_some_and(|holder| holder.is_heard) { OUTRANK_HEARD } else { OUTRANK_SILENT };
+        let wait = if holder.is_some_and(|holder| holder.is_heard) { OUTRANK_REACHABLE } else { OUTRANK_SILENT };
         let has_outranked = self.outranks_since.is_some_and(|since| self.has_passed(since, wait));
         has_verdicts && (self.is_expired() || is_unlinked || has_outranked)
     }
@@ -403,7 +404,7 @@ impl Election {
             let (since, delay) = if *name == self.view.name {
                 (Some(&self.last_batch), REPORT_DELAY)
             } else {
-                (self.heard_since.get(name), DELIVERY_LIMIT)
+                (self.in_contact_since.get(name), DELIVERY_LIMIT)
             };
             let is_delivered = since.is_some_and(|since| self.has_passed(self.acquired.max(*since), delay));
             let published = self.published(name);
@@ -411,12 +412,14 @@ impl Election {
             (name.clone(), published.max(site.version()))
         };
         let mut agents: Vec<_> =
-            self.view.agents().filter(|(name, _)| !self.doubted.contains_key(*name)).map(version).collect();
+            self.view.agents().filter(|(name, _)| !self.unconfirmed.contains_key(*name)).map(version).collect();
         agents.sort_by_key(|(_, version)| Reverse(version.1));
         let mut others = OtherAgents::of(&agents.drain(MAX_AGENTS.min(agents.len())..).collect());
-        if let Some(doubted) = self.doubted.values().map(|(sequence, _)| *sequence).max() {
-            others =
-                Some(OtherAgents { sequence: doubted.max(others.map_or(0, |others| others.sequence)), digest: None });
+        if let Some(unconfirmed) = self.unconfirmed.values().map(|(sequence, _)| *sequence).max() {
+            others = Some(OtherAgents {
+                sequence: unconfirmed.max(others.map_or(0, |others| others.sequence)),
+                digest: None,
+            });
         }
         (self.view.servers().map(version).chain(agents).collect(), others)
     }
@@ -425,15 +428,16 @@ impl Election {
         self.known.reports.get(site).copied().unwrap_or_default()
     }
 
-    /// The sites of which the destination may have newer facts than this holder.
+    /// The sites whose published data may be newer than this holder's copy of their report.
     pub(super) fn behind(&self) -> impl Iterator<Item = (&SiteName, &LinkedSite)> {
         self.view.sites.iter().filter(|(name, _)| **name != self.view.name).filter(|(name, site)| {
-            let is_older = site.version() < self.published(name) || self.doubted.contains_key(*name);
+            let is_older = site.version() < self.published(name) || self.unconfirmed.contains_key(*name);
             self.holds_lease() && is_older || self.is_unstored() && !site.is_heard
         })
     }
 
-    /// Whether a site may repeat older entries than those that were published. After a mere restart, it does not.
+    /// Whether a site's report may contain entries from a backup that are older than the published ones. A plain
+    /// restart does not count.
     fn is_restored(&self, name: &SiteName) -> bool {
         let (published, is_noted) = (self.published(name), self.known.restored.contains(name));
         let Some(site) = self.view.sites.get(name) else { return is_noted };
@@ -472,7 +476,7 @@ impl Election {
         }
     }
 
-    /// The other servers whose published report has another configuration than their older one here.
+    /// The other servers whose published configuration differs from that in the older report that this site has.
     fn missing_edits(&self) -> impl Iterator<Item = (&SiteName, Gap)> {
         self.view.servers().filter_map(|(name, site)| {
             let is_older = *name != self.view.name && site.version() < self.published(name);
@@ -486,7 +490,8 @@ impl Election {
         self.view.is_linked() && self.known.linked_epoch > self.view.known_epoch()
     }
 
-    /// A server whose published report has not arrived does not count: this replica's watches may hang.
+    /// The number of servers in contact, including this one. A server whose published report has not arrived does not
+    /// count, because this replica's watches may be stuck.
     fn hears(&self) -> usize {
         let others = self.view.servers().filter(|(name, site)| **name != self.view.name && site.is_heard);
         1 + others.filter(|(name, site)| site.version() >= self.published(name).reported()).count()
@@ -509,7 +514,7 @@ impl Election {
     }
 
     /// Ends a term that the view no longer allows, and begins one that needs no lease.
-    fn settle_term(&mut self) {
+    fn update_term(&mut self) {
         let (is_candidate, is_linked) = (self.is_candidate(), self.view.is_linked());
         let needs_no_lease = self.store.is_none() || self.is_unstored() || !is_linked && !self.is_leased;
         self.term.take_if(|term| !is_candidate || if term.is_leased { !is_linked } else { !needs_no_lease });

@@ -1,4 +1,4 @@
-//! Makes the requests of one term conditional on the lease.
+//! Fencing: makes each request to a provider conditional on the term of the publishing lease.
 
 use std::{collections::BTreeSet, future::pending, sync::Arc};
 
@@ -17,7 +17,7 @@ pub struct Fence {
     term: Option<Term>,
 }
 
-/// One request to the destination. If it is dropped unconfirmed, the lease is read before the next one.
+/// One request to the provider. If it is dropped unconfirmed, the lease is read before the next one.
 #[derive(Debug, Default)]
 pub struct Write<'a> {
     fence: Option<&'a Fence>,
@@ -64,7 +64,7 @@ impl Fence {
     }
 
     async fn begin(&self, is_batch: bool, retired: Option<BTreeSet<String>>) -> Result<Write<'_>, PublishError> {
-        let turn = self.lease.0.turn.lock().await;
+        let call_lock = self.lease.0.call_lock.lock().await;
         if self.holds() && self.lease.election().must_read() {
             self.lease.read().await?;
         }
@@ -73,7 +73,10 @@ impl Fence {
         if !leads || election.term != self.term {
             return Err(PublishError::NotLeader);
         }
-        Ok(Write { fence: Some(self), swap: self.is_leased().then(|| (election.propose(is_batch, retired), turn)) })
+        Ok(Write {
+            fence: Some(self),
+            swap: self.is_leased().then(|| (election.propose(is_batch, retired), call_lock)),
+        })
     }
 }
 
@@ -108,7 +111,7 @@ impl Leadership for Fence {
 }
 
 impl<'a> Write<'a> {
-    /// Begins a request that changes records. Under a lease, it waits for the request before.
+    /// Begins a request that changes records. With a lease, it waits for the previous request to finish.
     pub async fn begin(leadership: &'a dyn Leadership) -> Result<Self, PublishError> {
         match leadership.fence() {
             Some(fence) => fence.begin(true, None).await,
@@ -122,17 +125,17 @@ impl<'a> Write<'a> {
         read: impl Future<Output = Result<(Option<Vec<u8>>, T), PublishError>>,
     ) -> Result<(Self, T), PublishError> {
         let Some(fence) = leadership.fence() else { return Ok((Self::default(), read.await?.1)) };
-        let turn = fence.lease.0.turn.lock().await;
+        let call_lock = fence.lease.0.call_lock.lock().await;
         let (value, rest) = read.await?;
         fence.lease.update(|election| election.note_read(value));
         if !fence.holds() {
             return Err(PublishError::NotLeader);
         }
         let swap = fence.lease.election().announce();
-        Ok((Self { fence: Some(fence), swap: swap.map(|swap| (swap, turn)) }, rest))
+        Ok((Self { fence: Some(fence), swap: swap.map(|swap| (swap, call_lock)) }, rest))
     }
 
-    /// The replacement that the request must include or, without conditional writes, follow.
+    /// The lease update to include in the request. Without conditional writes, send it before the request.
     pub fn swap(&self) -> Option<&Swap> {
         self.swap.as_ref().map(|(swap, _)| swap)
     }
@@ -142,7 +145,7 @@ impl<'a> Write<'a> {
         self.fence.is_some() && self.swap.is_none()
     }
 
-    /// Notes that the request has succeeded.
+    /// Records that the request has succeeded.
     pub fn confirm(self) {
         if let Some(fence) = self.fence.filter(|_| self.swap.is_some()) {
             fence.lease.update(Election::confirm);
@@ -152,9 +155,9 @@ impl<'a> Write<'a> {
     /// Reads the lease after a refused request. Fails with [`PublishError::NotLeader`] if the lease was the cause.
     pub async fn check(self) -> Result<(), PublishError> {
         let Some(fence) = self.fence else { return Ok(()) };
-        let _turn = match self.swap {
-            Some((_, turn)) => turn,
-            None => fence.lease.0.turn.lock().await,
+        let _call_lock = match self.swap {
+            Some((_, call_lock)) => call_lock,
+            None => fence.lease.0.call_lock.lock().await,
         };
         fence.lease.read().await?;
         if fence.is_current() { Ok(()) } else { Err(PublishError::NotLeader) }

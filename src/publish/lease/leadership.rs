@@ -10,10 +10,10 @@ use tokio::sync::{Notify, watch};
 
 use super::Fence;
 
-/// Whether this program is the one that writes.
+/// Reports whether this replica is the leader, which alone may write.
 pub trait Leadership: Send + Sync {
-    /// True if this program may write now. A lock with a time limit must check it with a monotonic clock, so that a
-    /// program that was frozen gets false when it wakes up.
+    /// Whether this replica may write now. An expiring lease must be checked against a monotonic clock, so that a
+    /// paused process gets false when it resumes.
     fn holds(&self) -> bool;
 
     /// Waits until [`Leadership::holds`] returns `holds`.
@@ -26,7 +26,7 @@ pub trait Leadership: Send + Sync {
         self.holds()
     }
 
-    /// The condition under which the destination itself accepts a write, if other sites may publish there.
+    /// The condition under which the provider itself accepts a write, if other sites may publish there.
     #[doc(hidden)]
     fn fence(&self) -> Option<&Fence> {
         None

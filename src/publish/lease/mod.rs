@@ -1,13 +1,14 @@
-//! The lease at a destination, which lets one of several linked sites publish a zone. This module is no interface.
+//! The publishing lease: a record at the provider that lets only one of several linked sites publish a zone. This
+//! module is internal to mcdns.
 //!
 //! ```text
 //!   SiteView, tick ─► ZoneLease ── read, take, renew ──────────────────────► LeaseStore
 //!                         └─ one Fence per term ─► Batch ─► Write ─► the records and the lease in one request
 //! ```
 //!
-//! Every request replaces the lease on the condition that it still has the writer's last value. The request of a deposed
-//! writer therefore fails as a whole, however late it arrives. A plan belongs to one term, so it is not continued even
-//! if its writer has regained the lease meanwhile.
+//! Every request replaces the lease on the condition that it still has the writer's last value. The request of a
+//! deposed writer therefore fails as a whole, however late it arrives. A plan belongs to one term, so it is not
+//! continued even if its writer has regained the lease meanwhile.
 //!
 //! A provider without conditional writes has the same record, but only the coordinator takes it; see [`Arbiter`].
 
@@ -43,14 +44,14 @@ use crate::PublishError;
 
 const TICK: Duration = Duration::from_secs(1);
 
-/// What decides which site publishes at a destination.
+/// What decides which site publishes at a provider.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Arbiter {
-    /// Its conditional writes.
+    /// The provider's conditional writes decide.
     #[default]
     Destination,
-    /// The role of the coordinator. The lease is read and written ahead of each request, and never expires. This cannot
-    /// stop a request that is already on its way.
+    /// The coordinator publishes. The lease is read and written before each request, and never expires. This cannot
+    /// stop a request that is already in flight.
     Coordinator,
 }
 
@@ -88,7 +89,7 @@ pub struct Swap {
     pub after: String,
 }
 
-/// What a replica knows of the sites. With the default, it publishes nothing.
+/// A replica's information about the linked sites. The default value allows no publishing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct SiteView {
@@ -108,7 +109,7 @@ pub struct SiteView {
     pub is_coordinator: bool,
     /// Some health checks have no result yet.
     pub awaits_probes: bool,
-    /// All linked sites, including the own one; empty without a link.
+    /// All linked sites, including the local site; empty without a link.
     pub sites: BTreeMap<SiteName, LinkedSite>,
 }
 
@@ -121,7 +122,7 @@ pub struct LinkedSite {
     pub epoch: u64,
     /// The sequence number of its report; 0 without one.
     pub sequence: u64,
-    /// Its configuration.
+    /// The digest of its configuration.
     pub config: ConfigDigest,
     /// Its heartbeats and reports arrive.
     pub is_heard: bool,
@@ -129,7 +130,7 @@ pub struct LinkedSite {
     pub clusters: Vec<ClusterName>,
     /// The clusters that it has not read since its start. A new report may repeat their entries from a backup.
     pub repeated: BTreeSet<ClusterName>,
-    /// The sequence numbers that it does not remember to have used.
+    /// The ranges of sequence numbers that it has no record of using, as after a restore.
     pub skipped: Vec<std::ops::Range<u64>>,
 }
 
@@ -144,9 +145,9 @@ pub struct LeaseStatus {
     pub is_held: bool,
     /// The sites of which this holder has an older report than was published.
     pub behind: BTreeSet<SiteName>,
-    /// What this site lacks beside the addresses of those sites.
+    /// What this site lacks in addition to the addresses of the sites in `behind`.
     pub gap: Option<Gap>,
-    /// [`LinkedSite::repeated`] of restored sites, at the holder.
+    /// The [`LinkedSite::repeated`] clusters of restored sites. Only the holder sets this.
     pub repeated: BTreeSet<ClusterName>,
     /// There is a lease that this site may not hold.
     pub is_excluded: bool,
@@ -156,7 +157,7 @@ pub struct LeaseStatus {
     pub error: Option<PublishError>,
 }
 
-/// Something that may have changed any published name, but that this site does not have. Later variants allow less.
+/// Data that this site lacks, and that may have affected any published name. Later variants restrict publishing more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Gap {
     /// A change of dynamic records, which does not affect the names of workloads.
@@ -169,10 +170,10 @@ pub enum Gap {
     Link,
 }
 
-/// How a site knows a name other than from the destination.
+/// This site's own evidence about a name, independent of the provider's records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Knowledge {
-    /// It has wanted the name.
+    /// The name has been among this site's desired records.
     Wanted,
     /// The name has changed here since another holder published this site's report.
     Changed,
@@ -188,13 +189,13 @@ struct Shared {
     /// The leadership within the site.
     local: Arc<dyn Leadership>,
     election: Mutex<Election>,
-    /// Held during each call, because a write needs the result of the one before.
-    turn: tokio::sync::Mutex<()>,
+    /// Serializes the calls, because each write needs the result of the previous one.
+    call_lock: tokio::sync::Mutex<()>,
     state: watch::Sender<(Option<Term>, LeaseStatus)>,
 }
 
 impl SiteView {
-    /// Whether the own site is linked.
+    /// Whether the local site is linked.
     pub fn is_linked(&self) -> bool {
         self.own().is_some()
     }
@@ -207,7 +208,8 @@ impl SiteView {
         self.sites.values().map(|site| site.epoch).max().unwrap_or_default()
     }
 
-    /// Epochs rise across all sites, so a site up to this one that is not linked here was unlinked.
+    /// The highest known link epoch. Epochs increase across all sites, so a missing site with an epoch up to this one
+    /// was unlinked.
     fn known_epoch(&self) -> u64 {
         self.linked_epoch().max(self.unlinked_epoch)
     }
@@ -231,8 +233,8 @@ impl ZoneLease {
     pub(crate) fn at(publisher: Box<dyn LeaseProvider>, apex: OwnerName, local: Arc<dyn Leadership>) -> Self {
         let writer = u32::try_from(RandomState::new().hash_one(&apex) >> 32).unwrap_or_default();
         let election = Mutex::new(Election::new(publisher.lease_store().map(LeaseStore::arbiter), writer));
-        let (turn, state) = Default::default();
-        Self(Arc::new(Shared { publisher, apex, local, election, turn, state }))
+        let (call_lock, state) = Default::default();
+        Self(Arc::new(Shared { publisher, apex, local, election, call_lock, state }))
     }
 
     /// Sets what is known of the sites. Call it before any name is planned from their reports.
@@ -255,7 +257,7 @@ impl ZoneLease {
         }
     }
 
-    /// Calls [`ZoneLease::tick`] for ever.
+    /// Calls [`ZoneLease::tick`] forever.
     pub(crate) async fn run(self) {
         let started = Instant::now();
         loop {
@@ -266,7 +268,7 @@ impl ZoneLease {
     }
 
     async fn claim(&self, store: &dyn LeaseStore) -> Result<(), PublishError> {
-        let _turn = self.0.turn.lock().await;
+        let _call_lock = self.0.call_lock.lock().await;
         if self.update(|election| !election.holds_lease() || election.must_read()) {
             self.read().await?;
         }
@@ -278,7 +280,7 @@ impl ZoneLease {
             return Ok(());
         };
         self.read().await?;
-        // It is no error that another site was faster.
+        // Losing the race to another site is not an error.
         let stored = self.election().stored.clone();
         if stored == swap.before || stored.is_some_and(|value| LeaseRecord::parse(&value).is_none()) {
             Err(error)
@@ -287,11 +289,11 @@ impl ZoneLease {
         }
     }
 
-    /// The caller has the turn.
+    /// Reads the lease. The caller must hold `call_lock`.
     async fn read(&self) -> Result<(), PublishError> {
         let Some(store) = self.0.publisher.lease_store() else { return Ok(()) };
         let value = store.read_lease(&self.0.apex).await.map_err(|error| match error {
-            // The names of a batch would be quarantined for a refusal.
+            // `Refused` would quarantine the names of the batch, which are not at fault.
             PublishError::Refused { words, .. } => PublishError::Garbage { words },
             other => other,
         })?;
@@ -299,12 +301,12 @@ impl ZoneLease {
         Ok(())
     }
 
-    /// Notes whether publishing works, so that another site can replace a holder that only renews.
+    /// Records whether publishing works, so that another site can replace a holder that only renews.
     pub(crate) fn note_publishing(&self, has_failed: bool) {
         self.election().note_publishing(has_failed);
     }
 
-    /// The status, and the clusters of which the destination may have newer addresses.
+    /// The status, and the clusters of which the provider may have newer addresses.
     pub(crate) fn outdated(&self) -> (LeaseStatus, BTreeSet<ClusterName>) {
         let election = self.election();
         let status = election.status();
@@ -313,8 +315,8 @@ impl ZoneLease {
         (status, clusters)
     }
 
-    /// Why the destination may have newer name servers than this site knows.
-    pub(crate) fn doubt_about_servers(&self) -> Option<String> {
+    /// Why the provider may have newer name servers than this site knows.
+    pub(crate) fn outdated_servers_reason(&self) -> Option<String> {
         let election = self.election();
         if let Some((name, _)) = election.behind().find(|(_, site)| site.is_server) {
             return Some(format!("site {name} may have newer facts than its last report here"));
@@ -355,7 +357,7 @@ impl ZoneLease {
         let (publisher, zone, holder) = (self.0.publisher.name(), &self.0.apex, state.1.holder.as_deref());
         match (held, election.holds_lease()) {
             (false, true) => info!(publisher, %zone, "publishing lease acquired"),
-            // As at a shutdown. An unexpected loss of the leader lease has its own warning.
+            // This is normal at shutdown. An unexpected loss of the leader lease has its own warning.
             (true, false) if !self.0.local.holds() => {
                 info!(publisher, %zone, "publishing lease given up; this replica has stopped writing");
             }

@@ -22,7 +22,7 @@ const PART: usize = 180;
 /// The digest of a server's configuration, the highest version of its policies, and the digest of its dynamic records.
 pub type ConfigDigest = (u32, i64, u32);
 
-/// The content of a lease, stored as JSON. No member has a name that SkyDNS knows, so CoreDNS serves nothing for it.
+/// The content of a lease, stored as JSON. No field name is used by SkyDNS, so CoreDNS serves nothing for it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LeaseRecord {
@@ -32,10 +32,10 @@ pub struct LeaseRecord {
     pub counter: u64,
     /// Distinguishes the holder's processes, so that no two write the same value.
     pub writer: u32,
-    /// The holder's term as coordinator, where that decides.
+    /// The holder's term as coordinator, at providers without conditional writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub coordinator_term: Option<u64>,
-    /// The number of servers that the holder hears, including itself.
+    /// The number of servers that the holder is in contact with, including itself.
     pub hears: usize,
     /// The holder can write the lease, but cannot publish, or lacks a link or report.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -46,10 +46,10 @@ pub struct LeaseRecord {
     pub newest_epoch: u64,
     /// The newest reports that may have been published.
     pub reports: BTreeMap<SiteName, ReportVersion>,
-    /// The configuration of each server that goes with `reports`.
+    /// The configuration digest of each server, as of `reports`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub configs: BTreeMap<SiteName, ConfigDigest>,
-    /// The sites that have forgotten a published report, until they have read all their clusters again.
+    /// The sites that have lost a published report in a restore, until they have read all their clusters again.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub restored: BTreeSet<SiteName>,
     /// The agents for which `reports` has no room.
@@ -63,7 +63,8 @@ pub struct LeaseRecord {
     pub retired: BTreeSet<String>,
 }
 
-/// The epoch and the sequence number of a report, and whether its site may have published facts that the report lacks.
+/// The epoch and the sequence number of a site report, and whether the site may have published changes that it has not
+/// reported yet.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ReportVersion(pub u64, pub u64, pub bool);
 
@@ -86,7 +87,7 @@ impl OtherAgents {
 }
 
 impl ReportVersion {
-    /// The version without unreported facts.
+    /// The same version without the flag for unreported changes.
     pub(super) fn reported(self) -> Self {
         Self(self.0, self.1, false)
     }
@@ -107,7 +108,7 @@ impl LeaseRecord {
         epoch > self.newest_epoch || self.sites.get(site).is_some_and(|listed| epoch >= *listed)
     }
 
-    /// Keeps what an earlier reading knew, in case the destination has gone back.
+    /// Merges in an earlier value of the lease, in case the provider was restored from a backup.
     pub(super) fn merge(&mut self, earlier: Self) {
         if self.counter < earlier.counter {
             self.retired.extend(earlier.retired);

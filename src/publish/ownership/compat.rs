@@ -1,4 +1,4 @@
-//! The released form of the ownership settings.
+//! The released format of the ownership settings.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 
@@ -13,15 +13,15 @@ use super::{OwnershipSettings, TxtRegistry};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct TxtSettings {
-    /// `--txt-prefix` of external-dns: marks with this prefix are read too.
+    /// `--txt-prefix` of external-dns: ownership records with this prefix are read too.
     pub prefix: String,
     /// `--txt-suffix`.
     pub suffix: String,
     /// `--txt-wildcard-replacement`.
     pub wildcard_replacement: String,
-    /// Also write marks with `prefix`, `suffix` and `wildcard_replacement`, instead of our own form.
+    /// Also write ownership records with `prefix`, `suffix` and `wildcard_replacement`, instead of the default format.
     pub write: bool,
-    /// Owners whose records count as ours: those of an external-dns that this program replaces.
+    /// Owners whose records are taken over: those of an external-dns that this replica replaces.
     pub former_owners: Vec<String>,
     /// File with the key of encrypted values: 32 characters, or base64 of 32 octets.
     pub key_file: Option<PathBuf>,

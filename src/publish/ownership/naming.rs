@@ -1,14 +1,15 @@
-//! The names of ownership records: the names of external-dns, with their affixes and templates.
+//! Encodes and decodes the names of ownership records (`mark` in the code), with the prefixes, suffixes and templates
+//! of external-dns.
 //!
 //! Everything here is text in presentation format without the final dot, because an affix may be part of a label.
 
 use mcdns_dns::RecordType;
 use thiserror::Error;
 
-/// Stands for the record type in an affix.
+/// The placeholder for the record type in a prefix or suffix.
 const TEMPLATE: &str = "%{record_type}";
 
-/// The types that names of the ownership records of external-dns can contain, in the order in which they are tried.
+/// The record types that external-dns encodes in ownership record names, in the order in which they are tried.
 pub const KNOWN_TYPES: [RecordType; 10] = [
     RecordType::A,
     RecordType::AAAA,
@@ -38,13 +39,13 @@ pub struct Naming {
 /// Settings that do not give valid names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum NamingError {
-    /// external-dns refuses it too.
+    /// Both a prefix and a suffix are set, which external-dns also rejects.
     #[error("a prefix and a suffix cannot be used together")]
     BothAffixes,
 }
 
 impl Naming {
-    /// Names with this prefix or suffix; `wildcard` stands in for a first label `*`. All are lower-cased.
+    /// Uses this prefix or suffix. `wildcard` replaces a leading `*` label. All three are converted to lower case.
     pub fn new(prefix: &str, suffix: &str, wildcard: Option<&str>) -> Result<Self, NamingError> {
         if !prefix.is_empty() && !suffix.is_empty() {
             return Err(NamingError::BothAffixes);
@@ -53,12 +54,12 @@ impl Naming {
         Ok(Self { prefix: prefix.to_lowercase(), suffix: suffix.to_lowercase(), wildcard })
     }
 
-    /// Names with a label of their own in front, good for every name: `_owner-a.www.example.com`.
+    /// The default format, which adds a leading label and works for every name: `_owner-a.www.example.com`.
     pub fn own_label() -> Self {
         Self { prefix: format!("_owner-{TEMPLATE}."), suffix: String::new(), wildcard: Some("_wildcard".to_owned()) }
     }
 
-    /// The name of the mark of a record of this type (external-dns since 0.12).
+    /// The name of the ownership record of a record of this type (external-dns since 0.12).
     pub fn encode(&self, name: &str, record_type: RecordType) -> String {
         let kind = record_type.to_string().to_lowercase();
         let (first, rest) = self.split(name);
@@ -67,22 +68,22 @@ impl Naming {
         joined(&expand(&self.prefix), &first, &expand(&self.suffix), rest)
     }
 
-    /// Its name before external-dns 0.12, the same for all types.
+    /// The name of the ownership record before external-dns 0.12, which is the same for all types.
     pub fn encode_old(&self, name: &str) -> String {
         let (first, rest) = self.split(name);
         joined(&without_template(&self.prefix), &first, &without_template(&self.suffix), rest)
     }
 
-    /// The name and type that a mark is for; no type if its name has the old form. None if this is not the name of a
-    /// mark. The wildcard replacement becomes `*` again.
+    /// The name and type that an ownership record is for; no type if its name has the old format. `None` if this is not
+    /// the name of an ownership record. The wildcard replacement becomes `*` again.
     ///
-    /// A name can be ambiguous (`a-team` is the mark of an A at `team`, or the old one of `a-team`); the newer form is
-    /// returned. Use this only for marks without a record.
+    /// Names can be ambiguous: `a-team` covers the A record of `team` in the new format, and `a-team` in the old one.
+    /// The new format takes precedence, so use this only for orphaned ownership records.
     pub fn decode(&self, mark: &str) -> Option<(String, Option<RecordType>)> {
         let mark = mark.to_lowercase();
         let (name, record_type) =
             if self.suffix.is_empty() { self.decode_prefix(&mark)? } else { self.decode_suffix(&mark)? };
-        Some((self.star_again(name), record_type))
+        Some((self.restore_wildcard(name), record_type))
     }
 
     fn decode_prefix(&self, mark: &str) -> Option<(String, Option<RecordType>)> {
@@ -94,7 +95,7 @@ impl Naming {
                 }
             }
         }
-        type_in_front(mark.strip_prefix(&without_template(&self.prefix))?)
+        split_type_prefix(mark.strip_prefix(&without_template(&self.prefix))?)
     }
 
     fn decode_suffix(&self, mark: &str) -> Option<(String, Option<RecordType>)> {
@@ -110,7 +111,7 @@ impl Naming {
             }
         }
         let first = head.strip_suffix(&without_template(&self.suffix)).filter(|first| !first.is_empty())?;
-        let (name, record_type) = type_in_front(first)?;
+        let (name, record_type) = split_type_prefix(first)?;
         Some((format!("{name}{rest}"), record_type))
     }
 
@@ -118,7 +119,7 @@ impl Naming {
         self.prefix.contains(TEMPLATE) || self.suffix.contains(TEMPLATE)
     }
 
-    /// First label, with the stand-in for a wildcard, and the rest.
+    /// Splits off the first label, and applies the wildcard replacement to it.
     fn split<'a>(&'a self, name: &'a str) -> (std::borrow::Cow<'a, str>, Option<&'a str>) {
         let (first, rest) = match name.split_once('.') {
             Some((first, rest)) => (first, Some(rest)),
@@ -130,7 +131,7 @@ impl Naming {
         }
     }
 
-    fn star_again(&self, name: String) -> String {
+    fn restore_wildcard(&self, name: String) -> String {
         let rest = self.wildcard.as_ref().and_then(|wildcard| name.strip_prefix(wildcard.as_str()));
         match rest.filter(|rest| rest.starts_with('.')) {
             Some(rest) => format!("*{rest}"),
@@ -150,8 +151,8 @@ fn without_template(affix: &str) -> String {
     affix.replace(TEMPLATE, "")
 }
 
-/// `cname-www` is the CNAME at `www`, `www` is of the old form.
-fn type_in_front(text: &str) -> Option<(String, Option<RecordType>)> {
+/// Splits `cname-www` into `www` and CNAME. A name in the old format, such as `www`, has no type.
+fn split_type_prefix(text: &str) -> Option<(String, Option<RecordType>)> {
     if text.is_empty() {
         return None;
     }
@@ -165,5 +166,4 @@ fn type_in_front(text: &str) -> Option<(String, Option<RecordType>)> {
 }
 
 #[cfg(test)]
-#[path = "naming_tests.rs"]
 mod tests;

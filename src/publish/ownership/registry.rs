@@ -1,4 +1,5 @@
-//! Reading and writing ownership records of a whole zone.
+//! The TXT registry: determines the owner of each record set in a zone, and plans changes to the ownership records
+//! ([`Mark`]).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,8 +12,8 @@ use mcdns_plan::{Content, CurrentZone, Group, ManagerId, Mark, Ownership, Record
 use sha2::{Digest, Sha256};
 
 use super::{
+    encryption::{Seal, looks_encrypted},
     naming::{Naming, ownable_types},
-    seal::{Seal, looks_sealed},
     text::{labels_text, parse_labels},
 };
 use crate::{Unpublishable, records::name_servers};
@@ -21,12 +22,12 @@ use crate::{Unpublishable, records::name_servers};
 const MARK_TTL: Ttl = 300;
 /// Longest character-string (RFC 1035 section 3.3); external-dns reads only the first.
 const MAX_STRING: usize = 255;
-/// Label with the name of the record, if the mark's own name cannot contain it.
+/// Label with the name of the record, if the ownership record's own name cannot contain it.
 const NAME_LABEL: &str = "mcdns-name";
-/// Label with the zone whose NS records or glue the mark is for.
+/// Label with the zone whose NS records or glue the ownership record is for.
 const DELEGATION_LABEL: &str = "mcdns-delegation";
 
-/// How marks are written and read.
+/// Reads and writes TXT ownership records in the configured formats.
 #[derive(Debug)]
 pub struct TxtRegistry {
     manager: ManagerId,
@@ -34,45 +35,46 @@ pub struct TxtRegistry {
     /// Formats that are read in addition to the one that is written.
     reading: Vec<Naming>,
     seal: Option<Seal>,
-    write_sealed: bool,
-    /// Earlier names of this manager, whose records count as ours.
+    write_encrypted: bool,
+    /// Former owner IDs, whose records this manager takes over.
     former: BTreeSet<String>,
     delegated: OnceLock<Vec<OwnerName>>,
     /// The present and former name servers of the delegated zones. Only their addresses are glue.
     name_servers: RwLock<BTreeSet<OwnerName>>,
 }
 
-/// The changes to the marks of a name.
+/// The changes to the ownership records of a name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MarkStep {
     /// To write: new, or different from the stored ones.
     pub write: Vec<Mark>,
     /// Stored and up to date.
     pub keep: Vec<Mark>,
-    /// Stored and no longer wanted; delete them by their stored value.
+    /// Stored and no longer desired; delete them by their stored value.
     pub remove: Vec<Mark>,
 }
 
-/// Names at which marks may be.
+/// The possible names of ownership records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MarkPlaces {
-    /// In the form that is written now.
+    /// The names in the format that is written.
     pub written: BTreeSet<OwnerName>,
-    /// In older forms and those of others.
+    /// The names in the formats that are only read.
     pub others: BTreeSet<OwnerName>,
 }
 
-/// One mark as read.
-struct Found {
+/// An ownership record with its parsed value.
+struct ParsedMark {
     mark: Mark,
-    /// None where it cannot be decrypted.
+    /// `None` if it cannot be decrypted.
     labels: Option<BTreeMap<String, String>>,
     sealed: bool,
-    /// True if the same set has other texts (SPF, a verification): then it is a record too, and is never removed.
+    /// Whether the TXT set also has other values, such as SPF. It then counts as an ordinary record too, and is never
+    /// removed.
     shared: bool,
 }
 
-impl Found {
+impl ParsedMark {
     fn cut(&self) -> Option<OwnerName> {
         OwnerName::parse(self.labels.as_ref()?.get(DELEGATION_LABEL)?).ok()
     }
@@ -81,7 +83,7 @@ impl Found {
 type MarkKey = (OwnerName, Option<String>);
 
 impl TxtRegistry {
-    /// Writes marks in our own form; reads the plain form of external-dns as well.
+    /// Writes ownership records in the default format; reads the plain format of external-dns as well.
     pub fn new(manager: ManagerId) -> Self {
         let plain = Naming::new("", "", None).ok();
         let reading = plain.into_iter().collect();
@@ -91,19 +93,19 @@ impl TxtRegistry {
             writing,
             reading,
             seal: None,
-            write_sealed: false,
+            write_encrypted: false,
             former: BTreeSet::new(),
             delegated: OnceLock::new(),
             name_servers: RwLock::default(),
         }
     }
 
-    /// The manager whose records count as ours.
+    /// The owner ID that this registry writes.
     pub fn manager(&self) -> &ManagerId {
         &self.manager
     }
 
-    /// Writes this form instead. Marks in the previous form are still read, and rewritten.
+    /// Writes this format instead. Ownership records in the previous format are still read, and rewritten.
     #[must_use]
     pub fn writing(mut self, naming: Naming) -> Self {
         let before = std::mem::replace(&mut self.writing, naming);
@@ -111,28 +113,29 @@ impl TxtRegistry {
         self
     }
 
-    /// Reads this form too.
+    /// Reads this format too.
     #[must_use]
     pub fn reading(mut self, naming: Naming) -> Self {
         self.reading.insert(0, naming);
         self
     }
 
-    /// Reads marks encrypted with this key; with `write`, writes encrypted ones.
+    /// Reads ownership records encrypted with this key; with `write`, writes encrypted ones.
     #[must_use]
     pub fn sealed(self, seal: Seal, write: bool) -> Self {
-        Self { seal: Some(seal), write_sealed: write, ..self }
+        Self { seal: Some(seal), write_encrypted: write, ..self }
     }
 
-    /// Treats records of this owner as ours; their marks are rewritten.
+    /// Takes over the records of a former owner, and rewrites their ownership records.
     #[must_use]
     pub fn formerly(mut self, owner: &str) -> Self {
         self.former.insert(owner.to_owned());
         self
     }
 
-    /// Sets the zones whose delegations are managed; only the first call counts. The marks of their NS records and glue
-    /// lie above the zone cut. Without this setting such marks count as another owner's, so the delegation stays.
+    /// Sets the zones whose delegations are managed; only the first call counts. The ownership records of their NS
+    /// records and glue lie above the zone cut. Without this setting such ownership records count as another owner's,
+    /// so the delegation stays.
     #[doc(hidden)]
     pub fn delegate(&self, zones: &[OwnerName]) {
         self.delegated.get_or_init(|| zones.to_vec());
@@ -152,12 +155,12 @@ impl TxtRegistry {
 
     /// The zone with the ownership of each name, from all its record sets.
     pub fn read(&self, apex: &OwnerName, sets: impl IntoIterator<Item = (OwnerName, RecordSet)>) -> CurrentZone {
-        let mut marks: BTreeMap<MarkKey, Found> = BTreeMap::new();
+        let mut marks: BTreeMap<MarkKey, ParsedMark> = BTreeMap::new();
         let mut records: BTreeMap<OwnerName, Vec<RecordSet>> = BTreeMap::new();
-        let mut perhaps: BTreeMap<MarkKey, Found> = BTreeMap::new();
+        let mut maybe_encrypted: BTreeMap<MarkKey, ParsedMark> = BTreeMap::new();
         for (owner, set) in sets {
             let key = (owner.clone(), set.identifier.clone());
-            match self.look(&owner, &set) {
+            match self.parse_mark(&owner, &set) {
                 Some(found) if found.labels.is_some() => {
                     if found.shared {
                         records.entry(owner).or_default().push(set);
@@ -166,21 +169,21 @@ impl TxtRegistry {
                 }
                 found => {
                     if let Some(found) = found {
-                        perhaps.insert(key, found);
+                        maybe_encrypted.insert(key, found);
                     }
                     records.entry(owner).or_default().push(set);
                 }
             }
         }
-        // A text that cannot be decrypted counts as a mark only if it belongs to an existing record.
+        // A text that cannot be decrypted counts as an ownership record only if it belongs to an existing record.
         let unreadable: BTreeSet<MarkKey> = records
             .iter()
             .flat_map(|(owner, sets)| sets.iter().map(move |set| (owner, set)))
-            .flat_map(|(owner, set)| self.places(apex, owner, set, false))
-            .filter(|key| perhaps.contains_key(key))
+            .flat_map(|(owner, set)| self.candidates(apex, owner, set, false))
+            .filter(|key| maybe_encrypted.contains_key(key))
             .collect();
         for key in unreadable {
-            if let (Some(found), Some(sets)) = (perhaps.remove(&key), records.get_mut(&key.0)) {
+            if let (Some(found), Some(sets)) = (maybe_encrypted.remove(&key), records.get_mut(&key.0)) {
                 sets.retain(|set| *set != found.mark.set);
                 marks.insert(key, found);
             }
@@ -195,11 +198,11 @@ impl TxtRegistry {
         self.match_marks(apex, records, &marks)
     }
 
-    /// The marks that a group needs, and which of the stored ones to keep or delete.
+    /// The ownership records that a group needs, and which of the stored ones to keep or delete.
     ///
     /// # Errors
     ///
-    /// A mark is not possible in the zone; a record is never written without one.
+    /// An ownership record is not possible in the zone; a record is never written without one.
     pub fn step(
         &self,
         apex: &OwnerName,
@@ -209,17 +212,19 @@ impl TxtRegistry {
         let mut step = MarkStep::default();
         let mut stored: Vec<Mark> = before.map(|before| before.marks.clone()).unwrap_or_default();
         for mark in after.map(|after| self.marks(apex, after)).transpose()?.unwrap_or_default() {
-            let same_place = |other: &Mark| other.owner == mark.owner && other.set.identifier == mark.set.identifier;
-            match stored.iter().position(same_place).map(|at| stored.remove(at)) {
+            let has_same_key = |other: &Mark| other.owner == mark.owner && other.set.identifier == mark.set.identifier;
+            match stored.iter().position(has_same_key).map(|at| stored.remove(at)) {
                 Some(known) if self.is_current(&known, &mark) => step.keep.push(known),
-                // The new mark replaces the stored one at the same place.
+                // The new ownership record replaces any stored one with the same name and set identifier.
                 _ => step.write.push(mark),
             }
         }
-        // Sets that are not taken over yet keep their marks.
+        // Sets that are not taken over yet keep their ownership records.
         let waiting = before.into_iter().flat_map(|before| {
             let sets = before.beside.iter().filter(|beside| before.former_owner(&beside.ownership).is_some());
-            sets.flat_map(|beside| [false, true].map(|old| self.places(apex, before.group.owner(), &beside.set, old)))
+            sets.flat_map(|beside| {
+                [false, true].map(|old| self.candidates(apex, before.group.owner(), &beside.set, old))
+            })
         });
         let waiting: BTreeSet<MarkKey> = waiting.flatten().collect();
         let is_waiting = |mark: &mut Mark| waiting.contains(&(mark.owner.clone(), mark.set.identifier.clone()));
@@ -228,87 +233,89 @@ impl TxtRegistry {
         Ok(step)
     }
 
-    /// Every name at which a mark of these sets may be, in any form that is read: to know the owner of a name, read
-    /// these as well. `written` contains the names of marks written by this version.
+    /// All names that may have an ownership record for these sets. Read them too to determine the owner of a name.
     pub fn mark_places(&self, apex: &OwnerName, owner: &OwnerName, sets: &[RecordSet]) -> MarkPlaces {
-        let mut places = MarkPlaces::default();
+        let mut candidates = MarkPlaces::default();
         for set in sets {
-            places.written.extend(self.mark(apex, owner, set).ok().map(|mark| mark.owner));
+            candidates.written.extend(self.mark(apex, owner, set).ok().map(|mark| mark.owner));
             for old in [false, true] {
-                places.others.extend(self.places(apex, owner, set, old).into_iter().map(|(place, _)| place));
+                candidates
+                    .others
+                    .extend(self.candidates(apex, owner, set, old).into_iter().map(|(mark_name, _)| mark_name));
             }
         }
-        places.others.retain(|place| !places.written.contains(place));
-        places
+        candidates.others.retain(|mark_name| !candidates.written.contains(mark_name));
+        candidates
     }
 
-    /// The names of all marks that this version may have written for a name, whatever the types: for marks without a
-    /// record.
+    /// The ownership record names for all record types at a name, in the format that is written. Use them to find
+    /// orphans.
     pub fn written_places(&self, apex: &OwnerName, owner: &OwnerName) -> BTreeSet<OwnerName> {
         let of_type = |record_type: RecordType| {
-            place(&self.writing, apex, owner, record_type).or_else(|| hashed_place(apex, owner, record_type))
+            mark_name(&self.writing, apex, owner, record_type).or_else(|| hashed_mark_name(apex, owner, record_type))
         };
-        let above_cut = |record_type| Some(place_above_cut(self.delegated(), owner, record_type)?.1);
+        let above_cut = |record_type| Some(mark_name_above_cut(self.delegated(), owner, record_type)?.1);
         ownable_types().filter_map(of_type).chain(ownable_types().filter_map(above_cut)).collect()
     }
 
-    /// The marks of a group as they would be written now.
+    /// The ownership records of a group as they would be written now.
     pub fn marks(&self, apex: &OwnerName, group: &Group) -> Result<Vec<Mark>, Unpublishable> {
         group.sets().iter().map(|set| self.mark(apex, group.owner(), set)).collect()
     }
 
     fn mark(&self, apex: &OwnerName, owner: &OwnerName, set: &RecordSet) -> Result<Mark, Unpublishable> {
         if !ownable_types().any(|ownable| ownable == set.record_type) {
-            let words = format!("type {} cannot have ownership records", set.record_type);
-            return Err(Unpublishable(words));
+            let message = format!("type {} cannot have ownership records", set.record_type);
+            return Err(Unpublishable(message));
         }
         let mut labels = BTreeMap::from([("owner".to_owned(), self.manager.to_string())]);
-        let mut own_place = place(&self.writing, apex, owner, set.record_type);
-        if let Some((cut, place)) = place_above_cut(self.delegated(), owner, set.record_type)
+        let mut preferred = mark_name(&self.writing, apex, owner, set.record_type);
+        if let Some((cut, mark_name)) = mark_name_above_cut(self.delegated(), owner, set.record_type)
             && if set.record_type == RecordType::NS { owner == cut } else { self.is_name_server(owner) }
         {
             labels.insert(NAME_LABEL.to_owned(), owner.to_string());
             labels.insert(DELEGATION_LABEL.to_owned(), cut.to_string());
-            own_place = Some(place);
-        } else if own_place.is_none() {
+            preferred = Some(mark_name);
+        } else if preferred.is_none() {
             labels.insert(NAME_LABEL.to_owned(), owner.to_string());
-            own_place = hashed_place(apex, owner, set.record_type);
+            preferred = hashed_mark_name(apex, owner, set.record_type);
         }
-        let place = own_place.ok_or_else(|| Unpublishable("there is no room for its ownership record".to_owned()))?;
+        let mark_name =
+            preferred.ok_or_else(|| Unpublishable("there is no room for its ownership record".to_owned()))?;
         let mut text = labels_text(&labels);
-        if let (Some(seal), true) = (&self.seal, self.write_sealed) {
+        if let (Some(seal), true) = (&self.seal, self.write_encrypted) {
             text = seal.seal(&text).map_err(|error| Unpublishable(error.to_string()))?;
         }
         let mut mark = RecordSet::data(RecordType::TXT, MARK_TTL, [character_strings(&text)]);
-        // If a system holds several sets for a name, the mark has the same routing properties as its set.
+        // If a provider holds several sets for a name, the ownership record has the same routing properties as its set.
         mark.identifier.clone_from(&set.identifier);
         if set.identifier.is_some() {
             mark.properties = set.routing_properties().map(|(name, value)| (name.clone(), value.clone())).collect();
         }
         // These properties describe resources that mcdns creates for the set alone.
         mark.properties.retain(|name, _| !name.starts_with("mcdns/"));
-        // Route 53 requires a health check for a primary TXT set, which the alias that it marks may not have.
+        // Route 53 requires a health check for a primary TXT set, which the alias that it covers may not have.
         if mark.properties.remove(Routing::FAILOVER).is_some() {
             mark.properties.remove("aws/health-check-id");
             mark.properties.insert(Routing::WEIGHT.to_owned(), "1".to_owned());
         }
-        Ok(Mark { owner: place, set: mark })
+        Ok(Mark { owner: mark_name, set: mark })
     }
 
-    /// True if a stored mark has the content of the new one.
+    /// True if a stored ownership record has the content of the new one.
     fn is_current(&self, stored: &Mark, now: &Mark) -> bool {
-        let found = self.look(&stored.owner, &stored.set);
-        // Without an identifier, properties do not matter: a system may add some to every record.
+        let found = self.parse_mark(&stored.owner, &stored.set);
+        // Without an identifier, properties do not matter: a provider may add some to every record.
         let properties = now.set.identifier.is_none() || stored.set.properties == now.set.properties;
         properties
             && found.is_some_and(|found| {
                 let owner = found.labels.as_ref().and_then(|labels| labels.get("owner"));
-                owner.is_some_and(|owner| owner == self.manager.as_str()) && found.sealed == self.write_sealed
+                owner.is_some_and(|owner| owner == self.manager.as_str()) && found.sealed == self.write_encrypted
             })
     }
 
-    /// Reads a set as a mark; none if it is an ordinary one.
-    fn look(&self, owner: &OwnerName, set: &RecordSet) -> Option<Found> {
+    /// Parses a set as an ownership record; `None` if it is an ordinary set.
+    fn parse_mark(&self, owner: &OwnerName, set: &RecordSet) -> Option<ParsedMark> {
         let Content::Data(data) = &set.content else { return None };
         if set.record_type != RecordType::TXT {
             return None;
@@ -319,23 +326,24 @@ impl TxtRegistry {
             let opened = self.seal.as_ref().and_then(|seal| seal.open(text)).and_then(|text| parse_labels(&text));
             opened.map(|labels| (labels, true)).or_else(|| Some((parse_labels(text)?, false)))
         };
-        let mut said: Vec<_> = texts.iter().filter_map(open).collect();
-        if !said.is_empty() {
-            let shared = said.len() < texts.len();
-            let (labels, sealed) = said.swap_remove(0);
-            return Some(Found { mark: mark(), labels: Some(labels), sealed, shared });
+        let mut parsed: Vec<_> = texts.iter().filter_map(open).collect();
+        if !parsed.is_empty() {
+            let shared = parsed.len() < texts.len();
+            let (labels, sealed) = parsed.swap_remove(0);
+            return Some(ParsedMark { mark: mark(), labels: Some(labels), sealed, shared });
         }
-        let sealed = matches!(&texts[..], [text] if looks_sealed(text));
-        sealed.then(|| Found { mark: mark(), labels: None, sealed: true, shared: false })
+        let sealed = matches!(&texts[..], [text] if looks_encrypted(text));
+        sealed.then(|| ParsedMark { mark: mark(), labels: None, sealed: true, shared: false })
     }
 
-    /// The places at which the mark of a set may be, the current form first.
-    fn places(&self, apex: &OwnerName, owner: &OwnerName, set: &RecordSet, old: bool) -> Vec<MarkKey> {
+    /// The possible keys of a set's ownership record, with the written format first. `old` selects the format without a
+    /// type.
+    fn candidates(&self, apex: &OwnerName, owner: &OwnerName, set: &RecordSet, old: bool) -> Vec<MarkKey> {
         let mut names: Vec<OwnerName> = Vec::new();
         let namings = || std::iter::once(&self.writing).chain(&self.reading);
         let text = owner.to_string();
         if old {
-            // The form without a type is older than all types but these, and says nothing of others that a person has added.
+            // The format without a type predates support for other types, so it does not cover records of those types.
             if matches!(set.record_type, RecordType::A | RecordType::CNAME) {
                 names.extend(namings().filter_map(|naming| OwnerName::parse(&naming.encode_old(&text)).ok()));
             }
@@ -343,9 +351,9 @@ impl TxtRegistry {
             for naming in namings() {
                 names.extend(OwnerName::parse(&naming.encode(&text, set.record_type)).ok());
             }
-            names.extend(hashed_place(apex, owner, set.record_type));
+            names.extend(hashed_mark_name(apex, owner, set.record_type));
             if matches!(set.content, Content::Alias(_)) && set.record_type == RecordType::A {
-                // Older releases named the mark of an alias like that of a CNAME.
+                // Older releases named the ownership record of an alias like that of a CNAME.
                 for naming in namings() {
                     names.extend(OwnerName::parse(&naming.encode(&text, RecordType::CNAME)).ok());
                 }
@@ -354,28 +362,37 @@ impl TxtRegistry {
         names.into_iter().map(|name| (name, set.identifier.clone())).collect()
     }
 
-    /// Finds the marks of each set; what is left over becomes names without sets.
+    /// Matches ownership records to sets. An orphaned ownership record becomes a name without sets.
     fn match_marks(
         &self,
         apex: &OwnerName,
         records: BTreeMap<OwnerName, Vec<RecordSet>>,
-        marks: &BTreeMap<MarkKey, Found>,
+        marks: &BTreeMap<MarkKey, ParsedMark>,
     ) -> CurrentZone {
-        // A mark that matches in the new form does not count in the old one, so the new form is tried for all sets
-        // first.
+        // An ownership record that matches in the new format does not count in the old one, so the new format is tried
+        // for all sets first.
         let mut used: BTreeMap<MarkKey, usize> = BTreeMap::new();
         let mut owned: BTreeMap<(OwnerName, usize), Vec<(MarkKey, bool)>> = BTreeMap::new();
-        let cuts = Vec::from_iter(marks.values().filter_map(Found::cut).collect::<BTreeSet<_>>());
+        let cuts = Vec::from_iter(marks.values().filter_map(ParsedMark::cut).collect::<BTreeSet<_>>());
         for old in [false, true] {
             for (owner, sets) in &records {
                 for (index, set) in sets.iter().enumerate() {
-                    let above = cuts.chunks(1).filter_map(|cut| place_above_cut(cut, owner, set.record_type));
-                    let above = above.map(|(_, place)| ((place, set.identifier.clone()), false));
+                    let above = cuts.chunks(1).filter_map(|cut| mark_name_above_cut(cut, owner, set.record_type));
+                    let above = above.map(|(_, mark_name)| ((mark_name, set.identifier.clone()), false));
                     let mut here: Vec<_> = above.filter(|(key, _)| !old && marks.contains_key(key)).collect();
-                    for (rank, key) in self.places(apex, owner, set, old).into_iter().enumerate() {
+                    for (rank, key) in self.candidates(apex, owner, set, old).into_iter().enumerate() {
                         let is_taken = || {
                             let is_used = old && used.contains_key(&key);
-                            is_used || !old && self.is_of_namesake(apex, owner, set.record_type, &key, &records, marks)
+                            is_used
+                                || !old
+                                    && self.belongs_to_prefixed_name(
+                                        apex,
+                                        owner,
+                                        set.record_type,
+                                        &key,
+                                        &records,
+                                        marks,
+                                    )
                         };
                         if marks.contains_key(&key) && !is_taken() {
                             here.push((key, old || rank > 0));
@@ -393,64 +410,66 @@ impl TxtRegistry {
             let keys: Vec<&[(MarkKey, bool)]> = (0..sets.len())
                 .map(|index| owned.get(&(owner.clone(), index)).map_or(&[][..], Vec::as_slice))
                 .collect();
-            let mut whose: Vec<Ownership> = keys.iter().map(|keys| self.ownership(keys, marks)).collect();
-            let ours: Vec<usize> = (0..sets.len()).filter(|&index| whose[index] == Ownership::Ours).collect();
+            let mut ownerships: Vec<Ownership> = keys.iter().map(|keys| self.ownership(keys, marks)).collect();
+            let own: Vec<usize> = (0..sets.len()).filter(|&index| ownerships[index] == Ownership::Ours).collect();
             let former_of = |index: usize| {
                 let owner = marks.get(&keys[index].first()?.0)?.labels.as_ref()?.get("owner")?;
                 (owner != self.manager.as_str()).then(|| owner.clone())
             };
-            let former = ours.iter().find_map(|&index| former_of(index));
-            // See `Standing::former_owner`.
-            if let Some(former) = former.as_ref().filter(|_| ours.iter().any(|&index| former_of(index).is_none())) {
-                for &index in ours.iter().filter(|&&index| former_of(index).is_some()) {
-                    whose[index] = Ownership::Foreign(former.clone());
+            let former = own.iter().find_map(|&index| former_of(index));
+            // Sets that are not taken over yet count as foreign; see `Standing::former_owner`.
+            if let Some(former) = former.as_ref().filter(|_| own.iter().any(|&index| former_of(index).is_none())) {
+                for &index in own.iter().filter(|&&index| former_of(index).is_some()) {
+                    ownerships[index] = Ownership::Foreign(former.clone());
                 }
             }
-            let mut standing = Standing { former, ..Standing::of_sets(owner.clone(), sets.into_iter().zip(whose)) };
-            let mut found: BTreeMap<&MarkKey, &Found> = BTreeMap::new();
-            for &index in &ours {
-                // A foreign mark in the older form may exist beside ours, and must not be removed.
+            let mut standing =
+                Standing { former, ..Standing::of_sets(owner.clone(), sets.into_iter().zip(ownerships)) };
+            let mut found: BTreeMap<&MarkKey, &ParsedMark> = BTreeMap::new();
+            for &index in &own {
+                // Another owner's record in the old format may exist too, and must not be removed.
                 let here = keys[index].iter().filter_map(|(key, _)| Some((key, marks.get(key)?)));
-                found.extend(here.filter(|(_, found)| self.is_ours(found) && !found.shared));
+                found.extend(here.filter(|(_, found)| self.is_owned(found) && !found.shared));
             }
             standing.marks = found.values().map(|found| found.mark.clone()).collect();
-            standing.legacy = (!ours.is_empty()).then(|| self.legacy(apex, &standing)).flatten();
+            standing.legacy = (!own.is_empty()).then(|| self.legacy(apex, &standing)).flatten();
             zone.names.insert(owner, standing);
         }
         for (key, found) in marks {
             if !used.contains_key(key) {
-                self.left_over(apex, found, &mut zone);
-                self.suspect(apex, found, &mut zone);
+                self.add_orphan(apex, found, &mut zone);
+                self.protect_similar_names(apex, found, &mut zone);
             }
         }
         zone
     }
 
-    /// True if the ownership record `a-team` belongs to the name `a-team` and not to an A record at `team`. external-dns wrote
-    /// both forms with the same text for a while, and the older form of one name is the newer form of another.
-    fn is_of_namesake(
+    /// True if the ownership record `a-team` belongs to the name `a-team` and not to an A record at `team`.
+    /// external-dns wrote both formats with the same text for a while, and the older format of one name is the newer
+    /// format of another.
+    fn belongs_to_prefixed_name(
         &self,
         apex: &OwnerName,
         owner: &OwnerName,
         record_type: RecordType,
         key: &MarkKey,
         records: &BTreeMap<OwnerName, Vec<RecordSet>>,
-        marks: &BTreeMap<MarkKey, Found>,
+        marks: &BTreeMap<MarkKey, ParsedMark>,
     ) -> bool {
         let kind = record_type.to_string().to_lowercase();
-        let Ok(namesake) = OwnerName::parse(&format!("{kind}-{owner}")) else { return false };
+        let Ok(prefixed) = OwnerName::parse(&format!("{kind}-{owner}")) else { return false };
         let labels = marks.get(key).map(|found| &found.labels);
-        let says_the_same = |own: &MarkKey| own != key && marks.get(own).map(|found| &found.labels) == labels;
-        records.get(&namesake).into_iter().flatten().any(|set| {
-            self.places(apex, &namesake, set, true).contains(key)
-                && self.places(apex, &namesake, set, false).iter().any(says_the_same)
+        let has_same_labels = |own: &MarkKey| own != key && marks.get(own).map(|found| &found.labels) == labels;
+        records.get(&prefixed).into_iter().flatten().any(|set| {
+            self.candidates(apex, &prefixed, set, true).contains(key)
+                && self.candidates(apex, &prefixed, set, false).iter().any(has_same_labels)
         })
     }
 
-    fn ownership(&self, keys: &[(MarkKey, bool)], marks: &BTreeMap<MarkKey, Found>) -> Ownership {
+    fn ownership(&self, keys: &[(MarkKey, bool)], marks: &BTreeMap<MarkKey, ParsedMark>) -> Ownership {
         let Some(found) = keys.first().and_then(|(key, _)| marks.get(key)) else { return Ownership::Unowned };
         match &found.labels {
-            Some(_) if self.is_ours(found) => Ownership::Ours,
+            Some(_) if self.is_owned(found) => Ownership::Ours,
             Some(labels) if let Some((owner, cut)) = labels.get("owner").zip(found.cut()) => {
                 Ownership::Foreign(format!("{owner}, through `delegate: [{cut}]`"))
             }
@@ -459,18 +478,18 @@ impl TxtRegistry {
         }
     }
 
-    fn is_ours(&self, found: &Found) -> bool {
+    fn is_owned(&self, found: &ParsedMark) -> bool {
         let owner = found.labels.as_ref().and_then(|labels| labels.get("owner"));
         owner.is_some_and(|owner| owner == self.manager.as_str() || self.former.contains(owner))
             && found.cut().is_none_or(|cut| self.delegated().contains(&cut))
     }
 
-    /// The owner that a mark names, if it is in `formerOwners`.
-    fn former_owner<'a>(&self, found: &'a Found) -> Option<&'a String> {
-        found.labels.as_ref()?.get("owner").filter(|owner| self.is_ours(found) && *owner != self.manager.as_str())
+    /// The owner that an ownership record names, if it is in `formerOwners`.
+    fn former_owner<'a>(&self, found: &'a ParsedMark) -> Option<&'a String> {
+        found.labels.as_ref()?.get("owner").filter(|owner| self.is_owned(found) && *owner != self.manager.as_str())
     }
 
-    /// Why the marks of a name should be rewritten.
+    /// Why the ownership records of a name should be rewritten.
     fn legacy(&self, apex: &OwnerName, standing: &Standing) -> Option<String> {
         let step = self.step(apex, Some(standing), Some(&standing.group)).ok()?;
         if let Some(mark) = step.write.first() {
@@ -481,39 +500,39 @@ impl TxtRegistry {
         step.remove.first().map(|mark| format!("{} is left from an older form", mark.owner))
     }
 
-    /// A mark without its record.
-    fn left_over(&self, apex: &OwnerName, found: &Found, zone: &mut CurrentZone) {
+    /// Adds an ownership record whose record set no longer exists to the zone.
+    fn add_orphan(&self, apex: &OwnerName, found: &ParsedMark, zone: &mut CurrentZone) {
         let Some(labels) = &found.labels else { return };
-        let ours = self.is_ours(found);
-        // The mark of a deleted delegation reserves no name.
-        if ours && found.shared || !ours && found.cut().is_some() {
+        let own = self.is_owned(found);
+        // The ownership record of a deleted delegation reserves no name.
+        if own && found.shared || !own && found.cut().is_some() {
             return;
         }
-        let told = labels.get(NAME_LABEL).map(|name| (name.clone(), None));
+        let labelled = labels.get(NAME_LABEL).map(|name| (name.clone(), None));
         let text = found.mark.owner.to_string();
         let namings = std::iter::once(&self.writing).chain(&self.reading);
-        let decoded = told.or_else(|| namings.into_iter().find_map(|naming| naming.decode(&text)));
+        let decoded = labelled.or_else(|| namings.into_iter().find_map(|naming| naming.decode(&text)));
         let Some((name, record_type)) = decoded else { return };
         let Some(name) = OwnerName::parse(&name).ok().filter(|name| name.is_at_or_below(apex)) else { return };
         let former = self.former_owner(found).cloned();
         match zone.names.get_mut(&name) {
-            Some(standing) if ours && standing.ownership == Ownership::Ours => {
+            Some(standing) if own && standing.ownership == Ownership::Ours => {
                 standing.marks.push(found.mark.clone());
                 if standing.group.is_empty() && former.is_some() {
                     standing.former = former;
                 }
-                let left_over = || format!("{} is left over", found.mark.owner);
-                standing.legacy.get_or_insert_with(left_over);
+                let reason = || format!("{} is left over", found.mark.owner);
+                standing.legacy.get_or_insert_with(reason);
             }
-            // Others have records there, and ours is gone: it can come back beside them. Marks of the old form do not say
-            // what they were for.
-            Some(standing) if ours && record_type.is_some() => {
+            // Only other writers' records remain at the name, and this manager may recreate its own. The old format is
+            // excluded, because it does not identify the record type.
+            Some(standing) if own && record_type.is_some() => {
                 *standing = Standing { marks: vec![found.mark.clone()], former, ..standing.of_mark_alone() };
             }
             Some(_) => {}
             None => {
                 let owner = labels.get("owner").cloned().unwrap_or_default();
-                let ownership = if ours { Ownership::Ours } else { Ownership::Foreign(owner) };
+                let ownership = if own { Ownership::Ours } else { Ownership::Foreign(owner) };
                 let mut standing = Standing { former, ..Standing::new(Group::new(name.clone(), []), ownership) };
                 standing.marks.push(found.mark.clone());
                 zone.names.insert(name, standing);
@@ -521,20 +540,20 @@ impl TxtRegistry {
         }
     }
 
-    /// Handles an ownership record of somebody else without a matching record: an external-dns may use a prefix or suffix
-    /// that is not in the settings. Unowned records with a similar name count as owned by it.
-    fn suspect(&self, apex: &OwnerName, found: &Found, zone: &mut CurrentZone) {
+    /// Handles another owner's unmatched ownership record, which may use a prefix or suffix that is not configured.
+    /// Unowned records with a similar name are attributed to that owner.
+    fn protect_similar_names(&self, apex: &OwnerName, found: &ParsedMark, zone: &mut CurrentZone) {
         let is_former = self.former_owner(found).is_some();
         let Some(labels) =
-            found.labels.as_ref().filter(|_| (is_former || !self.is_ours(found)) && found.cut().is_none())
+            found.labels.as_ref().filter(|_| (is_former || !self.is_owned(found)) && found.cut().is_none())
         else {
             return;
         };
-        let who = labels.get("owner").map_or("", String::as_str);
+        let owner_id = labels.get("owner").map_or("", String::as_str);
         let help = if is_former { "; set ownership.prefix or suffix to match it" } else { "" };
         let foreign =
-            Ownership::Foreign(format!("{who}, judging by the ownership record at {}{help}", found.mark.owner));
-        for name in names_within(&found.mark.owner, apex) {
+            Ownership::Foreign(format!("{owner_id}, judging by the ownership record at {}{help}", found.mark.owner));
+        for name in similar_names(&found.mark.owner, apex) {
             let Some(standing) = zone.names.get_mut(&name) else { continue };
             let beside = standing.beside.iter_mut().map(|beside| &mut beside.ownership);
             for ownership in beside.chain([&mut standing.ownership]).filter(|one| **one == Ownership::Unowned) {
@@ -544,9 +563,9 @@ impl TxtRegistry {
     }
 }
 
-/// Names that an ownership record with an unknown prefix or suffix may belong to: every part of a label between hyphens,
-/// with the labels above it, and the wildcard there, which external-dns may write as any word.
-fn names_within(mark: &OwnerName, apex: &OwnerName) -> Vec<OwnerName> {
+/// Names that an ownership record with an unknown prefix or suffix may belong to: every part of a label between
+/// hyphens, with the labels above it, and the wildcard there, which external-dns may write as any word.
+fn similar_names(mark: &OwnerName, apex: &OwnerName) -> Vec<OwnerName> {
     let (text, mut names) = (mark.to_string(), Vec::new());
     let mut rest = &*text;
     while let Some((label, above)) = rest.split_once('.') {
@@ -564,25 +583,25 @@ fn names_within(mark: &OwnerName, apex: &OwnerName) -> Vec<OwnerName> {
     names
 }
 
-/// The mark's name, if it is valid and in the zone.
-fn place(naming: &Naming, apex: &OwnerName, owner: &OwnerName, record_type: RecordType) -> Option<OwnerName> {
-    let place = OwnerName::parse(&naming.encode(&owner.to_string(), record_type)).ok()?;
-    place.is_below(apex).then_some(place)
+/// The ownership record's name, if it is valid and in the zone.
+fn mark_name(naming: &Naming, apex: &OwnerName, owner: &OwnerName, record_type: RecordType) -> Option<OwnerName> {
+    let mark_name = OwnerName::parse(&naming.encode(&owner.to_string(), record_type)).ok()?;
+    mark_name.is_below(apex).then_some(mark_name)
 }
 
-/// The zone cut that these may be the NS records or glue of, and the place of their mark, which the cut does not hide.
-fn place_above_cut<'a>(
+/// For possible NS records or glue, returns their zone cut and an ownership record name that the cut does not hide.
+fn mark_name_above_cut<'a>(
     cuts: &'a [OwnerName],
     owner: &OwnerName,
     record_type: RecordType,
 ) -> Option<(&'a OwnerName, OwnerName)> {
     let is_referral = matches!(record_type, RecordType::NS | RecordType::A | RecordType::AAAA);
     let cut = cuts.iter().find(|cut| is_referral && owner.is_at_or_below(cut))?;
-    Some((cut, hashed_place(&cut.parent()?, owner, record_type)?))
+    Some((cut, hashed_mark_name(&cut.parent()?, owner, record_type)?))
 }
 
-/// The mark's place if the name itself is too long: 64 bits of SHA-256 are enough to keep names of one zone apart.
-fn hashed_place(apex: &OwnerName, owner: &OwnerName, record_type: RecordType) -> Option<OwnerName> {
+/// The name of the ownership record if the usual one is too long. 64 bits of SHA-256 avoid collisions within a zone.
+fn hashed_mark_name(apex: &OwnerName, owner: &OwnerName, record_type: RecordType) -> Option<OwnerName> {
     let digest = Sha256::digest(owner.as_wire());
     let hash = digest[..8].iter().fold(String::new(), |text, octet| format!("{text}{octet:02x}"));
     apex.child(format!("_owner-{}-{hash}", record_type.to_string().to_lowercase()).as_bytes()).ok()
@@ -598,14 +617,13 @@ fn character_strings(text: &str) -> Box<[u8]> {
 /// The text of TXT RDATA, without invalid parts.
 fn joined_strings(data: &[u8]) -> String {
     let (mut text, mut rest) = (Vec::new(), data);
-    while let Some((&length, behind)) = rest.split_first() {
-        let (string, behind) = behind.split_at(usize::from(length).min(behind.len()));
+    while let Some((&length, tail)) = rest.split_first() {
+        let (string, tail) = tail.split_at(usize::from(length).min(tail.len()));
         text.extend_from_slice(string);
-        rest = behind;
+        rest = tail;
     }
     String::from_utf8(text).unwrap_or_default()
 }
 
 #[cfg(test)]
-#[path = "registry_tests.rs"]
 mod tests;

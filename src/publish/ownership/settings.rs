@@ -1,4 +1,4 @@
-//! Settings of ownership records, the same for every provider that stores them as TXT.
+//! Settings of ownership records, the same forevery provider that stores them as TXT.
 
 use std::path::PathBuf;
 
@@ -13,15 +13,16 @@ use crate::SettingError;
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct OwnershipSettings {
-    /// `--txt-prefix` of external-dns: marks with these prefixes are read too.
+    /// `--txt-prefix` of external-dns: ownership records with these prefixes are read too.
     pub prefix: Vec<String>,
     /// `--txt-suffix`.
     pub suffix: String,
     /// `--txt-wildcard-replacement`.
     pub wildcard_replacement: String,
-    /// Also write marks with the first `prefix`, `suffix` and `wildcard_replacement`, instead of our own form.
+    /// Also write ownership records with the first `prefix`, `suffix` and `wildcard_replacement`, instead of the
+    /// default format.
     pub write: bool,
-    /// Owners whose records count as ours: those of an external-dns that this program replaces.
+    /// Owners whose records are taken over: those of an external-dns that this replica replaces.
     pub former_owners: Vec<String>,
     /// File with the key of encrypted values: 32 characters, or base64 of 32 octets.
     pub key_file: Option<PathBuf>,
@@ -30,7 +31,7 @@ pub struct OwnershipSettings {
 }
 
 impl OwnershipSettings {
-    /// The registry that they describe.
+    /// Builds the registry for these settings.
     pub fn to_registry(&self, manager: ManagerId) -> Result<TxtRegistry, SettingError> {
         let mut registry = TxtRegistry::new(manager);
         let prefixes = self.prefix.iter().map(String::as_str).chain(self.prefix.is_empty().then_some(""));
@@ -77,7 +78,7 @@ mod tests {
         settings.registry("prod".parse().expect("a manager"))
     }
 
-    fn place(settings: &TxtSettings) -> String {
+    fn txt_name(settings: &TxtSettings) -> String {
         let name = |text| OwnerName::parse(text).expect("a name");
         let set = mcdns_plan::RecordSet::data(mcdns_dns::RecordType::A, 60, [vec![192, 0, 2, 1].into()]);
         let group = Group::new(name("*.www.example.com"), [set]);
@@ -86,21 +87,21 @@ mod tests {
     }
 
     #[test]
-    fn our_own_form_is_written_unless_another_is_asked_for() {
-        let theirs =
+    fn a_custom_format_is_written_only_with_write() {
+        let custom =
             TxtSettings { prefix: "txt.".to_owned(), wildcard_replacement: "any".to_owned(), ..TxtSettings::default() };
-        assert_eq!(place(&TxtSettings::default()), "_owner-a._wildcard.www.example.com");
-        assert_eq!(place(&theirs), "_owner-a._wildcard.www.example.com");
-        assert_eq!(place(&TxtSettings { write: true, ..theirs }), "txt.a-any.www.example.com");
+        assert_eq!(txt_name(&TxtSettings::default()), "_owner-a._wildcard.www.example.com");
+        assert_eq!(txt_name(&custom), "_owner-a._wildcard.www.example.com");
+        assert_eq!(txt_name(&TxtSettings { write: true, ..custom }), "txt.a-any.www.example.com");
     }
 
     #[test]
-    fn what_makes_no_registry_is_told_with_its_key() {
-        let told = |settings: TxtSettings| registry(&settings).map(|_| ()).expect_err("refused");
+    fn invalid_settings_name_their_key() {
+        let error_of = |settings: TxtSettings| registry(&settings).map(|_| ()).expect_err("refused");
         let both = TxtSettings { prefix: "a".to_owned(), suffix: "b".to_owned(), ..TxtSettings::default() };
-        assert!(told(both).starts_with("suffix: "));
-        assert!(told(TxtSettings { encrypt: true, ..TxtSettings::default() }).starts_with("encrypt: "));
+        assert!(error_of(both).starts_with("suffix: "));
+        assert!(error_of(TxtSettings { encrypt: true, ..TxtSettings::default() }).starts_with("encrypt: "));
         let missing = TxtSettings { key_file: Some(Path::new("no/such/file").into()), ..TxtSettings::default() };
-        assert!(told(missing).starts_with("keyFile: no/such/file: "));
+        assert!(error_of(missing).starts_with("keyFile: no/such/file: "));
     }
 }

@@ -11,10 +11,10 @@ pub fn labels_text(labels: &BTreeMap<String, String>) -> String {
     std::iter::once(format!("heritage={HERITAGE}")).chain(labels).collect()
 }
 
-/// The labels of a text, with or without quotes; none if it is not an ownership record.
+/// The labels of a text, with or without quotes; `None` if it is not an ownership record.
 pub fn parse_labels(text: &str) -> Option<BTreeMap<String, String>> {
     let mut labels = BTreeMap::new();
-    let mut ours = false;
+    let mut has_heritage = false;
     for token in text.trim_matches('"').split(',') {
         // A value may have `=` in it, a key may not.
         let Some((key, value)) = token.split_once('=') else { continue };
@@ -22,12 +22,12 @@ pub fn parse_labels(text: &str) -> Option<BTreeMap<String, String>> {
             if value != HERITAGE {
                 return None;
             }
-            ours = true;
+            has_heritage = true;
         } else if let Some(key) = key.strip_prefix(HERITAGE) {
             labels.insert(key.strip_prefix('/').unwrap_or(key).to_owned(), value.to_owned());
         }
     }
-    ours.then_some(labels)
+    has_heritage.then_some(labels)
 }
 
 #[cfg(test)]

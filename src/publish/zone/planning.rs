@@ -94,7 +94,7 @@ impl PublishedZone {
         }
     }
 
-    /// Reconciles the whole zone, with the result of the last [`PublishedZone::begin_reading`].
+    /// Reconciles the entire zone, with the result of the last [`PublishedZone::begin_reading`].
     pub async fn compare(
         &mut self,
         source: &dyn WantedSource,
@@ -150,8 +150,8 @@ impl PublishedZone {
     }
 
     /// Returns the plan after the quarantine and the deletion guard, with the scope that it covers. If the guard would
-    /// hold another name, the whole zone is planned, so that one checksum covers everything that is held.
-    /// Returns `None` if the zone has not been read.
+    /// hold another name, the entire zone is planned, so that one checksum covers everything that is held. Returns
+    /// `None` if the zone has not been read.
     async fn guarded_plan(
         &mut self,
         source: &dyn WantedSource,
@@ -308,7 +308,7 @@ impl PublishedZone {
         Inputs { zone, source, names, current, lease, last_skipped: skipped, held, with_health_checks: true }
     }
 
-    /// Plans these names, or the whole zone. The quarantine and the deletion guard are not applied yet.
+    /// Plans these names, or the entire zone. The quarantine and the deletion guard are not applied yet.
     pub(super) async fn draft(
         &self,
         source: &dyn WantedSource,

@@ -1,4 +1,4 @@
-//! Reads the provider's records: the whole zone, or single names.
+//! Reads the provider's records: the entire zone, or single names.
 
 use std::collections::BTreeSet;
 
@@ -17,12 +17,12 @@ impl PublishedZone {
         self.cache.invalidate(owner);
     }
 
-    /// Whether the whole zone must be read, because it is not cached or too many names are invalidated.
+    /// Whether the entire zone must be read, because it is not cached or too many names are invalidated.
     pub fn needs_reading(&self) -> bool {
         self.cache.needs_reading()
     }
 
-    /// True if this name can be planned without reading the whole zone.
+    /// True if this name can be planned without reading the entire zone.
     pub fn is_known(&self, owner: &OwnerName) -> bool {
         self.cache.is_known(owner)
     }
@@ -53,7 +53,7 @@ impl PublishedZone {
         self.cache.end_preview(listing)
     }
 
-    /// Reads the invalidated names of the scope, or the whole zone if necessary. Returns true for the latter.
+    /// Reads the invalidated names of the scope, or the entire zone if necessary. Returns true for the latter.
     pub(super) async fn read(&mut self, scope: &Scope) -> Result<bool, PublishError> {
         let Some(invalidated) = self.cache.names_to_read(scope) else { return self.reload_zone().await.map(|()| true) };
         let colocated = colocated_zones(&self.config).await?;
@@ -147,7 +147,7 @@ pub(super) async fn delegation_servers(
     Ok(private)
 }
 
-/// The provider's name servers for a child zone; `None` if the delegation should point at ours.
+/// The provider's name servers for a child zone; `None` if the delegation should point at mcdns.
 async fn provider_name_servers(zone: &ZoneConfig, child: &Neighbour) -> Result<Option<ProviderServers>, PublishError> {
     let cut = child.apex.clone();
     if zone.publisher.store(&zone.apex).await?.private || child.publisher.store(&child.apex).await?.private {

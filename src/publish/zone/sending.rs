@@ -91,7 +91,8 @@ impl PublishedZone {
             if let Some(replanned) = self.replan_outdated(source, &batch, now).await {
                 step.add(replanned);
             } else if !self.cache.is_listing_fresh() && batch.iter().any(|change| self.adds_cut(change)) {
-                // No prerequisite can tell whether another writer has added a record below the cut.
+                // A conditional write cannot detect a record that another writer has added below the cut, so list the
+                // zone.
                 step.add(self.plan(source, Scope::Zone, now).await);
                 if step.error.is_some() {
                     let names = batch.iter().map(|change| change.owner().clone()).collect();
@@ -238,7 +239,7 @@ impl PublishedZone {
     }
 
     /// Applies a batch, which can take hundreds of calls while the publisher looks for refused names. Also returns
-    /// whether a failover has interrupted it, which is no error.
+    /// whether a failover has interrupted it, which is not an error.
     async fn apply_preemptible(&self, source: &dyn WantedSource, batch: &[Arc<Change>]) -> (Applied, bool) {
         let changes = batch.iter().map(|change| Change::clone(change)).collect();
         let (ZoneConfig { publisher, apex, manager, .. }, time_slice) =

@@ -1,4 +1,4 @@
-//! The migration matrix: what is found in a zone, and whose it then is.
+//! Tests how the registry determines owners from each format of ownership record.
 
 use mcdns_core::dns::parse_rdata_text;
 use rstest::rstest;
@@ -34,94 +34,95 @@ fn registry() -> TxtRegistry {
     TxtRegistry::new("prod".parse().expect("a manager"))
 }
 
-/// `ours`, `foreign other`, `unowned`, with `legacy` and the number of marks behind.
-fn told(standing: &Standing) -> String {
-    let whose = match &standing.ownership {
-        Ownership::Ours => "ours".to_owned(),
-        Ownership::Foreign(who) => format!("foreign {who}"),
+/// Summarises the ownership, the `legacy` flag, and the numbers of sets and ownership records.
+fn summary(standing: &Standing) -> String {
+    let ownership = match &standing.ownership {
+        Ownership::Ours => "owned".to_owned(),
+        Ownership::Foreign(owner) => format!("foreign {owner}"),
         Ownership::Unowned => "unowned".to_owned(),
     };
     let legacy = if standing.legacy.is_some() { ", legacy" } else { "" };
-    format!("{whose}{legacy}, {} sets, {} marks", standing.group.sets().len(), standing.marks.len())
+    format!("{ownership}{legacy}, {} sets, {} marks", standing.group.sets().len(), standing.marks.len())
 }
 
-const OURS: &str = "TXT \"heritage=external-dns,external-dns/owner=prod\"";
-const OTHERS: &str = "TXT \"heritage=external-dns,external-dns/owner=other\"";
+const OWN_TXT: &str = "TXT \"heritage=external-dns,external-dns/owner=prod\"";
+const FOREIGN_TXT: &str = "TXT \"heritage=external-dns,external-dns/owner=other\"";
 
 #[rstest]
-#[case::our_own_form(&["www A 192.0.2.1", &*format!("_owner-a.www {OURS}")], "ours, 1 sets, 1 marks")]
-#[case::new_form_of_external_dns(&["www A 192.0.2.1", &*format!("a-www {OURS}")], "ours, legacy, 1 sets, 1 marks")]
-#[case::old_form_of_external_dns(&["www A 192.0.2.1", &*format!("www {OURS}")], "ours, legacy, 1 sets, 1 marks")]
-#[case::old_form_is_never_of_what_a_person_added(&["www MX 10 mail", &*format!("www {OURS}")], "unowned, 1 sets, 0 marks")]
-#[case::old_form_is_never_of_aaaa(&["www AAAA 2001:db8::1", &*format!("www {OURS}")], "unowned, 1 sets, 0 marks")]
-#[case::alias_with_the_mark_of_a_cname(&["www A ALIAS lb.test", &*format!("cname-www {OURS}")], "ours, legacy, 1 sets, 1 marks")]
+#[case::default_format(&["www A 192.0.2.1", &*format!("_owner-a.www {OWN_TXT}")], "owned, 1 sets, 1 marks")]
+#[case::new_form_of_external_dns(&["www A 192.0.2.1", &*format!("a-www {OWN_TXT}")], "owned, legacy, 1 sets, 1 marks")]
+#[case::old_form_of_external_dns(&["www A 192.0.2.1", &*format!("www {OWN_TXT}")], "owned, legacy, 1 sets, 1 marks")]
+#[case::old_format_does_not_cover_mx(&["www MX 10 mail", &*format!("www {OWN_TXT}")], "unowned, 1 sets, 0 marks")]
+#[case::old_format_does_not_cover_aaaa(&["www AAAA 2001:db8::1", &*format!("www {OWN_TXT}")], "unowned, 1 sets, 0 marks")]
+#[case::alias_with_the_mark_of_a_cname(&["www A ALIAS lb.test", &*format!("cname-www {OWN_TXT}")], "owned, legacy, 1 sets, 1 marks")]
 #[case::both_forms_and_the_new_one_wins(
-    &["www A 192.0.2.1", &*format!("a-www {OURS}"), &*format!("www {OTHERS}")],
-    "ours, legacy, 1 sets, 1 marks"
+    &["www A 192.0.2.1", &*format!("a-www {OWN_TXT}"), &*format!("www {FOREIGN_TXT}")],
+    "owned, legacy, 1 sets, 1 marks"
 )]
-#[case::both_forms_of_ours(
-    &["www A 192.0.2.1", &*format!("a-www {OURS}"), &*format!("_owner-a.www {OURS}")],
-    "ours, legacy, 1 sets, 2 marks"
+#[case::owned_in_both_formats(
+    &["www A 192.0.2.1", &*format!("a-www {OWN_TXT}"), &*format!("_owner-a.www {OWN_TXT}")],
+    "owned, legacy, 1 sets, 2 marks"
 )]
-#[case::mark_of_another_owner(&["www A 192.0.2.1", &*format!("_owner-a.www {OTHERS}")], "foreign other, 1 sets, 0 marks")]
+#[case::mark_of_another_owner(&["www A 192.0.2.1", &*format!("_owner-a.www {FOREIGN_TXT}")], "foreign other, 1 sets, 0 marks")]
 #[case::no_mark(&["www A 192.0.2.1"], "unowned, 1 sets, 0 marks")]
-#[case::mark_without_record(&[&*format!("_owner-a.www {OURS}")], "ours, 0 sets, 1 marks")]
-#[case::foreign_mark_without_record(&[&*format!("_owner-a.www {OTHERS}")], "foreign other, 0 sets, 1 marks")]
+#[case::mark_without_record(&[&*format!("_owner-a.www {OWN_TXT}")], "owned, 0 sets, 1 marks")]
+#[case::foreign_mark_without_record(&[&*format!("_owner-a.www {FOREIGN_TXT}")], "foreign other, 0 sets, 1 marks")]
 #[case::a_mark_that_cannot_be_decrypted(
     &["www A 192.0.2.1", "_owner-a.www TXT AAECAwQFBgcICQoLMm6zfNkY0qyqI7v2XAX9TapHtsqRlD2m6pd3ZfXsh1L8Td753lKyBkgDXMjMO2csxc2f8Qiwaj0pQzSx47EM8BAwZDE2TnS9Mg14NOkrm3lRDzInQw=="],
     "foreign an ownership record at _owner-a.www.example.com that cannot be decrypted, 1 sets, 0 marks"
 )]
-#[case::ours_beside_a_text_of_others(
-    &["www A 192.0.2.1", "www TXT hello", &*format!("_owner-a.www {OURS}")],
-    "ours, 1 sets, 1 marks"
+#[case::owned_with_unrelated_txt(
+    &["www A 192.0.2.1", "www TXT hello", &*format!("_owner-a.www {OWN_TXT}")],
+    "owned, 1 sets, 1 marks"
 )]
-fn the_migration_matrix(#[case] lines: &[&str], #[case] expected: &str) {
+fn each_format_determines_the_owner(#[case] lines: &[&str], #[case] expected: &str) {
     let zone = read(&registry(), lines);
-    assert_eq!(told(&zone.names[&name("www.example.com")]), expected);
+    assert_eq!(summary(&zone.names[&name("www.example.com")]), expected);
     let others = zone.names.keys().filter(|owner| **owner != name("www.example.com"));
     let marks: Vec<_> = others.filter(|owner| owner.to_string().starts_with("_owner")).collect();
-    assert!(marks.is_empty(), "{marks:?}: marks are no names of their own");
+    assert!(marks.is_empty(), "{marks:?}: ownership records must not be listed as names");
 }
 
 #[test]
-fn the_mark_of_a_name_that_looks_like_one_is_its_own() {
-    let lines = ["a-team A 192.0.2.1", &*format!("a-team {OURS}")];
+fn an_ambiguous_ownership_name_matches_the_existing_record() {
+    let lines = ["a-team A 192.0.2.1", &*format!("a-team {OWN_TXT}")];
     let zone = read(&registry(), &lines);
-    assert_eq!(told(&zone.names[&name("a-team.example.com")]), "ours, legacy, 1 sets, 1 marks");
-    // With a record at `team`, the new form comes first, and `a-team` has no mark.
+    assert_eq!(summary(&zone.names[&name("a-team.example.com")]), "owned, legacy, 1 sets, 1 marks");
+    // With a record at `team`, the new format comes first, and `a-team` has no ownership record.
     let zone = read(&registry(), &[lines[0], lines[1], "team A 192.0.2.2"]);
-    assert_eq!(told(&zone.names[&name("team.example.com")]), "ours, legacy, 1 sets, 1 marks");
-    assert_eq!(told(&zone.names[&name("a-team.example.com")]), "unowned, 1 sets, 0 marks");
+    assert_eq!(summary(&zone.names[&name("team.example.com")]), "owned, legacy, 1 sets, 1 marks");
+    assert_eq!(summary(&zone.names[&name("a-team.example.com")]), "unowned, 1 sets, 0 marks");
 }
 
 #[test]
-fn a_mark_in_both_forms_is_not_that_of_a_shorter_name() {
+fn equal_values_in_both_formats_do_not_claim_a_shorter_name() {
     let new = "a-a-team TXT \"heritage=external-dns,external-dns/owner=prod,external-dns/resource=service/x/a-team\"";
     let old = new.strip_prefix("a-").expect("the newer form");
     let lines = ["a-team A 192.0.2.1", new, old, "team A 203.0.113.80"];
     let zone = read(&registry(), &lines);
-    assert_eq!(told(&zone.names[&name("a-team.example.com")]), "ours, legacy, 1 sets, 2 marks");
-    assert_eq!(told(&zone.names[&name("team.example.com")]), "unowned, 1 sets, 0 marks");
-    // Of another resource it is that of `team`.
+    assert_eq!(summary(&zone.names[&name("a-team.example.com")]), "owned, legacy, 1 sets, 2 marks");
+    assert_eq!(summary(&zone.names[&name("team.example.com")]), "unowned, 1 sets, 0 marks");
+    // If the two values name different resources, the ownership record at `a-team` belongs to `team`.
     let other = old.replace("service/x/a-team", "service/x/team");
     let zone = read(&registry(), &[lines[0], new, &*other, lines[3]]);
-    assert_eq!(told(&zone.names[&name("team.example.com")]), "ours, legacy, 1 sets, 1 marks");
+    assert_eq!(summary(&zone.names[&name("team.example.com")]), "owned, legacy, 1 sets, 1 marks");
 }
 
 #[rstest]
 #[case::old_form("@", "@")]
 #[case::new_form("www", "a-www")]
-fn texts_of_others_in_the_set_of_a_mark_are_never_removed(#[case] owner: &str, #[case] place: &str) {
+fn a_txt_set_with_unrelated_values_is_never_removed(#[case] owner: &str, #[case] txt_name: &str) {
     let (registry, apex) = (registry(), name("example.com"));
-    let mark = format!("{place} {OURS} / \"v=spf1 -all\"");
+    let mark = format!("{txt_name} {OWN_TXT} / \"v=spf1 -all\"");
     let zone = read(&registry, &[&*format!("{owner} A 192.0.2.1"), &*mark]);
     let standing = zone.names.values().find(|standing| standing.group.has_address()).expect("the address");
-    assert_eq!(told(standing), "ours, legacy, 1 sets, 0 marks");
-    let others = zone.names.values().flat_map(Standing::all_sets).filter(|(_, whose)| **whose == Ownership::Unowned);
-    assert_eq!(others.count(), 1, "the texts are a record of nobody");
+    assert_eq!(summary(standing), "owned, legacy, 1 sets, 0 marks");
+    let others =
+        zone.names.values().flat_map(Standing::all_sets).filter(|(_, ownership)| **ownership == Ownership::Unowned);
+    assert_eq!(others.count(), 1, "the shared TXT set is unowned");
     let step = registry.step(&apex, Some(standing), None).expect("marks");
     assert_eq!(step, MarkStep::default());
-    // Nor when the address is gone.
+    // The shared TXT set also stays after the address is deleted.
     let zone = read(&registry, &[&*mark]);
     assert!(zone.names.values().all(|standing| standing.ownership == Ownership::Unowned), "{:?}", zone.names);
 }
@@ -133,28 +134,32 @@ fn texts_of_others_in_the_set_of_a_mark_are_never_removed(#[case] owner: &str, #
 #[case::suffix("a-www-txt", true)]
 #[case::another_name("edns-a-www2", false)]
 #[case::the_same_label_elsewhere("edns-a-www.eu", false)]
-fn a_mark_of_others_with_unknown_affixes_protects_names_that_it_may_mean(#[case] mark: &str, #[case] protects: bool) {
-    let zone = read(&registry(), &["www A 192.0.2.1", &*format!("{mark} {OTHERS}")]);
+fn unknown_affixes_protect_similar_names(#[case] mark: &str, #[case] protects: bool) {
+    let zone = read(&registry(), &["www A 192.0.2.1", &*format!("{mark} {FOREIGN_TXT}")]);
     let ownership = &zone.names[&name("www.example.com")].ownership;
-    assert_eq!(matches!(ownership, Ownership::Foreign(who) if who.starts_with("other, ")), protects, "{ownership:?}");
+    assert_eq!(
+        matches!(ownership, Ownership::Foreign(owner) if owner.starts_with("other, ")),
+        protects,
+        "{ownership:?}"
+    );
 }
 
 #[test]
-fn what_a_system_keeps_with_every_record_does_not_make_marks_old() {
-    let mark = set(&format!("_owner-a.www {OURS}"));
+fn properties_added_by_the_provider_cause_no_rewrite() {
+    let mark = set(&format!("_owner-a.www {OWN_TXT}"));
     let properties = [("webhook/proxied".to_owned(), "false".to_owned())].into();
     let sets = [set("www A 192.0.2.1"), (mark.0, RecordSet { properties, ..mark.1 })];
     let zone = registry().read(&name("example.com"), sets);
-    assert_eq!(told(&zone.names[&name("www.example.com")]), "ours, 1 sets, 1 marks");
+    assert_eq!(summary(&zone.names[&name("www.example.com")]), "owned, 1 sets, 1 marks");
 }
 
 #[test]
-fn an_earlier_owner_is_us_and_its_marks_are_written_again() {
+fn records_of_a_former_owner_are_taken_over() {
     let registry = registry().formerly("cluster-a");
     let mark = "_owner-a.www TXT \"heritage=external-dns,external-dns/owner=cluster-a\"";
     let zone = read(&registry, &["www A 192.0.2.1", mark]);
     let standing = &zone.names[&name("www.example.com")];
-    assert_eq!(told(standing), "ours, legacy, 1 sets, 1 marks");
+    assert_eq!(summary(standing), "owned, legacy, 1 sets, 1 marks");
     let step = registry.step(&name("example.com"), Some(standing), Some(&standing.group)).expect("marks");
     assert_eq!((step.write.len(), step.keep.len(), step.remove.len()), (1, 0, 0));
 }
@@ -169,7 +174,7 @@ fn encrypted_marks_are_read_kept_and_removed_as_they_are_stored() {
     let sets = [(marks[0].owner.clone(), marks[0].set.clone()), set("www A 192.0.2.1")];
     let zone = registry.read(&apex, sets);
     let standing = &zone.names[&name("www.example.com")];
-    assert_eq!(told(standing), "ours, 1 sets, 1 marks");
+    assert_eq!(summary(standing), "owned, 1 sets, 1 marks");
     let step = registry.step(&apex, Some(standing), Some(&group)).expect("marks");
     assert_eq!(step, MarkStep { keep: marks.clone(), ..MarkStep::default() });
     let step = registry.step(&apex, Some(standing), None).expect("marks");
@@ -181,7 +186,7 @@ fn encrypted_marks_are_read_kept_and_removed_as_they_are_stored() {
 #[case::wildcard("*.example.com")]
 #[case::long_label(&format!("{}.example.com", "a".repeat(63)))]
 #[case::long_name(&format!("{0}.{0}.{0}.{1}.example.com", "a".repeat(63), "b".repeat(49)))]
-fn every_name_has_a_place_for_its_mark_and_is_found_again(#[case] text: &str) {
+fn ownership_round_trips_for_any_name(#[case] text: &str) {
     let (registry, apex, owner) = (registry(), name("example.com"), name(text));
     let records = [set("x A 192.0.2.1").1, set("x AAAA 2001:db8::1").1, set("x TXT hello").1];
     let group = Group::new(owner.clone(), records);
@@ -190,8 +195,8 @@ fn every_name_has_a_place_for_its_mark_and_is_found_again(#[case] text: &str) {
     let sets = marks.iter().map(|mark| (mark.owner.clone(), mark.set.clone()));
     let sets = sets.chain(group.sets().iter().map(|set| (owner.clone(), set.clone())));
     let zone = registry.read(&apex, sets);
-    assert_eq!(told(&zone.names[&owner]), "ours, 3 sets, 3 marks");
+    assert_eq!(summary(&zone.names[&owner]), "owned, 3 sets, 3 marks");
     assert_eq!(zone.names.len(), 1);
     let alone = registry.read(&apex, marks.iter().map(|mark| (mark.owner.clone(), mark.set.clone())));
-    assert!(alone.names[&owner].group.is_empty(), "left-over marks tell their name");
+    assert!(alone.names[&owner].group.is_empty(), "orphaned ownership records identify their name");
 }

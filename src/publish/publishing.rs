@@ -1,7 +1,7 @@
-//! All publishers of a program: started from settings, told of changes, asked for plans and reports.
+//! Runs all configured publishers, and supplies them with the engine's desired records.
 //!
-//! This is what a command uses. It starts one task for each zone of each publisher ([`start`]) and passes events on; it
-//! decides nothing.
+//! [`Publishing`] is the entry point for commands. It starts a task for each zone of each publisher ([`start`]),
+//! forwards changes to the tasks, and collects their plans and reports.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,13 +25,14 @@ use crate::{
     usage::ZoneUsage,
 };
 
-/// The TTL of an alias to a load balancer, which a publisher cannot lower (Route 53 API reference, `ResourceRecordSet`).
+/// The TTL of an alias to a load balancer, which a publisher cannot lower (Route 53 API reference,
+/// `ResourceRecordSet`).
 const ALIAS_TTL: Ttl = 60;
 
 /// Access to a shared engine: calls the function with it.
 pub type WithEngine = Arc<dyn Fn(&mut dyn FnMut(&Engine)) + Send + Sync>;
 
-/// An engine as a source of what is wanted.
+/// Reads the desired records from an engine.
 #[derive(Clone)]
 pub struct EngineSource {
     engine: WithEngine,
@@ -40,7 +41,7 @@ pub struct EngineSource {
     empty_levels: EmptyLevels,
 }
 
-/// All publishers of a program. They stop when this is dropped.
+/// The tasks of all publishers. They stop when this is dropped.
 #[derive(Debug, Default)]
 pub struct Publishing {
     destinations: Vec<Destination>,
@@ -73,7 +74,7 @@ impl ReportChanges {
 }
 
 impl EngineSource {
-    /// The names of this engine.
+    /// Creates a source that reads this engine.
     pub fn new(engine: WithEngine, empty_levels: EmptyLevels) -> Self {
         Self { engine, view: None, omitted: OmittedLevels::default(), empty_levels }
     }
@@ -92,16 +93,16 @@ impl EngineSource {
         Self { omitted, ..self }
     }
 
-    fn ask<T>(&self, ask: impl FnOnce(&ServedView<'_>) -> T) -> Option<T> {
-        let (mut ask, mut answer) = (Some(ask), None);
+    fn read<T>(&self, read: impl FnOnce(&ServedView<'_>) -> T) -> Option<T> {
+        let (mut read, mut result) = (Some(read), None);
         (self.engine)(&mut |engine| {
-            answer = ask.take().zip(engine.in_view(self.view.as_deref())).map(|(ask, view)| ask(&view));
+            result = read.take().zip(engine.in_view(self.view.as_deref())).map(|(read, view)| read(&view));
         });
-        answer
+        result
     }
 }
 
-/// The names to publish from one view, with empty and omitted levels treated as given.
+/// The names to publish from one view, with a publisher's settings for empty and omitted levels.
 #[derive(Debug, Clone, Copy)]
 pub struct NamesToPublish<'e>(pub &'e ServedView<'e>, pub EmptyLevels, pub &'e OmittedLevels);
 
@@ -111,7 +112,7 @@ impl NamesToPublish<'_> {
         self.select(apex, || self.0.wanted_names(apex))
     }
 
-    /// Those of `owners` that exist; `None` if there is no such zone.
+    /// The names in `owners` that exist; `None` if there is no such zone.
     pub fn some(self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
         self.select(apex, || owners.iter().filter_map(|owner| self.0.wanted_name(apex, owner)).collect())
     }
@@ -154,7 +155,7 @@ impl NamesToPublish<'_> {
 
 impl WantedSource for EngineSource {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.ask(|view| NamesToPublish(view, self.empty_levels, &self.omitted).all(apex))?
+        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).all(apex))?
     }
 
     fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
@@ -162,31 +163,31 @@ impl WantedSource for EngineSource {
     }
 
     fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
-        self.ask(|view| NamesToPublish(view, self.empty_levels, &self.omitted).some(apex, owners))?
+        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).some(apex, owners))?
     }
 
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        self.ask(|view| NamesToPublish(view, self.empty_levels, &self.omitted).routed(apex, owners))?
+        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).routed(apex, owners))?
     }
 
     fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
-        self.ask(|view| Delegation::of(view, zone, None))?
+        self.read(|view| Delegation::of(view, zone, None))?
     }
 
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
-        self.ask(|view| view.failed_targets(owner)).unwrap_or_default()
+        self.read(|view| view.failed_targets(owner)).unwrap_or_default()
     }
 
     fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        self.ask(|view| owners.into_iter().filter(|name| view.allows_no_endpoints(name)).collect()).unwrap_or_default()
+        self.read(|view| owners.into_iter().filter(|name| view.allows_no_endpoints(name)).collect()).unwrap_or_default()
     }
 
     fn omitted_names(&self, owners: Vec<OwnerName>) -> Vec<RoutedName> {
-        self.ask(|view| NamesToPublish(view, self.empty_levels, &self.omitted).omitted(&owners)).unwrap_or_default()
+        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).omitted(&owners)).unwrap_or_default()
     }
 
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        self.ask(|view| self.omitted.withdrawn_names(view, owners)).unwrap_or_default()
+        self.read(|view| self.omitted.withdrawn_names(view, owners)).unwrap_or_default()
     }
 }
 
@@ -266,7 +267,8 @@ impl Publishing {
         &self.views
     }
 
-    /// Reports the result of observations. `engine` must have processed them already; call this before it is read again.
+    /// Forwards the names that an update has changed to their zones. Call it after `engine` has applied the update, and
+    /// before it is read again.
     pub fn note_update(&self, engine: &Engine, update: &Update) {
         if self.zones.is_empty() {
             return;
@@ -318,7 +320,7 @@ impl Publishing {
         }
     }
 
-    /// The plan of every zone, or of the publisher of this name, from new readings, and the zones that cannot be read.
+    /// Lists and plans the zones of all publishers, or of `only`. Also returns the zones that cannot be read.
     pub async fn plans(&self, only: Option<&str>) -> (Vec<Plan>, Vec<(String, OwnerName, PublishError)>) {
         let (mut plans, mut failed) = (Vec::new(), Vec::new());
         for (publisher, apex, handle) in self.of(only) {
@@ -343,8 +345,8 @@ impl Publishing {
         last
     }
 
-    /// The annotations [`RELEASE_ANNOTATION`](mcdns_engine::RELEASE_ANNOTATION) of Domains as they are now, by
-    /// apex: held changes with such a checksum are released, once. See [`ZoneHandle::offer`].
+    /// Passes on the current [`RELEASE_ANNOTATION`](mcdns_engine::RELEASE_ANNOTATION) of each Domain, by apex. Held
+    /// changes with such a checksum are released once; see [`ZoneHandle::offer`].
     pub fn offer(&self, checksums: &BTreeMap<OwnerName, &str>) {
         for (_, apex, handle) in &self.zones {
             // The Domain of a delegated zone can release changes in its parent.
@@ -355,8 +357,8 @@ impl Publishing {
         }
     }
 
-    /// Waits until these names are in force at every publisher of their zones; see [`ZoneHandle::in_force`]. Returns the
-    /// TTL that the publishers cannot lower, or 0.
+    /// Waits until these names are in effect at every publisher of their zones; see [`ZoneHandle::in_force`]. Returns
+    /// the TTL that the publishers cannot lower, or 0.
     pub fn in_force(&self, drained: &DrainedNames) -> impl Future<Output = Ttl> + Send + use<> {
         let waits: Vec<_> = self.in_force_each(drained).into_iter().map(|(_, _, wait)| wait).collect();
         async move { futures::future::join_all(waits).await.into_iter().max().unwrap_or_default() }
@@ -389,7 +391,8 @@ impl Publishing {
         waits.collect()
     }
 
-    /// What the publishers cannot express of the policies at these names, which are given by apex. Only the leader knows.
+    /// The policy features that the publishers cannot express at these names, which are grouped by apex. Empty unless
+    /// this replica leads.
     pub fn limitations(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> BTreeSet<Limitation> {
         let written = self.zones.iter().filter(|(_, _, handle)| handle.report.borrow().leading);
         written.filter_map(|(_, apex, handle)| Some(handle.limitations.at(names.get(apex)?))).flatten().collect()
@@ -403,7 +406,7 @@ impl Publishing {
             .unwrap_or_default()
     }
 
-    /// The figures of a zone that this replica reconciles, including its pending changes.
+    /// The usage of a zone that this replica reconciles, including its pending changes.
     #[doc(hidden)]
     pub fn usage(&self, publisher: &str, apex: &OwnerName) -> Option<ZoneUsage> {
         let handle = self.handle(publisher, apex).filter(|handle| handle.report.borrow().leading)?;
@@ -421,7 +424,7 @@ impl Publishing {
         self.zones.iter().map(|(_, _, handle)| handle.report().borrow().clone()).collect()
     }
 
-    /// The seconds that the queued changes take, for each publisher and zone.
+    /// The estimated seconds to send the queued changes, for each publisher and zone.
     #[doc(hidden)]
     pub fn backlogs(&self) -> impl Iterator<Item = (&str, &OwnerName, u64)> {
         self.zones
@@ -429,7 +432,7 @@ impl Publishing {
             .map(|(name, apex, handle)| (name.as_str(), apex, handle.inbox.backlog.load(Ordering::Relaxed)))
     }
 
-    /// Reports from now on when the state of some zone changes; for the loop that writes conditions.
+    /// Subscribes to changes of the zone reports, for the loop that writes conditions.
     pub fn changes(&self) -> ReportChanges {
         ReportChanges(self.zones.iter().map(|(_, _, handle)| handle.report()).collect())
     }
@@ -519,17 +522,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_names_are_asked_for_under_one_lock() {
+    fn many_names_are_read_under_one_lock() {
         let (locked, engine) = (Arc::new(Mutex::new(0)), Engine::new(Options::default()));
         let count = locked.clone();
-        let with: WithEngine = Arc::new(move |ask| {
-            *count.lock().expect("whole") += 1;
-            ask(&engine);
+        let with: WithEngine = Arc::new(move |read| {
+            *count.lock().expect("not poisoned") += 1;
+            read(&engine);
         });
         let source = EngineSource::new(with, EmptyLevels::Climb);
         let name = |text: &str| OwnerName::parse(text).expect("a name");
         let names = ["a.example.com", "b.example.com", "c.example.com"].map(name).into();
         assert_eq!(source.wanted_of(&name("example.com"), &names), None, "there is no such zone");
-        assert_eq!(*locked.lock().expect("whole"), 1);
+        assert_eq!(*locked.lock().expect("not poisoned"), 1);
     }
 }

@@ -1,14 +1,16 @@
+//! Tests the names of ownership records against those of external-dns.
+
 use rstest::rstest;
 
 use super::*;
 
-/// `none`, or `p=PREFIX`, `s=SUFFIX`, `w=WILDCARD` with spaces between.
+/// Parses `none`, or a space-separated list of `p=PREFIX`, `s=SUFFIX` and `w=WILDCARD`.
 fn naming(settings: &str) -> Naming {
     let value = |key: &str| settings.split(' ').find_map(|one| one.strip_prefix(key)).unwrap_or_default();
     Naming::new(value("p="), value("s="), Some(value("w="))).expect("one affix")
 }
 
-/// What external-dns 0.21 writes, row by row.
+/// The expected names are those that external-dns 0.21 writes.
 #[rstest]
 #[case::none_a_www_dot_example_dot_com("none", "A", "www.example.com", "a-www.example.com")]
 #[case::none_aaaa_www_dot_example_dot_com("none", "AAAA", "www.example.com", "aaaa-www.example.com")]
@@ -125,7 +127,7 @@ fn naming(settings: &str) -> Naming {
 #[case::s_foo_dash_type_a_example_dot_com("s=foo-%{record_type}", "A", "example.com", "examplefoo-a.com")]
 #[case::s_dot_footype_a_example_dot_com("s=.foo%{record_type}", "A", "example.com", "example.fooa.com")]
 #[case::s_dot_footype_dot_bar_a_example_dot_com("s=.foo%{record_type}.bar", "A", "example.com", "example.fooa.bar.com")]
-fn marks_stand_where_external_dns_puts_them(
+fn encoding_matches_external_dns(
     #[case] settings: &str,
     #[case] record_type: &str,
     #[case] name: &str,
@@ -135,7 +137,7 @@ fn marks_stand_where_external_dns_puts_them(
     assert_eq!(naming(settings).encode(name, record_type), mark);
 }
 
-/// What external-dns 0.21 reads, row by row; `-` is the old form.
+/// The expected results are those of external-dns 0.21. The type `-` means the old format.
 #[rstest]
 #[case::none_a_dash_foo_dot_example_dot_com("none", "a-foo.example.com", "foo.example.com A")]
 #[case::none_aaaa_dash_foo_dot_example_dot_com("none", "aaaa-foo.example.com", "foo.example.com AAAA")]
@@ -202,11 +204,7 @@ fn marks_stand_where_external_dns_puts_them(
     "_owner-a._wildcard.example.com",
     "*.example.com A"
 )]
-fn names_of_marks_are_read_as_external_dns_reads_them(
-    #[case] settings: &str,
-    #[case] mark: &str,
-    #[case] decoded: &str,
-) {
+fn decoding_matches_external_dns(#[case] settings: &str, #[case] mark: &str, #[case] decoded: &str) {
     let read = naming(settings).decode(mark).map(|(name, record_type)| {
         let record_type = record_type.map_or("-".to_owned(), |record_type| record_type.to_string());
         format!("{name} {record_type}")
@@ -214,16 +212,12 @@ fn names_of_marks_are_read_as_external_dns_reads_them(
     assert_eq!(read.unwrap_or_default(), decoded);
 }
 
-/// external-dns reads `a-txt` with the suffix `-txt` as the type A with nothing behind it, and `www-foo` with a
-/// template as `.example.com`. Neither is a name that it could have written for a record.
+/// external-dns decodes `a-txt` with the suffix `-txt` as type A with an empty label, and `www-foo` with a template as
+/// `.example.com`. It could not have written either for a real record.
 #[rstest]
-#[case::a_short_name_is_no_type("s=-txt", "a-txt.example.com", Some("a.example.com"))]
-#[case::an_unknown_type_is_no_mark("s=-%{record_type}", "www-foo.example.com", None)]
-fn two_oddities_of_external_dns_are_not_followed(
-    #[case] settings: &str,
-    #[case] mark: &str,
-    #[case] decoded: Option<&str>,
-) {
+#[case::name_that_equals_a_type("s=-txt", "a-txt.example.com", Some("a.example.com"))]
+#[case::unknown_type("s=-%{record_type}", "www-foo.example.com", None)]
+fn decoding_never_yields_an_empty_label(#[case] settings: &str, #[case] mark: &str, #[case] decoded: Option<&str>) {
     assert_eq!(naming(settings).decode(mark), decoded.map(|name| (name.to_owned(), None)));
 }
 
@@ -243,7 +237,7 @@ fn the_old_form_has_no_type() {
 #[case::plain("www.example.com")]
 #[case::apex("example.com")]
 #[case::wildcard("*.example.com")]
-fn our_own_form_is_read_back_for_every_name_and_type(#[case] name: &str) {
+fn the_default_format_round_trips(#[case] name: &str) {
     for record_type in KNOWN_TYPES {
         let mark = Naming::own_label().encode(name, record_type);
         assert!(mark.ends_with(".example.com"), "{mark} is inside the zone");

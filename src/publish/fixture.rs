@@ -1,4 +1,4 @@
-//! Values for the synchronous tests of the parts.
+//! Shared fixtures for unit tests: an offline publisher, sample changes and zone state.
 
 use std::sync::Arc;
 

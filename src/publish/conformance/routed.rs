@@ -1,4 +1,4 @@
-//! Wanted records with routing properties, for the tests of providers.
+//! Desired records with routing properties, for the tests of providers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use mcdns_plan::{RoutedSet, WantedName};
 use super::{Wishes, wish};
 use crate::{RoutedName, WantedSource};
 
-/// Wanted names and their routed sets.
+/// Desired names and their routed sets.
 #[derive(Debug, Clone, Default)]
 pub struct RoutedRecords {
     plain: Wishes,
@@ -17,8 +17,8 @@ pub struct RoutedRecords {
 }
 
 impl RoutedRecords {
-    /// Reads lines as [`wish`] does. A routed set ends in `; [identifier] [property=value]...`. An A entry whose data is
-    /// an absolute host name is an alias.
+    /// Reads lines as [`wish`] does. A routed set ends in `; [identifier] [property=value]...`. An A entry whose data
+    /// is an absolute host name is an alias.
     ///
     /// # Errors
     ///

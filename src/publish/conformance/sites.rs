@@ -10,27 +10,28 @@ use tokio::sync::watch;
 
 use super::{
     Subject, Trouble,
-    cases::{Verdict, ensure, name, same, set},
-    world::{Wishes, Writer},
+    cases::{CaseResult, ensure, ensure_values, name, set},
+    harness::{MANAGER, Wishes, Writer},
 };
 use crate::{
     PublishError, PublishedZone, Publisher, Scope, Step, WantedSource,
     lease::{Arbiter, LeaseStore, LinkedSite, SiteView, Swap, ZoneLease, record_name},
 };
 
-/// The leader of one site in a test. This type is no interface.
+/// The leader of one site in a test. This type is internal to mcdns.
 pub struct TestSite {
-    /// What the site knows; the next tick or step uses it.
+    /// The site's information about all sites, which the next tick or step uses.
     pub view: SiteView,
-    /// Its lease.
+    /// The site's publishing lease.
     pub lease: ZoneLease,
-    /// Its zone.
+    /// The zone that the site publishes.
     pub zone: PublishedZone,
     now: Duration,
 }
 
 impl TestSite {
-    /// The site `name`, which hears all `servers`. Each has one cluster of its name; the first is the coordinator.
+    /// Creates the site `name`, which is in contact with all `servers`. Each server has one cluster of the same name.
+    /// The first server is the coordinator.
     pub fn new(
         publisher: Arc<dyn Publisher>,
         manager: ManagerId,
@@ -79,7 +80,7 @@ impl TestSite {
         self.lease.status().is_held
     }
 
-    /// Reads and publishes the whole zone.
+    /// Reads and publishes the entire zone.
     pub async fn publish(&mut self, source: &dyn WantedSource) -> Step {
         self.run(0).await;
         self.zone.converge(source, Scope::Zone, Timestamp(0)).await
@@ -91,14 +92,14 @@ fn site(observer: &Writer<'_>, name: &str, servers: &[&str]) -> TestSite {
     TestSite::new(subject.publisher(manager), manager.clone(), subject.apex(), name, servers)
 }
 
-async fn publishes(site: &mut TestSite, wishes: &Wishes) -> Verdict {
-    let step = site.publish(wishes).await;
+async fn publishes(site: &mut TestSite, desired: &Wishes) -> CaseResult {
+    let step = site.publish(desired).await;
     let is_done = step.error.is_none() && step.again.is_empty() && site.zone.quarantine().is_empty();
     ensure(is_done, || format!("site {}: {step:?}, {:?}", site.view.name, site.lease))
 }
 
-async fn is_refused(site: &mut TestSite, wishes: &Wishes) -> Verdict {
-    let step = site.publish(wishes).await;
+async fn is_refused(site: &mut TestSite, desired: &Wishes) -> CaseResult {
+    let step = site.publish(desired).await;
     let is_refused = step.error == Some(PublishError::NotLeader) && step.done == 0;
     ensure(is_refused && site.zone.quarantine().is_empty(), || format!("site {}: {step:?}", site.view.name))
 }
@@ -107,8 +108,8 @@ fn appoint(TestSite { view, .. }: &mut TestSite, term: u64) {
     (view.coordinator, view.coordinator_term, view.is_coordinator) = (Some(view.name.clone()), term, true);
 }
 
-pub(super) async fn unlinked_and_restored_writers_yield(subject: &dyn Subject) -> Verdict {
-    let (apex, observer) = (subject.apex(), Writer::new(subject, "battery")?);
+pub(super) async fn unlinked_and_restored_writers_yield(subject: &dyn Subject) -> CaseResult {
+    let (apex, observer) = (subject.apex(), Writer::new(subject, MANAGER)?);
     if observer.publisher().lease_store().is_none() {
         return Ok(());
     }
@@ -139,8 +140,8 @@ pub(super) async fn unlinked_and_restored_writers_yield(subject: &dyn Subject) -
     publishes(&mut restored, &new).await
 }
 
-pub(super) async fn only_one_site_publishes(subject: &dyn Subject) -> Verdict {
-    let (apex, observer) = (subject.apex(), Writer::new(subject, "battery")?);
+pub(super) async fn only_one_site_publishes(subject: &dyn Subject) -> CaseResult {
+    let (apex, observer) = (subject.apex(), Writer::new(subject, MANAGER)?);
     let [mut a, mut b] = ["a", "b"].map(|name| site(&observer, name, &["a", "b"]));
     let (first, late) = (Wishes::of(&apex, &["www 60 A 192.0.2.1"])?, Wishes::of(&apex, &["late 60 A 192.0.2.9"])?);
     a.run(1).await;
@@ -163,41 +164,41 @@ pub(super) async fn only_one_site_publishes(subject: &dyn Subject) -> Verdict {
     let mut many = Wishes::of(&apex, &lines.iter().map(String::as_str).collect::<Vec<_>>())?;
     many.0.extend(first.0);
     publishes(&mut b, &many).await?;
-    // No time has passed for the first site, and its reading is new: only the lease can stop it.
+    // The first site's clock has not advanced, and it lists the zone again, so only the lease can stop it.
     is_refused(&mut a, &late).await?;
-    same(&observer.values(&name(&apex, "late")?).await, &[])?;
+    ensure_values(&observer.values(&name(&apex, "late")?).await, &[])?;
     let plan = observer.zone.preview(&many, Timestamp(0)).await.map_err(|error| error.to_string())?;
     ensure(plan.is_empty() && plan.skipped.is_empty(), || format!("{plan:?}"))
 }
 
-pub(super) async fn the_lease_survives_faults_and_damage(subject: &dyn Subject) -> Verdict {
-    let (apex, observer) = (subject.apex(), Writer::new(subject, "battery")?);
+pub(super) async fn the_lease_survives_faults_and_damage(subject: &dyn Subject) -> CaseResult {
+    let (apex, observer) = (subject.apex(), Writer::new(subject, MANAGER)?);
     let Some(store) = observer.publisher().lease_store() else { return Ok(()) };
     let (mut a, www) = (site(&observer, "a", &["a"]), name(&apex, "www")?);
-    let wishes = |host: u8| Wishes::of(&apex, &[&format!("www 60 A 192.0.2.{host}")]);
+    let desired = |host: u8| Wishes::of(&apex, &[&format!("www 60 A 192.0.2.{host}")]);
     let record = record_name(&observer.manager, &apex).ok_or("the apex is too long")?;
     subject.put_foreign(&record, set(&apex, "x 77 TXT \"not\" \"a\" / \"lease\"")?).await;
     a.run(35).await;
     let read = || store.read_lease(&apex).map_err(|error| error.to_string());
     let old = String::from_utf8_lossy(&read().await?.ok_or("there is no lease")?).into_owned();
-    publishes(&mut a, &wishes(1)?).await?;
-    for (host, trouble) in [(2, Trouble::Crash), (3, Trouble::Fails)] {
-        subject.fail(0, trouble);
-        a.zone.converge(&wishes(host)?, Scope::Names([www.clone()].into()), Timestamp(0)).await;
-        publishes(&mut a, &wishes(host + 10)?).await?;
+    publishes(&mut a, &desired(1)?).await?;
+    for (host, fault) in [(2, Trouble::Crash), (3, Trouble::Fails)] {
+        subject.fail(0, fault);
+        a.zone.converge(&desired(host)?, Scope::Names([www.clone()].into()), Timestamp(0)).await;
+        publishes(&mut a, &desired(host + 10)?).await?;
     }
     for (host, after) in [(4, old), (5, "{}".to_owned())] {
         let swap = Swap { before: read().await?, after };
         store.replace_lease(&apex, &swap).await.map_err(|error| error.to_string())?;
-        is_refused(&mut a, &wishes(host)?).await?;
+        is_refused(&mut a, &desired(host)?).await?;
         a.run(35).await;
-        publishes(&mut a, &wishes(host)?).await?;
+        publishes(&mut a, &desired(host)?).await?;
     }
-    same(&observer.values(&www).await, &["A 192.0.2.5"])
+    ensure_values(&observer.values(&www).await, &["A 192.0.2.5"])
 }
 
-pub(super) async fn a_successor_publishes_no_older_report(subject: &dyn Subject) -> Verdict {
-    let (apex, observer) = (subject.apex(), Writer::new(subject, "battery")?);
+pub(super) async fn a_successor_publishes_no_older_report(subject: &dyn Subject) -> CaseResult {
+    let (apex, observer) = (subject.apex(), Writer::new(subject, MANAGER)?);
     if observer.publisher().lease_store().is_none() {
         return Ok(());
     }
@@ -212,17 +213,17 @@ pub(super) async fn a_successor_publishes_no_older_report(subject: &dyn Subject)
     ensure(b.publish(&older).await.done == 2, || format!("{:?}", b.lease))
 }
 
-pub(super) async fn names_like_that_of_the_lease_are_published(subject: &dyn Subject) -> Verdict {
-    let (apex, mut writer) = (subject.apex(), Writer::new(subject, "battery")?);
+pub(super) async fn names_like_that_of_the_lease_are_published(subject: &dyn Subject) -> CaseResult {
+    let (apex, mut writer) = (subject.apex(), Writer::new(subject, MANAGER)?);
     if writer.publisher().lease_store().is_none() {
         return Ok(());
     }
     let lines = ["_mcdns-lease-0123abcd 60 CNAME example.net.", "www._mcdns-lease-x 60 A 192.0.2.1"];
-    let wishes = Wishes::of(&apex, &lines)?;
-    for wanted in [&wishes, &Wishes::default()] {
+    let desired = Wishes::of(&apex, &lines)?;
+    for wanted in [&desired, &Wishes::default()] {
         publishes(&mut site(&writer, "a", &[]), wanted).await?;
         writer.converge(wanted).await?;
-        for owner in wishes.0.keys() {
+        for owner in desired.0.keys() {
             let values = writer.values(owner).await;
             ensure(values.is_empty() == wanted.0.is_empty(), || format!("{owner}: {values:?}"))?;
         }

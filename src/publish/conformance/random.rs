@@ -1,18 +1,18 @@
-//! Random zones, the same for the same seed.
+//! Generates reproducible random zones from a seed.
 
 use mcdns_dns::{OwnerName, RecordType};
 
-use super::world::{Wishes, wish};
+use super::harness::{Wishes, wish};
 
 /// The seed for one round of a test. It follows `PROPTEST_RNG_SEED`.
 pub(super) fn seed(round: u64) -> u64 {
     round.wrapping_add(std::env::var("PROPTEST_RNG_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(0))
 }
 
-/// A generator that is the same everywhere (xorshift64*); good enough for test data.
-struct Chance(u64);
+/// A portable pseudo-random number generator (xorshift64*).
+struct Rng(u64);
 
-impl Chance {
+impl Rng {
     fn below(&mut self, bound: u64) -> u64 {
         self.0 ^= self.0 >> 12;
         self.0 ^= self.0 << 25;
@@ -26,47 +26,47 @@ impl Chance {
     }
 }
 
-/// A zone of about `names` names of these types: dual stack, wildcards, aliases, spellings that mean the same, texts
-/// that need quotes.
+/// Generates about `names` names of these types, including dual-stack names, wildcards, CNAMEs, equivalent spellings
+/// and TXT values that need quoting.
 pub fn random_zone(apex: &OwnerName, seed: u64, names: usize, types: impl Fn(RecordType) -> bool) -> Wishes {
-    let mut chance = Chance(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1);
-    let mut wishes = Wishes::default();
+    let mut rng = Rng(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1);
+    let mut desired = Wishes::default();
     for _ in 0..names {
-        let host = chance.below(names as u64 * 2);
-        let deep = chance.below(3);
-        let owner = match chance.below(12) {
+        let host = rng.below(names as u64 * 2);
+        let deep = rng.below(3);
+        let owner = match rng.below(12) {
             0 => format!("*.n{host}"),
             1 => format!("N{host}.Sub"),
             2 => format!("_srv._tcp.n{host}"),
             _ if deep == 0 => format!("a.b.n{host}"),
             _ => format!("n{host}"),
         };
-        let ttl = chance.pick(&[30, 60, 300, 3600]);
-        let lines: Vec<String> = match chance.below(8) {
-            0 => vec![format!("CNAME Target{}.Example.NET.", chance.below(9))],
-            1 => vec![format!("TXT {}", chance.pick(&TEXTS))],
+        let ttl = rng.pick(&[30, 60, 300, 3600]);
+        let lines: Vec<String> = match rng.below(8) {
+            0 => vec![format!("CNAME Target{}.Example.NET.", rng.below(9))],
+            1 => vec![format!("TXT {}", rng.pick(&TEXTS))],
             2 => vec![format!("SRV 10 5 443 n{host}.{apex}.")],
             3 => vec![format!("MX 10 mail.{apex}. / 20 MAIL2.example.net.")],
-            4 => vec![format!("AAAA {}", chance.pick(&SPELLINGS))],
-            5 => vec![format!("A 192.0.2.{} / 192.0.2.7", chance.below(250))],
+            4 => vec![format!("AAAA {}", rng.pick(&SPELLINGS))],
+            5 => vec![format!("A 192.0.2.{} / 192.0.2.7", rng.below(250))],
             _ => vec![
-                format!("A 198.51.100.{}", chance.below(250)),
-                format!("AAAA {} / 2001:db8::{}", chance.pick(&SPELLINGS), chance.below(250)),
+                format!("A 198.51.100.{}", rng.below(250)),
+                format!("AAAA {} / 2001:db8::{}", rng.pick(&SPELLINGS), rng.below(250)),
             ],
         };
         for line in lines {
             let Ok(wanted) = wish(apex, &format!("{owner} {ttl} {line}")) else { continue };
-            let alone = |one: RecordType| one == RecordType::CNAME;
-            let known = wishes.0.get(&wanted.owner);
+            let is_cname = |one: RecordType| one == RecordType::CNAME;
+            let known = desired.0.get(&wanted.owner);
             let clash = known.is_some_and(|known| {
-                alone(wanted.rrsets[0].record_type) || known.rrsets.iter().any(|rrset| alone(rrset.record_type))
+                is_cname(wanted.rrsets[0].record_type) || known.rrsets.iter().any(|rrset| is_cname(rrset.record_type))
             });
             if !clash && types(wanted.rrsets[0].record_type) {
-                wishes.add(wanted);
+                desired.add(wanted);
             }
         }
     }
-    wishes
+    desired
 }
 
 const SPELLINGS: [&str; 4] =

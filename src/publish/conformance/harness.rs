@@ -1,4 +1,4 @@
-//! The wanted records of the cases, and the steps that publish them.
+//! The harness of the conformance suite: parses desired records, publishes them and checks convergence.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -11,20 +11,24 @@ use super::Subject;
 use crate::{PublishedZone, Publisher, Scope, Step, WantedSource};
 
 /// Number of steps within which the zone must have converged despite any fault.
-const PATIENCE: usize = 8;
+const MAX_ATTEMPTS: usize = 8;
+/// The manager ID of the cases that need only one.
+pub(super) const MANAGER: &str = "battery";
 
-/// What is wanted, by name.
+/// The desired records of a test, by name.
 #[derive(Debug, Clone, Default)]
 pub struct Wishes(pub BTreeMap<OwnerName, WantedName>);
 
-/// Reads `owner ttl type data`; `@` is the apex, and `/` (with spaces) separates data.
+/// Parses a desired record set from `owner ttl type data`. `@` is the apex, and `/` (with spaces) separates records.
 ///
 /// # Errors
 ///
 /// The line is not valid.
 pub fn wish(apex: &OwnerName, line: &str) -> Result<WantedName, String> {
     let words: Vec<&str> = line.splitn(4, ' ').collect();
-    let [owner, ttl, record_type, data] = words[..] else { return Err(format!("`{line}` has no four parts")) };
+    let [owner, ttl, record_type, data] = words[..] else {
+        return Err(format!("`{line}` is not `owner ttl type data`"));
+    };
     let owner = if owner == "@" { apex.to_string() } else { format!("{owner}.{apex}") };
     let owner = OwnerName::parse(&owner).map_err(|error| error.to_string())?;
     let record_type: RecordType = record_type.parse().map_err(|error| format!("{error}"))?;
@@ -39,16 +43,16 @@ pub fn wish(apex: &OwnerName, line: &str) -> Result<WantedName, String> {
 }
 
 impl Wishes {
-    /// The wanted names of these lines; lines with the same owner form one name.
+    /// The desired names of these lines; lines with the same owner form one name.
     pub fn of(apex: &OwnerName, lines: &[&str]) -> Result<Self, String> {
-        let mut wishes = Self::default();
+        let mut desired = Self::default();
         for line in lines {
-            wishes.add(wish(apex, line)?);
+            desired.add(wish(apex, line)?);
         }
-        Ok(wishes)
+        Ok(desired)
     }
 
-    /// One more RRset.
+    /// Adds the RRsets of a name, replacing those of the same type.
     pub fn add(&mut self, wanted: WantedName) {
         let known =
             self.0.entry(wanted.owner.clone()).or_insert_with(|| WantedName { rrsets: vec![], ..wanted.clone() });
@@ -70,7 +74,7 @@ impl WantedSource for Wishes {
     }
 }
 
-/// A writer of the subject: what a running program is.
+/// Simulates one mcdns process that publishes to the provider under test.
 pub(super) struct Writer<'a> {
     pub(super) subject: &'a dyn Subject,
     pub(super) manager: ManagerId,
@@ -103,56 +107,56 @@ impl<'a> Writer<'a> {
         self.zone.publisher()
     }
 
-    /// Publishes the whole zone, in as many steps as needed, and checks that a fresh publisher has nothing to do.
+    /// Publishes the entire zone, in as many steps as needed, and checks that a fresh publisher has nothing to do.
     /// Returns the last plan, with skipped names.
-    pub(super) async fn converge(&mut self, wishes: &Wishes) -> Result<Plan, String> {
+    pub(super) async fn converge(&mut self, desired: &Wishes) -> Result<Plan, String> {
         let mut last = String::new();
-        for _ in 0..PATIENCE {
-            let step = self.step(wishes, Scope::Zone).await;
+        for _ in 0..MAX_ATTEMPTS {
+            let step = self.step(desired, Scope::Zone).await;
             if step.error.is_none() && step.again.is_empty() {
-                return self.at_rest(wishes).await;
+                return self.check_converged(desired).await;
             }
             last = format!("{:?}, again {:?}", step.error, step.again);
         }
-        Err(format!("no end after {PATIENCE} steps: {last}"))
+        Err(format!("not converged after {MAX_ATTEMPTS} steps: {last}"))
     }
 
     /// Publishes changed names.
-    pub(super) async fn change(&mut self, wishes: &Wishes, names: &[&OwnerName]) -> Result<Plan, String> {
+    pub(super) async fn change(&mut self, desired: &Wishes, names: &[&OwnerName]) -> Result<Plan, String> {
         let scope = Scope::Names(names.iter().map(|name| (*name).clone()).collect());
-        let step = self.step(wishes, scope).await;
+        let step = self.step(desired, scope).await;
         if step.error.is_some() || !step.again.is_empty() {
             return Err(format!("{:?}, again {:?}", step.error, step.again));
         }
-        self.at_rest(wishes).await
+        self.check_converged(desired).await
     }
 
-    pub(super) async fn step(&mut self, wishes: &Wishes, scope: Scope) -> Step {
+    pub(super) async fn step(&mut self, desired: &Wishes, scope: Scope) -> Step {
         self.now = self.now.plus_seconds(1);
-        let step = self.zone.converge(wishes, scope, self.now).await;
+        let step = self.zone.converge(desired, scope, self.now).await;
         for receipt in step.receipts.iter().filter(|_| self.subject.awaits_receipts()) {
-            // A failed receipt shows in what a fresh publisher reads.
+            // If verification fails, the convergence check reports it.
             let _ = self.publisher().verify(&self.subject.apex(), receipt).await;
         }
         step
     }
 
-    /// Lets time pass.
+    /// Advances the simulated clock.
     pub(super) fn wait(&mut self, seconds: i64) {
         self.now = self.now.plus_seconds(seconds);
     }
 
-    /// The law of convergence.
-    async fn at_rest(&self, wishes: &Wishes) -> Result<Plan, String> {
-        let newcomer = Writer::of_manager(self.subject, self.manager.clone(), self.options);
-        let mut answer = newcomer.zone.preview(wishes, self.now).await;
-        for _ in 0..PATIENCE {
-            // A fault that no call has met yet.
-            if answer.is_err() {
-                answer = newcomer.zone.preview(wishes, self.now).await;
+    /// Checks that a new publisher would plan no changes, except for quarantined names.
+    async fn check_converged(&self, desired: &Wishes) -> Result<Plan, String> {
+        let fresh = Writer::of_manager(self.subject, self.manager.clone(), self.options);
+        let mut result = fresh.zone.preview(desired, self.now).await;
+        for _ in 0..MAX_ATTEMPTS {
+            // An injected fault may still be pending.
+            if result.is_err() {
+                result = fresh.zone.preview(desired, self.now).await;
             }
         }
-        let plan = answer.map_err(|error| error.to_string())?;
+        let plan = result.map_err(|error| error.to_string())?;
         let refused = self.zone.quarantine();
         let left = plan.changes.iter().filter(|change| !refused.contains_key(change.owner())).count();
         if left == 0 { Ok(plan) } else { Err(format!("after apply, the plan is not empty: {}", to_text(&[plan]))) }
@@ -164,16 +168,16 @@ impl<'a> Writer<'a> {
         lines(&sets)
     }
 
-    /// The values in a reading of the publisher, only ours.
+    /// Like [`Self::values`], but reads through the publisher and returns only the records that it owns.
     pub(super) async fn published(&self, owner: &OwnerName) -> Result<Vec<String>, String> {
         let apex = self.subject.apex();
-        let mut answer = self.publisher().read(&apex).await;
-        for _ in 0..PATIENCE {
-            if answer.is_err() {
-                answer = self.publisher().read(&apex).await;
+        let mut result = self.publisher().read(&apex).await;
+        for _ in 0..MAX_ATTEMPTS {
+            if result.is_err() {
+                result = self.publisher().read(&apex).await;
             }
         }
-        let zone = answer.map_err(|error| error.to_string())?;
+        let zone = result.map_err(|error| error.to_string())?;
         let standing = zone.names.get(owner).filter(|one| one.ownership == mcdns_plan::Ownership::Ours);
         Ok(standing.map(|standing| lines(standing.group.sets())).unwrap_or_default())
     }

@@ -1,21 +1,21 @@
-//! The tests that every publisher must pass.
+//! The conformance suite that every publisher must pass. Its public path is [`crate::battery`].
 //!
 //! ```text
 //! #[tokio::test]
-//! async fn the_battery() {
+//! async fn conformance() {
 //!     mcdns_publish::battery::run(&|| Box::pin(async { Box::new(MySubject::new().await) as _ })).await.unwrap();
 //! }
 //! ```
 //!
-//! Each case gets a subject of its own, uses `PublishedZone` like the loop, and ends with the law of convergence: after
-//! apply, a fresh publisher plans no changes. Records that a publisher cannot hold
-//! ([`Capabilities`](crate::Capabilities)) are left out.
+//! Each case gets a new [`Subject`] and drives a `PublishedZone`, as the publishing loop does. It then checks
+//! convergence: a new publisher must plan no changes. Cases omit records that the publisher's
+//! [`Capabilities`](crate::Capabilities) exclude.
 
 mod cases;
+mod harness;
 mod random;
 mod routed;
 mod sites;
-mod world;
 
 use std::{fmt, sync::Arc};
 
@@ -28,13 +28,13 @@ use crate::Publisher;
 
 #[doc(hidden)]
 pub use cases::{CASES, Case};
+pub use harness::{Wishes, wish};
 pub use random::random_zone;
 pub use routed::RoutedRecords;
 #[doc(hidden)]
 pub use sites::TestSite;
-pub use world::{Wishes, wish};
 
-/// One installation of the system under test with an empty zone.
+/// An instance of the provider under test, with an empty zone.
 pub trait Subject: Send + Sync {
     /// Apex of the zone.
     fn apex(&self) -> OwnerName;
@@ -42,26 +42,26 @@ pub trait Subject: Send + Sync {
     /// A new publisher for the zone, without any state. Called several times, with several managers.
     fn publisher(&self, manager: &ManagerId) -> Arc<dyn Publisher>;
 
-    /// Stores a set as an unrelated client would, replacing one of the same type. False if others cannot write there,
-    /// or if such sets are not possible: cases that need it are skipped.
+    /// Stores a record set as another writer would, replacing any set of the same type. Returns false if the provider
+    /// does not support that; the cases that need it are then skipped.
     fn put_foreign<'a>(&'a self, owner: &'a OwnerName, set: RecordSet) -> BoxFuture<'a, bool>;
 
     /// The sets at a name, whoever owns them, sorted.
     fn sets<'a>(&'a self, owner: &'a OwnerName) -> BoxFuture<'a, Vec<RecordSet>>;
 
-    /// Makes a call fail, after `calls` more; false if the subject cannot.
-    fn fail(&self, calls: usize, trouble: Trouble) -> bool {
-        let _ = (calls, trouble);
+    /// Injects a fault into the call that follows the next `calls` calls. Returns false if that is unsupported.
+    fn fail(&self, calls: usize, fault: Trouble) -> bool {
+        let _ = (calls, fault);
         false
     }
 
-    /// Makes the system refuse every change of this name until told otherwise; false if the subject cannot.
+    /// Sets whether the provider refuses every change of this name. Returns false if that is unsupported.
     fn poison(&self, owner: &OwnerName, poisoned: bool) -> bool {
         let _ = (owner, poisoned);
         false
     }
 
-    /// Calls to the system so far; none if the subject does not count.
+    /// The number of calls to the provider so far; `None` if they are not counted.
     fn calls(&self) -> Option<usize> {
         None
     }
@@ -77,28 +77,28 @@ pub trait Subject: Send + Sync {
         name.to_owned()
     }
 
-    /// Whether the cases wait until each change is in force.
+    /// Whether the cases wait until each change is in effect.
     #[doc(hidden)]
     fn awaits_receipts(&self) -> bool {
         true
     }
 }
 
-/// A fault of a call.
+/// A fault to inject into a call to the provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Trouble {
-    /// Nothing is done, and the call returns an error.
+    /// The call has no effect, and returns an error.
     Fails,
-    /// It is done, but the answer is lost.
+    /// The call takes effect, but the response is lost.
     Crash,
-    /// The system throttles the call; nothing is done.
+    /// The provider throttles the call; nothing is done.
     Throttled,
 }
 
 /// Creates a subject.
 pub type Factory<'a> = &'a (dyn Fn() -> BoxFuture<'static, Box<dyn Subject>> + Sync);
 
-/// The result of a case.
+/// The failed cases, each as `NAME: message`.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub struct Failures(pub Vec<String>);
 
