@@ -14,7 +14,7 @@ use crate::{
 
 /// Runs until `stop` completes. A panic ends the process, because no answer depends on an agent staying up.
 ///
-/// Run this with `block_on`, not as a task: worker threads may block on views.
+/// Run this with `block_on`, not as a task: worker threads may block in `RuntimeHandle::blocking_view`.
 pub async fn run_agent(components: Components, mut inbox: Inbox, stop: impl Future<Output = ()>) {
     let Components { setup, mut sources, mut subscribers } = components;
     let mut stop = std::pin::pin!(stop);

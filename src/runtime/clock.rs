@@ -1,4 +1,4 @@
-//! Notices steps of the wall clock, by comparing it with the monotonic clock.
+//! Detects steps of the wall clock, by comparing it with the monotonic clock.
 
 use std::time::{Duration, Instant};
 

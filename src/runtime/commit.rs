@@ -1,4 +1,4 @@
-//! How results leave the runtime.
+//! The output of the runtime: the commit of each step, and the subscribers that receive it.
 
 use std::{collections::BTreeSet, future, time::Duration};
 
@@ -20,7 +20,7 @@ pub struct Commit {
     pub traffic: TrafficChanges,
     /// The links, the contact with a site or a linked site's report may have changed.
     pub sites: bool,
-    /// The statements of this site that may have changed.
+    /// The configuration and status statements in this site's report that may have changed.
     pub statements: BTreeSet<StatementKey>,
     /// Further records whose status may have changed.
     pub statuses: BTreeSet<RecordId>,
@@ -28,9 +28,9 @@ pub struct Commit {
     pub new_findings: Vec<(SourceId, Diagnostic)>,
     /// Problems that have begun or changed. The event loop sets this when it rebuilds the list.
     pub new_problems: Vec<Problem>,
-    /// Likewise, those that have ended.
+    /// Problems that have ended, set together with `new_problems`.
     pub ended_problems: Vec<Problem>,
-    /// True at most every two seconds after changes: the time for work whose cost grows with the number of records.
+    /// Whether to do work whose cost grows with the number of records. True after changes, at most every two seconds.
     pub review: bool,
     /// Generations that the leader must write to Domains, by Domain name.
     pub serials: Vec<(String, Published)>,

@@ -33,13 +33,13 @@ use crate::{
     sleep_until,
 };
 
-/// Pause after an internal error, so that one that repeats does not fill the log and a core.
+/// Pause after an internal error, so that a recurring error neither floods the log nor uses a full core.
 const ERROR_PAUSE: Duration = Duration::from_secs(1);
 /// Pause between attempts to reopen the state directory, which a failed successor may hold for a moment.
 const REOPEN_PAUSE: Duration = Duration::from_millis(100);
 /// Pause between attempts to write a zone copy.
 const SAVE_PAUSE: Duration = Duration::from_secs(5);
-/// Time between checks of certificates, secret files and the verdict.
+/// Time between checks of certificates and secret files, and between rebuilds of the problem list.
 const POLL_PERIOD: Duration = Duration::from_secs(10);
 
 /// What a command plugs into the runtime.
@@ -68,7 +68,7 @@ pub struct Runtime {
     subscribers: Vec<Box<dyn Subscriber>>,
     inbox: Inbox,
     reload: Reload,
-    // Before the server, whose handover thread may be waiting for this channel when both are dropped.
+    // Must be dropped before `server`, whose handover thread may be waiting on this channel.
     handover: mpsc::Receiver<HandoverRequest>,
     server: DnsServer,
     /// SIGINT, SIGTERM and SIGHUP.
@@ -145,7 +145,7 @@ impl Runtime {
 
     /// Runs until a signal or a successor ends the process. `announce` is called once everything has started.
     ///
-    /// Run this with `block_on`, not as a task: worker threads may block on views.
+    /// Run this with `block_on`, not as a task: worker threads may block in `RuntimeHandle::blocking_view`.
     pub async fn run(mut self, announce: impl FnOnce(&State, &DnsServer)) {
         if let Some(mut commit) = self.initial.take() {
             self.fan_out(&mut commit);
@@ -153,10 +153,10 @@ impl Runtime {
         announce(&self.state, &self.server);
         self.save_copies();
         loop {
-            match AssertUnwindSafe(self.turn()).catch_unwind().await {
+            match AssertUnwindSafe(self.handle_next_event()).catch_unwind().await {
                 Ok(true) => {}
                 Ok(false) => break,
-                // Not a Tokio timer: the workers that drive it may be waiting for a view.
+                // Not a Tokio timer: the workers that drive it may be blocked in `blocking_view`.
                 Err(_) => std::thread::sleep(ERROR_PAUSE),
             }
         }
@@ -164,7 +164,7 @@ impl Runtime {
     }
 
     /// Waits for one event and handles it. Returns false if the process must end.
-    async fn turn(&mut self) -> bool {
+    async fn handle_next_event(&mut self) -> bool {
         let (active, time) = (!self.state.is_paused(), now());
         let wait =
             self.state.next_deadline(time).map(|at| u64::try_from(at.0.saturating_sub(time.0)).unwrap_or_default());
@@ -177,7 +177,7 @@ impl Runtime {
             () = self.server.taken_over() => return false,
             _ = hangup.recv(), if active => self.reload(),
             Some(request) = self.handover.recv() => self.hand_over(request),
-            Some(request) = self.inbox.requests.recv() => self.answer(request),
+            Some(request) = self.inbox.requests.recv() => self.handle_request(request),
             (event, index) = first(self.sources.iter_mut().map(|source| source.next())), if active => {
                 // A busy source must not starve those after it.
                 self.sources.rotate_left(index + 1);
@@ -205,13 +205,13 @@ impl Runtime {
         true
     }
 
-    fn answer(&mut self, request: Request) {
+    fn handle_request(&mut self, request: Request) {
         match request {
             Request::Command(input, reply) => reply(&self.step(input), &self.state),
             Request::View(read) => {
-                // A view may compute the status of a drain at the current time.
+                // The reader may compute the status of a drain at the current time.
                 self.read_clock();
-                faults::survive(|| read(&self.state));
+                faults::catch_panic(|| read(&self.state));
             }
         }
     }
@@ -241,7 +241,7 @@ impl Runtime {
                 span = tracing::debug_span!("observe", observations = objects.len(), names = Empty, reason = Empty);
             }
         }
-        let commit = span.in_scope(|| faults::survive(|| self.state.process(input, self.clock.wall)));
+        let commit = span.in_scope(|| faults::catch_panic(|| self.state.process(input, self.clock.wall)));
         let mut commit = commit.unwrap_or_else(|| Commit { failed: true, ..Commit::default() });
         (commit.duration, commit.latency) = (started.elapsed(), read_at.elapsed());
         if let Some(update) = commit.updates.first().filter(|update| !span.is_disabled() && changed_names(update) > 0) {
@@ -274,7 +274,7 @@ impl Runtime {
     /// Rebuilds the list of problems, and adds its changes to `commit`.
     fn update_problems(&self, commit: &mut Commit) {
         let handle = &self.inbox.handle;
-        let Some(list) = faults::survive(|| handle.build_problems(&self.state, None)) else { return };
+        let Some(list) = faults::catch_panic(|| handle.build_problems(&self.state, None)) else { return };
         (commit.new_problems, commit.ended_problems) = list.changes_since(&handle.problems());
         handle.problems.send_replace(list.into());
     }
@@ -284,7 +284,7 @@ impl Runtime {
             self.update_problems(commit);
         }
         for subscriber in &mut self.subscribers {
-            faults::survive(|| subscriber.commit(commit, &self.state));
+            faults::catch_panic(|| subscriber.commit(commit, &self.state));
         }
     }
 
@@ -297,7 +297,7 @@ impl Runtime {
     fn poll(&mut self) {
         self.poll_at = Instant::now() + POLL_PERIOD;
         self.server.check_certificates();
-        // Some problems, such as a full disk, cause no review.
+        // Some problems, such as a full disk, arise without any input.
         let mut commit = Commit::default();
         self.update_problems(&mut commit);
         self.fan_out(&mut commit);
@@ -365,13 +365,13 @@ impl Runtime {
 /// Stops the subscribers in order, and then accepts no more requests.
 pub(crate) async fn stop_subscribers(subscribers: Vec<Box<dyn Subscriber>>, inbox: &mut Inbox, state: &State) {
     for mut subscriber in subscribers {
-        // Views are answered while anything can still write, so that no record looks deleted.
+        // Read requests are answered while any subscriber can still write, so that no record looks deleted.
         let mut stopped = subscriber.stop();
         loop {
             tokio::select! {
                 () = &mut stopped => break,
                 Some(request) = inbox.requests.recv() => if let Request::View(read) = request {
-                    faults::survive(|| read(state));
+                    faults::catch_panic(|| read(state));
                 },
             }
         }
@@ -382,7 +382,7 @@ pub(crate) async fn stop_subscribers(subscribers: Vec<Box<dyn Subscriber>>, inbo
 
 fn publish_status(state: &State, reload: &mut Reload, inbox: &Inbox) {
     let mut status = state.status(now());
-    // A released directory refuses writes, whereas none at all would let them be acknowledged.
+    // Keep a released state directory, which refuses writes. Without one, writes would be acknowledged.
     status.state = status.state.or_else(|| inbox.status.borrow().state.clone());
     reload.set_condition(status.condition);
     let reason = state.unready_reason();

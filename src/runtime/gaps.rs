@@ -1,7 +1,7 @@
-//! What a server has not read, and what it may do meanwhile.
+//! Gaps: data that a server has not read yet, and the actions that each gap forbids.
 //!
-//! Only "read, and not there" may deny a name or delete a published record. A test compares the table in
-//! `docs/internals/unknown-is-not-absent.md` with [`Permissions::of`].
+//! A server may deny a name or delete a published record only if it has read the source and found the name absent. A
+//! test compares the table in `docs/internals/unknown-is-not-absent.md` with [`Permissions::of`].
 
 #[cfg(test)]
 mod tests;
@@ -40,7 +40,8 @@ pub enum Gap {
     Signing {
         /// False while the signed and the served zones are being read.
         is_omitted: bool,
-        /// True once the zones of this site's host are known, and none is affected. A zone of another site may still be.
+        /// True once the zones of this site's host are known, and none is affected. A zone of another site may still
+        /// be.
         may_report: bool,
     },
     /// The host cluster has never been read completely, not even before a restart.
@@ -113,7 +114,7 @@ impl Permissions {
                     &[Delete]
                 }
                 Gap::Sites => &[Deny, Transfer, AssignSerials, Publish, AddTargets, Delete],
-                // Publishers run, because the engine tells them which targets it knows.
+                // Publishers may run, because they replace only the targets that the engine knows.
                 Gap::List(_) => &[Deny, Transfer, AssignSerials, Delete],
                 // Another server may have the policy of any name.
                 Gap::Link | Gap::ServerReport => &[AddTargets],

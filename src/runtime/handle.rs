@@ -15,7 +15,7 @@ use crate::{
     internal::{Commit, Input, ProblemList, SourceEvent, SourceStatus},
 };
 
-/// Sends commands to the runtime and reads its state. Commands and views return `None` once it has stopped.
+/// Sends commands to the runtime and reads its state. Requests return `None` once the runtime has stopped.
 #[derive(Debug, Clone)]
 pub struct RuntimeHandle {
     requests: mpsc::UnboundedSender<Request>,
@@ -120,7 +120,7 @@ impl RuntimeHandle {
         self.submit(Input::Source(SourceEvent::new(component, Vec::new(), Some(status))));
     }
 
-    /// Applies an input, and returns what `read` makes of its commit.
+    /// Applies an input, and returns the result of calling `read` with its commit.
     pub async fn execute<T: Send + 'static>(
         &self,
         input: Input,

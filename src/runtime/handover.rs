@@ -1,12 +1,12 @@
-//! Passes the requests of a successor process to the event loop.
+//! Passes the requests of a successor, the new process in a zero-downtime restart, to the event loop.
 
 use std::{io, sync::mpsc::RecvTimeoutError, time::Duration};
 
 use mcdns_serve::Predecessor;
 use tokio::sync::mpsc;
 
-/// Time between checks whether the main loop is still there to release the state directory.
-const LOOP_ALIVE: Duration = Duration::from_secs(1);
+/// How often to check that the event loop still runs, while waiting for it to release the state directory.
+const LIVENESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A successor's request to the main loop.
 pub(crate) enum HandoverRequest {
@@ -24,7 +24,7 @@ impl Predecessor for HandoverSender {
         let (done, released) = std::sync::mpsc::channel();
         self.0.blocking_send(HandoverRequest::Release(done)).map_err(io::Error::other)?;
         loop {
-            match released.recv_timeout(LOOP_ALIVE) {
+            match released.recv_timeout(LIVENESS_INTERVAL) {
                 Ok(released) => return released.map_err(io::Error::other),
                 Err(RecvTimeoutError::Timeout) if !self.0.is_closed() => {}
                 // The loop has ended without reading the request.
@@ -46,14 +46,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_successor_that_asks_a_loop_which_ends_is_refused() {
+    fn a_request_fails_if_the_event_loop_ends() {
         let (successor, requests) = mpsc::channel(1);
-        let asking = thread::spawn(move || HandoverSender(successor).release());
+        let requester = thread::spawn(move || HandoverSender(successor).release());
         while requests.is_empty() {
             thread::yield_now();
         }
-        // Nobody has read the request.
+        // The event loop ends without reading the request.
         drop(requests);
-        asking.join().expect("no panic").expect_err("refused");
+        requester.join().expect("no panic").expect_err("refused");
     }
 }

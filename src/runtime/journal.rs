@@ -1,4 +1,5 @@
-//! Records observations and the history of names, in the state directory if there is one.
+//! Records observed objects, the history of names and keyed JSON values (*notes*), in the state directory if there is
+//! one.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -32,13 +33,13 @@ pub(crate) const CORDONS_NOTE: &str = "cordons";
 /// Key of the note with [`Engine::traffic_memory`].
 pub(crate) const TRAFFIC_NOTE: &str = "traffic";
 
-/// Key of the note that dates the saved lists of discovery.
+/// Key of the note with the report sequence numbers of the saved discovery lists.
 pub(crate) const LISTS_NOTE: &str = "lists";
-/// Starts the key of the note with a copy of each SiteReport.
+/// Key prefix of the notes with a copy of each SiteReport.
 const REPORT_NOTES: &str = "report/";
 /// Key of the note with the links.
 pub(crate) const SITES_NOTE: &str = "sites";
-/// Starts the keys `site/SITE/OBJECT` of the notes with the reports of other sites.
+/// Prefix of the keys `site/SITE/OBJECT`, whose notes have the reports of other sites.
 const SITE_REPORT_NOTES: &str = "site/";
 
 /// A locked state directory with its contents.
@@ -128,9 +129,9 @@ pub(crate) struct Journal {
     unrecorded: Option<BTreeMap<ObjectKey, Option<Arc<Object>>>>,
     /// The notes as they were last written.
     notes: BTreeMap<String, Value>,
-    /// The same for [`TRAFFIC_NOTE`], which is too large to encode with every verdict.
+    /// The last value of [`TRAFFIC_NOTE`], which is too large to encode after every health check result.
     traffic: Option<Arc<TrafficMemory>>,
-    /// The same for [`MEMORY_NOTE`], which lists every held object.
+    /// The last value of [`MEMORY_NOTE`], which lists every held object.
     memory: Option<Arc<Memory>>,
     /// False until the first computation, which is not a change.
     has_baseline: bool,

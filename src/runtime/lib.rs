@@ -57,7 +57,7 @@ pub use source::{InitialSync, SourceId, changed, receive};
 pub use state::{Role, State};
 pub use status::Status;
 
-/// The successors of released types, for the crates of mcdns. They are no interface.
+/// The replacements of released types, for use by the crates of mcdns only.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::{
@@ -91,7 +91,7 @@ pub fn plural(count: usize, word: &str) -> String {
     format!("{count} {word}{}", if count == 1 { "" } else { "s" })
 }
 
-/// Sleeps until `deadline`, or for ever without one.
+/// Sleeps until `deadline`, or forever without one.
 pub async fn sleep_until(deadline: Option<std::time::Instant>) {
     match deadline {
         Some(deadline) => tokio::time::sleep_until(deadline.into()).await,

@@ -10,17 +10,17 @@ use crate::{
     internal::{Commit, Subscriber},
 };
 
-/// Most lines in each [`SPAN`]. A federation in which a thousand endpoints change a second would fill a disk with them.
-const LINES: u32 = 10;
-const SPAN: Duration = Duration::from_secs(1);
+/// The maximum number of lines per [`WINDOW`]. A thousand endpoint changes per second would otherwise fill the disk.
+const MAX_LINES: u32 = 10;
+const WINDOW: Duration = Duration::from_secs(1);
 
 type ReportFindings = dyn Fn(&[Finding]) + Send;
 
-/// Writes the lines, and counts changes that have none yet.
+/// The subscriber that logs changed answers. It sums up the changes that exceed the rate limit.
 pub struct ChangeLog {
     report: Box<ReportFindings>,
-    /// Start of the span, and the lines in it.
-    span: Option<(Instant, u32)>,
+    /// The start of the current window, and the number of lines attempted in it.
+    window: Option<(Instant, u32)>,
     /// Names and updates since the last line.
     names: usize,
     updates: usize,
@@ -49,17 +49,17 @@ impl Subscriber for ChangeLog {
 impl ChangeLog {
     /// New findings go to `report`.
     pub fn new(report: impl Fn(&[Finding]) + Send + 'static) -> Self {
-        Self { report: Box::new(report), span: None, names: 0, updates: 0 }
+        Self { report: Box::new(report), window: None, names: 0, updates: 0 }
     }
 
-    /// Logs an update that `took` this long to compute. If there were enough lines, a later one counts it too.
+    /// Logs an update that `took` this long to compute. Above the rate limit, a later line includes its counts.
     fn add(&mut self, update: &Update, took: Duration) {
         if changed_names(update) == 0 {
             return;
         }
         self.names += changed_names(update);
         self.updates += 1;
-        if self.has_line(Instant::now()) {
+        if self.try_acquire(Instant::now()) {
             tracing::info!(
                 names = self.names,
                 updates = (self.updates > 1).then_some(self.updates),
@@ -71,7 +71,7 @@ impl ChangeLog {
         }
     }
 
-    /// Logs what no line has counted.
+    /// Logs the counts that the rate limit has suppressed.
     fn flush(&mut self) {
         if self.updates > 0 {
             tracing::info!(names = self.names, updates = self.updates, "answers changed");
@@ -79,14 +79,14 @@ impl ChangeLog {
         }
     }
 
-    /// Takes one of the lines of this span; false if none is left.
-    fn has_line(&mut self, now: Instant) -> bool {
-        let (_, lines) = match &mut self.span {
-            Some(span) if now.duration_since(span.0) < SPAN => span,
-            span => span.insert((now, 0)),
+    /// Counts a line against the rate limit, and returns whether it may be logged.
+    fn try_acquire(&mut self, now: Instant) -> bool {
+        let (_, lines) = match &mut self.window {
+            Some(window) if now.duration_since(window.0) < WINDOW => window,
+            window => window.insert((now, 0)),
         };
         *lines += 1;
-        *lines <= LINES
+        *lines <= MAX_LINES
     }
 }
 
@@ -95,9 +95,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_second_has_ten_lines() {
+    fn at_most_ten_lines_are_logged_per_second() {
         let (mut log, now) = (ChangeLog::new(|_| {}), Instant::now());
-        let mut lines = |after| (0..25).filter(|_| log.has_line(now + Duration::from_millis(after))).count();
+        let mut lines = |after| (0..25).filter(|_| log.try_acquire(now + Duration::from_millis(after))).count();
         assert_eq!([0, 999, 1000, 1500, 2500].map(&mut lines), [10, 0, 10, 0, 10]);
     }
 }

@@ -30,7 +30,7 @@ impl Overlay {
         }
     }
 
-    /// Turns the observations of one source into those of the merged view.
+    /// Rewrites the observations of one source so that they describe the merged objects.
     pub(crate) fn merge(&mut self, source: SourceId, observations: &mut Vec<Observation>) {
         observations.retain_mut(|Observation { key, object }| {
             if source != self.source {
@@ -52,7 +52,7 @@ impl Overlay {
 
     /// One warning for each overridden object.
     pub(crate) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
-        // The object that a companion belongs to has the warning.
+        // An auxiliary object gets no warning, because its main object has one.
         self.upper.iter().filter(|key| self.lower.contains_key(key) && !key.kind.is_companion()).map(|key| {
             let message = format!("is defined by two sources; the {} takes precedence", self.source.0);
             Diagnostic::new(Reason::DuplicateSource, message).about(key).help("remove one of the definitions")

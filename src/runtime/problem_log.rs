@@ -1,4 +1,4 @@
-//! Logs when each problem begins and ends. Only a cause is logged as a warning, and only once for each severity.
+//! Logs when each problem begins and ends. Only root causes are logged as warnings, once for each severity.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,7 +17,7 @@ use crate::{
 /// How long a start, or the first read of anything, may take without a warning.
 const SETTLE_TIME: Duration = Duration::from_secs(30);
 
-/// Logs each finding as a warning, unless it only informs.
+/// Logs each finding as a warning, or at info level if that is its severity.
 pub fn log_findings(findings: &[Finding]) {
     for finding in findings {
         log("new finding", finding.severity != Severity::Info, &finding.clone().into(), None);
@@ -96,7 +96,7 @@ impl Subscriber for ProblemLog {
             log("finding ended", false, &finding.into(), Some(problem));
         }
         let new: BTreeSet<_> = commit.new_problems.iter().map(|one| &one.diagnostic).collect();
-        // Whoever reads the settings reports their findings.
+        // The code that loads the settings logs their findings.
         for problem in list.iter().filter(|one| one.source != SourceId::SETTINGS) {
             let (is_new, is_warning) = (new.contains(&problem.diagnostic), self.take_warning(problem, Instant::now()));
             if (is_new || is_warning) && (self.logs_initial || !commit.initial) {

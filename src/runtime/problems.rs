@@ -22,10 +22,10 @@ use mcdns_model::{
 pub use self::checklist::Audience;
 use crate::SourceId;
 
-/// A finding, with its place in the list.
+/// A finding, with its source, its check and its cause.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// Its severity is the one that counts: lowered by an acceptance, or raised to that of a consequence.
+    /// The finding with its effective severity: lowered if the warning is accepted, or raised to that of a consequence.
     pub diagnostic: Diagnostic,
     /// The component that has reported it.
     pub source: SourceId,
@@ -52,7 +52,7 @@ pub enum Topic {
     Names,
 }
 
-/// What stays the same while a problem lasts, although its text or severity may change.
+/// Identifies a problem across changes of its text or severity.
 pub(crate) type Identity = (Topic, Reason, [Option<String>; 4]);
 
 /// All problems of a server at one time.
@@ -199,7 +199,7 @@ impl ProblemList {
         self.problems.iter()
     }
 
-    /// The verdicts by owner.
+    /// The verdicts for the installation and for the application namespaces.
     pub fn verdicts(&self) -> ScopeVerdicts {
         let mut verdicts = ScopeVerdicts::default();
         for problem in self.iter() {

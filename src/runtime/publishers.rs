@@ -43,7 +43,7 @@ const REPORT_DELAY: Duration = Duration::from_millis(500);
 /// The subscriber for all entries of `publish.to`.
 pub struct Publishers {
     runtime: RuntimeHandle,
-    /// Empty once they have started.
+    /// Empty once the publishers have started.
     destinations: Vec<Destination>,
     views: PublisherViews,
     dry_runs: BTreeSet<String>,
@@ -61,11 +61,11 @@ pub struct Publishers {
     /// The release annotation of each Domain. It may be older than the publishers, or than this replica's leadership.
     releases: BTreeMap<Arc<str>, String>,
     confirmations: Confirmations,
-    /// As last passed on.
+    /// The delegations that were last passed to the publishers.
     delegations: Vec<Option<Delegation>>,
-    /// What the leases know of the sites.
+    /// The site information that was last passed to the publishing leases.
     view: Arc<SiteView>,
-    /// As last reported. They also depend on the reports of other sites.
+    /// The last reported findings about publishing leases. They also depend on the reports of other sites.
     lease_findings: Vec<Diagnostic>,
 }
 
@@ -258,7 +258,7 @@ impl Subscriber for Publishers {
     }
 }
 
-/// The names that one publisher should hold, read from the runtime.
+/// The desired names of one publisher, read from the runtime.
 struct DesiredNames {
     runtime: RuntimeHandle,
     publisher: Arc<str>,

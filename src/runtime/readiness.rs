@@ -17,17 +17,17 @@ pub struct ServerReadiness {
     pub generation: u64,
     /// Why it is ready or not.
     pub summary: String,
-    /// The problems of the state directory, and the faults.
+    /// Problems with the state directory, and internal errors.
     pub problems: Vec<Diagnostic>,
 }
 
 impl ServerReadiness {
     /// `starting` is [`State::unready_reason`](crate::State::unready_reason).
     pub fn of(status: &Status, snapshot: &Snapshot, starting: Option<&str>) -> Self {
-        // The first zones are served before the step that computes them has ended and left its status.
+        // The first snapshot is served before its step has published the new status.
         let zones = if status.condition == Condition::NotReady { 0 } else { snapshot.zones().count() };
         let generation = snapshot.generation().0;
-        // Such a replica must not replace one that signs.
+        // A replica without DNSSEC keys must not replace a replica that signs.
         let keyless =
             snapshot.signers().iter().find(|(_, signer)| signer.apex_rrsets().is_empty()).map(|(apex, _)| apex);
         let summary = match (zones, status.knows_zones) {

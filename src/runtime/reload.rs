@@ -1,4 +1,4 @@
-//! Settings that are read again while the program runs (SIGHUP).
+//! Reloads the settings on SIGHUP.
 //!
 //! ```text
 //!   SIGHUP ─► file, variables, flags ─┬─ refused ──► nothing changes; findings in the log and on the admin port
@@ -6,7 +6,7 @@
 //!                                                    fixed settings: "takes effect at the next start", logged once
 //! ```
 //!
-//! It is all or nothing: one error in the file, and none of it is applied.
+//! A reload is atomic: if the file has any error, nothing is applied.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,25 +16,25 @@ use mcdns_serve::{Condition, Policy, PolicyStore, Server, TransferHistory};
 
 use crate::{error_chain, server::set_taps};
 
-/// The settings in force, with what a reload needs and the findings of the last one.
+/// The settings in effect, with what a reload needs and the findings of the last one.
 #[derive(Debug)]
 pub(crate) struct Reload {
-    /// In force now; fixed settings keep their value from the start.
+    /// The current settings. Those that need a restart keep their initial value.
     settings: Settings,
     policy: PolicyStore,
     set_log_level: fn(&str) -> Result<(), String>,
-    /// Its limits are set here.
+    /// The history for zone transfers, whose limits a reload updates.
     transfers: Arc<TransferHistory>,
     condition: Condition,
     findings: Vec<Finding>,
     /// Secret files that were unusable at the last check.
     secret_findings: Vec<Finding>,
-    /// Changes that wait for the next start and were reported, by setting.
+    /// The changed settings that need a restart and have been logged, with their new values.
     reported: BTreeMap<&'static str, String>,
 }
 
 impl Reload {
-    /// Begins with the settings of the program's start.
+    /// Starts with the settings that were read at startup.
     pub(crate) fn new(
         settings: &Settings,
         transfers: &Arc<TransferHistory>,
@@ -52,12 +52,12 @@ impl Reload {
         }
     }
 
-    /// The settings in force.
+    /// The settings in effect.
     pub(crate) fn settings(&self) -> &Settings {
         &self.settings
     }
 
-    /// The policy in force.
+    /// The policy in effect.
     pub(crate) fn policy(&self) -> &PolicyStore {
         &self.policy
     }
@@ -74,7 +74,7 @@ impl Reload {
         self.policy.store(Policy { condition: self.condition, ..settings.policy() });
     }
 
-    /// Findings about the settings: why the last reload was refused, or warnings about those in force.
+    /// Findings about the settings: why the last reload was refused, or warnings about those in effect.
     pub(crate) fn findings(&self) -> Vec<Finding> {
         let more = self.secret_findings.iter().filter(|finding| !self.findings.contains(finding));
         self.findings.iter().chain(more).cloned().collect()
@@ -131,7 +131,7 @@ impl Reload {
         self.settings = settings;
     }
 
-    /// Logs each waiting change once for as long as the file has it.
+    /// Adds a finding for each change that needs a restart, and logs it once.
     fn report_waiting(&mut self, waiting: Vec<Fixed>) {
         let mut reported = BTreeMap::new();
         for Fixed { path, origin, value } in waiting {

@@ -1,15 +1,14 @@
-//! Decides for each list of discovery whether this server's own reading or the site's report counts.
+//! Decides, for each discovery list (one kind of object in one cluster), whether to use this server's local data or the
+//! site report.
 //!
-//! | Own state | What counts |
+//! | Local state | Data in use |
 //! |---|---|
-//! | current | the own reading |
-//! | stale | the report, once it has changed for that cluster since the last own change |
+//! | current | the local data |
+//! | stale | the report, if it has changed for that cluster since the last local change |
 //! | unread | the report; without one, the list is unknown |
 //!
-//! No clocks are compared: own knowledge is dated by the report's sequence number at the time.
+//! No clocks are compared. The *date* of local data is the report's sequence number when the data last changed.
 
-#[cfg(test)]
-mod linked;
 #[cfg(test)]
 mod tests;
 
@@ -34,17 +33,17 @@ use crate::SourceId;
 pub(crate) struct Reports {
     sources: BTreeMap<SourceId, Lists>,
     report: Option<Arc<SiteReport>>,
-    /// That report is from another server, so the host may have an earlier version.
+    /// `report` is another server's copy, so the host cluster may have an earlier version.
     is_copy: bool,
-    /// This replica led when it got that report.
+    /// This replica was the leader when it received `report`.
     leads: bool,
-    /// The lists that have been current since the start.
+    /// The lists that have been current since startup.
     read: BTreeSet<ListId>,
-    /// The sequence number at the last own change in each cluster.
+    /// The sequence number at the last locally observed change in each cluster.
     changed_at: BTreeMap<Scope, u64>,
-    /// The same for clusters without a change since the start.
+    /// The saved sequence number, which applies to clusters without a change since startup.
     recovered_at: u64,
-    /// The lists that are not current, each with the sequence number of the own knowledge, if there is any.
+    /// The lists that are not current, each with the date of its local data, if there is any.
     behind: BTreeMap<ListId, Option<u64>>,
     /// The state of each list as the leader reports it.
     states: BTreeMap<ListId, ListState>,
@@ -53,13 +52,13 @@ pub(crate) struct Reports {
     link: Option<Link>,
     knows_link: bool,
     has_unknown: bool,
-    /// Nothing was unknown at some time since the start. A list that appears later has no published names.
+    /// All lists have been known at some time since startup. A list that appears later has no published names.
     was_complete: bool,
     /// [`Reports::resolve`] may have a new result.
     pub(crate) is_dirty: bool,
 }
 
-/// The note in the state directory that dates the saved objects.
+/// The dates of the saved objects, as stored in the state directory.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct SavedLists {
     sequence: u64,
@@ -103,7 +102,8 @@ impl Reports {
         }
     }
 
-    /// Dates the stale lists that have not been read since the start. An unlinked site may be a restored linked one.
+    /// The dates of the stale lists that have not been read since startup. Unlinked sites need them too, because a
+    /// restore may have removed a link.
     pub(crate) fn dates(&self) -> BTreeMap<ListId, u64> {
         let is_stale = |list| self.states.get(list) == Some(&ListState::Stale);
         let repeated = self.behind.iter().filter(|(list, _)| !self.read.contains(list) && is_stale(*list));
@@ -116,7 +116,7 @@ impl Reports {
         dates.collect()
     }
 
-    /// Whether a linked site knows a list at most from before the start, and so perhaps from a backup.
+    /// Whether a linked site has not read a list since startup, so that its data may come from a backup.
     fn is_repeated(&self, list: &ListId) -> bool {
         self.link.is_some() && !self.read.contains(list)
     }
@@ -134,8 +134,9 @@ impl Reports {
         }
     }
 
-    /// Whether a list is part of the report. Until the Sites are known, the last report shows whether the site is linked.
-    fn counts(&self, list: &ListId) -> bool {
+    /// Whether a list is part of the report. Until the Sites are known, the last report shows whether the site is
+    /// linked.
+    fn is_reported_list(&self, list: &ListId) -> bool {
         match (&self.link, &list.scope) {
             (Some(link), Scope::Member(name)) => link.role == SiteRole::Server || link.clusters.contains(name),
             _ if !list.kind.is_for_records() => true,
@@ -152,7 +153,7 @@ impl Reports {
         for (list, _) in lists.states.iter().filter(|(list, state)| **state == ListState::Current && !was_current(list))
         {
             self.read.insert(list.clone());
-            if self.counts(list) {
+            if self.is_reported_list(list) {
                 self.changed_at.insert(list.scope.clone(), self.sequence());
             }
         }
@@ -160,7 +161,8 @@ impl Reports {
         self.is_dirty = true;
     }
 
-    /// Returns the latest entries of a version and of the report so far. After a restore, either may be the older one.
+    /// Merges a version with the known report, keeping the latest entries. After a restore, either may be the older
+    /// one.
     pub(crate) fn merge(&mut self, version: Arc<SiteReport>, is_copy: bool) -> Arc<SiteReport> {
         let known = self.report.clone().unwrap_or_default();
         let is_of_link = known.site.as_ref().zip(self.link.as_ref()).is_some_and(|(of, link)| of.epoch == link.epoch);
@@ -174,8 +176,8 @@ impl Reports {
         newest.site.as_ref().and_then(|_| mcdns_report::merged(&newest, &other)).unwrap_or(newest)
     }
 
-    /// The leader's own report is never newer than what it knows. The exception is saved state at a linked site, because
-    /// other sites may have a later copy of the report than a restored host.
+    /// Stores the report. At the leader, local data is never older than the report, so it gets the report's date. Saved
+    /// state at a linked site is exempt, because other sites may have a later copy than a restored host.
     pub(crate) fn set_report(&mut self, report: Arc<SiteReport>, leads: bool) {
         if leads {
             self.changed_at.values_mut().for_each(|at| *at = report.sequence);
@@ -199,12 +201,12 @@ impl Reports {
         }
     }
 
-    /// Notes that the sources have named all their lists.
+    /// Records that the sources have announced all their lists.
     pub(crate) fn note_synced(&mut self) {
         self.was_complete |= !self.has_unknown;
     }
 
-    /// Decides for each list. Returns `None` if this server has no lists and no report.
+    /// Chooses the local data or the report for each list. Returns `None` if this server has no lists and no report.
     pub(crate) fn resolve(&mut self, engine: &Engine) -> Option<Substitution> {
         self.is_dirty = false;
         if self.sources.is_empty() && self.report.is_none() && self.link.is_none() {
@@ -214,7 +216,7 @@ impl Reports {
         let is_host_only = self.is_host_only();
         let mut own: BTreeMap<ListId, ListState> =
             self.sources.values().flat_map(|lists| lists.states.clone()).collect();
-        own.retain(|list, _| self.counts(list));
+        own.retain(|list, _| self.is_reported_list(list));
         let watched: BTreeSet<Scope> = own.keys().map(|list| list.scope.clone()).collect();
         let known_before = std::mem::take(&mut self.behind);
         if is_host_only {
@@ -261,7 +263,7 @@ impl Reports {
         known_before: &BTreeMap<ListId, Option<u64>>,
         result: &mut Substitution,
     ) {
-        if !self.counts(&list) {
+        if !self.is_reported_list(&list) {
             return;
         }
         let is_repeated = self.is_repeated(&list);
@@ -283,7 +285,8 @@ impl Reports {
         // The health in these entries comes from this server's own probes, which go on while the inventory is stale.
         let is_probed = matches!(list.kind, ResourceKind::ArgoCluster | ResourceKind::FlomeshCluster);
         let prefers_own = if is_repeated {
-            // The report only repeats the leader's saved state, whose readable inputs the leader still follows.
+            // If the report only repeats the leader's saved state, the leader keeps its local data, part of which it
+            // still watches.
             let repeated_at = scope.and_then(|scope| scope.repeated.get(&list.kind));
             let is_echo = known_at.is_some_and(|at| repeated_at == Some(&date_of_saved(at)));
             self.leads && is_echo && !self.substituted.contains(&list)
@@ -302,12 +305,12 @@ impl Reports {
     }
 }
 
-/// Whether the author of a report cannot follow a list of this scope.
+/// Whether a report marks any list of this scope as stale or unread.
 pub(crate) fn has_outdated_list(report: &SiteReport, scope: &Scope) -> bool {
     report.scopes.get(scope).is_some_and(|scope| scope.lists.values().any(|state| *state != ListState::Current))
 }
 
-/// Saved state may have a change that was never reported.
+/// Saved state is dated one later than its sequence number, because it may contain an unreported change.
 fn date_of_saved(sequence: u64) -> u64 {
     sequence.saturating_add(1)
 }

@@ -1,5 +1,5 @@
-//! The DNS server of a command with what surrounds it in the process: sockets taken over from a predecessor, the change
-//! of user, the query log, certificates, and the handover to a successor.
+//! Starts and stops the DNS server: inherits sockets from a previous process (the predecessor), drops privileges, sets
+//! up the query log, reloads certificates, and hands over to a new process (the successor).
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use mcdns_serve::{
 
 use crate::error_chain;
 
-/// Files that are open besides connections: sockets of many threads, logs, what is watched.
+/// File descriptors to reserve in addition to connections, for worker sockets, logs and watches.
 const OTHER_FILES: usize = 200;
 
 /// Why the runtime could not start.
@@ -45,7 +45,8 @@ pub enum StartError {
 
 type Result<T, E = StartError> = std::result::Result<T, E>;
 
-/// Sockets that are inherited or opened before anything is read. Create this first: a predecessor has the state directory.
+/// The inherited or newly opened sockets. Create this before opening the state directory, which a predecessor may still
+/// have locked.
 pub struct Sockets {
     inherited: Inherited,
     ports: Option<Ports>,
@@ -78,7 +79,7 @@ impl Sockets {
         Ok(Self { inherited, ports, takes_over })
     }
 
-    /// Starts to answer. `predecessor` is what happens when a successor takes over in turn.
+    /// Starts answering queries. `predecessor` handles the requests of a later process that takes over from this one.
     pub(crate) fn start(
         self,
         settings: &Settings,
@@ -108,7 +109,7 @@ impl DnsServer {
         &self.server
     }
 
-    /// Where it listens, and for which protocol: one entry for all plain addresses, and one for each other listener.
+    /// Describes the addresses and protocols: one entry for all unencrypted listeners, and one for each other listener.
     pub fn describe_listeners(&self, settings: &Settings) -> Vec<String> {
         let (mut plain, mut others) = (Vec::new(), Vec::new());
         for (address, listener) in self.server.addresses().iter().zip(settings.listeners()) {
@@ -135,7 +136,7 @@ impl DnsServer {
         }
     }
 
-    /// Waits until a successor has taken over; for ever where none can.
+    /// Waits until a successor has taken over. Never completes without a handover socket.
     pub(crate) fn taken_over(&self) -> impl Future<Output = ()> + use<> {
         let taken = self.hand_over.as_ref().map(HandOver::taken);
         async move {
@@ -149,7 +150,7 @@ impl DnsServer {
         }
     }
 
-    /// Stops the server; what a successor has taken over stays open.
+    /// Stops the server. Sockets that a successor has taken over stay open.
     pub(crate) fn stop(self) {
         let Self { server, hand_over, .. } = self;
         let taken = hand_over.as_ref().is_some_and(|hand_over| *hand_over.taken().borrow());
@@ -176,7 +177,7 @@ pub(crate) fn set_taps(server: &Server, settings: &Settings) -> Result<()> {
     Ok(server.counters().taps().set(settings.query_log.value.as_ref(), dnstap.as_ref())?)
 }
 
-/// Opens the listeners of the settings, with as many UDP workers as they say, or one for each core.
+/// Opens the configured listeners, by default with one UDP worker per core.
 fn open(settings: &Settings, inherited: &mut Inherited) -> Result<Ports, BindError> {
     let cores = || std::thread::available_parallelism().map_or(1, Into::into);
     let workers = settings.server.workers.value.unwrap_or_else(cores);

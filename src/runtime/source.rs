@@ -1,4 +1,4 @@
-//! How data enters the runtime.
+//! The input of the runtime: sources, their events and their status.
 
 use std::{collections::BTreeSet, future::pending, sync::Arc, time::Instant};
 
@@ -26,7 +26,7 @@ pub trait Source: Send {
     /// Waits for the next event. The runtime drops this future whenever anything else happens, which must lose nothing.
     fn next(&mut self) -> BoxFuture<'_, SourceEvent>;
 
-    /// Called on SIGHUP, and when a secret file changes, with the settings now in force.
+    /// Called on SIGHUP, and when a secret file changes, with the settings now in effect.
     fn reload(&mut self, _settings: &Settings) -> Option<SourceEvent> {
         None
     }
@@ -69,15 +69,15 @@ impl SourceEvent {
 /// One change to the runtime's data.
 #[derive(Debug)]
 pub enum Change {
-    /// Changed and deleted objects, with what the cluster inventory itself reported if the source can tell that apart.
+    /// Changed and deleted objects, and the cluster inventory's own report if the source can distinguish it.
     Objects(Vec<Observation>, Option<InventoryReport>),
-    /// Results of probes that differ from the last ones reported, and which of them are only held down.
+    /// Changed probe results, and the probes that count as failing only because of a hold-down.
     Probes(Vec<(Probe, ProbeResult)>, BTreeSet<Probe>),
     /// New options for the engine, which include static records.
     Options(Box<Options>),
     /// New settings for locating clients and for rotation.
     ClientOptions(Box<ClientOptions>),
-    /// The compiled geolocation database, or that there is none.
+    /// The compiled geolocation database, if there is one.
     Geoip(Option<Arc<GeoTable>>),
     /// The generations that Domains are annotated with, by Domain name.
     Serials(Vec<(String, Option<Published>)>),
@@ -93,7 +93,7 @@ pub enum Change {
     DynamicRecords(OwnerName, Arc<DynamicRecords>),
     /// The keys that sign a zone.
     Signer(OwnerName, Arc<dyn ZoneSigner>),
-    /// The state of the source's lists of discovery. It takes effect together with the objects that follow it.
+    /// The state of the source's discovery lists. It takes effect together with the objects that follow it.
     Lists(Lists),
     /// A new version of the site's report. It takes effect together with the objects that follow it.
     Report(mcdns_report::Version),
@@ -132,13 +132,13 @@ pub struct InitialSync {
     pub names: bool,
 }
 
-/// Receives the next value; waits for ever once the channel is closed.
+/// Receives the next value; waits forever once the channel is closed.
 pub async fn receive<T>(receiver: &mut mpsc::Receiver<T>) -> T {
     let Some(value) = receiver.recv().await else { return pending().await };
     value
 }
 
-/// Waits for a change; for ever once the channel is closed.
+/// Waits for a change; forever once the channel is closed.
 pub async fn changed<T>(receiver: &mut watch::Receiver<T>) {
     if receiver.changed().await.is_err() {
         pending::<()>().await;

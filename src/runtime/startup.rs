@@ -1,9 +1,10 @@
-//! What a server waits for after its start.
+//! Delays readiness and publishing after startup, until saved data has been refreshed.
 //!
-//! A state directory, and a host that has just returned, hold verdicts and objects of any age. The server answers from
-//! them at once, because that is better than no answer. Until it has renewed them, it is not ready, does not publish and
-//! denies no name. The waits of readiness and publishing have limits, because a source or a target may never answer.
-//! Only a server that is linked with other servers waits for its host without a limit: they have newer answers.
+//! The objects and health check results in a state directory, or in a host cluster that has just recovered, may be
+//! arbitrarily old. The server answers from them immediately, which is better than no answer. Until it has refreshed
+//! them, it is not ready, does not publish and denies no name. Readiness and publishing have timeouts, because a source
+//! or a target may never respond. A server that is linked with other servers waits for its host indefinitely, because
+//! they have newer answers.
 
 use mcdns_model::Timestamp;
 
@@ -11,26 +12,26 @@ use crate::{InitialSync, gaps::Gap};
 
 /// Milliseconds that readiness waits for the sources, if there is a state directory to answer from.
 const SOURCES_LIMIT: i64 = 5000;
-/// The same at a linked site, which must read the other sites too.
+/// Replaces [`SOURCES_LIMIT`] at a linked site, which must read the other sites too.
 const SITES_LIMIT: i64 = 20_000;
 /// Milliseconds that readiness and publishers wait for the first results of probes.
 const PROBES_LIMIT: i64 = 15_000;
 
-/// The waits of a start. The default has none.
+/// The conditions that a starting server waits for. The default waits for nothing.
 #[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the waits are independent")]
 pub(crate) struct Startup {
     /// The time of the last update.
     now: Option<Timestamp>,
-    /// The end of each wait; `None` once it is over.
+    /// The deadlines for the sources and the probes; `None` once the wait is over.
     sources: Option<Timestamp>,
     probes: Option<Timestamp>,
     /// The sources have not been read, and may have names that were created since the stop.
     awaits_names: bool,
-    /// The sources have not named their zones yet. The probes that come with those get a wait of their own.
+    /// The sources have not reported their zones yet. When they do, the wait for probes restarts.
     awaits_zones: bool,
     awaits_probes: bool,
-    /// The links are only those of the state directory.
+    /// The links come from the state directory, and have not been read from the host yet.
     pub(crate) awaits_links: bool,
     /// Other server sites can answer instead.
     pub(crate) has_other_servers: bool,
@@ -68,7 +69,7 @@ impl Startup {
         has_pending_probes: impl FnOnce() -> bool,
         now: Timestamp,
     ) {
-        // A clock that was set back prolongs no wait.
+        // A backward step of the clock must not extend the deadlines.
         let set_back = self.now.replace(now).map_or(0, |before| (before.0 - now.0).max(0));
         for end in [&mut self.sources, &mut self.probes] {
             *end = end.map(|end| Timestamp(end.0 - set_back)).filter(|end| now < *end);
@@ -89,7 +90,7 @@ impl Startup {
         [self.sources, self.probes].into_iter().flatten().min()
     }
 
-    /// The waits that are not over. [`Gap::Startup`] never returns, so a server that has been ready stays so.
+    /// The gaps for the remaining waits. [`Gap::Startup`] never reopens, so a ready server stays ready.
     pub(crate) fn gaps(&self) -> impl Iterator<Item = &Gap> {
         let gaps = [
             self.awaits_names.then_some(&Gap::Resync),

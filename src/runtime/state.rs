@@ -1,4 +1,4 @@
-//! The state machine: equal inputs at equal times give equal commits.
+//! The runtime's deterministic state machine: the same inputs at the same times produce the same commits.
 
 mod gaps;
 mod setup;
@@ -37,9 +37,9 @@ use crate::{
     status::SourceStatuses,
 };
 
-/// Milliseconds from a change to the next review, which visits all records.
+/// Milliseconds from a change to the next *review*, which recomputes the findings of all records.
 const REVIEW_DELAY: i64 = 2000;
-/// Least milliseconds between two rebuilds of the client map for changed Nodes; a rebuild visits all of them.
+/// The minimum milliseconds between rebuilds of the client map after Node changes. A rebuild visits all Nodes.
 const CLIENT_MAP_PAUSE: i64 = 1000;
 
 /// Everything that can change the state.
@@ -50,7 +50,7 @@ pub enum Input {
     Cordon(ClusterName, bool),
     /// An operator starts or ends (`None`) the drain of this name at this replica.
     Drain(Arc<str>, Option<Drain>),
-    /// The publishers hold the content that a drain waits for.
+    /// The providers serve the records that a drain waits for.
     ConfirmDrain(DrainCheckpoint, Confirmation),
     /// An operator releases the held objects with this checksum. An unknown checksum gives no update.
     Release(String),
@@ -66,7 +66,7 @@ pub enum Input {
     Tick,
 }
 
-/// What this replica may do for the others.
+/// This replica's leadership, and its permission to publish.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Role {
     /// It is the elected leader.
@@ -108,13 +108,13 @@ pub struct State {
     /// A successor has the state directory.
     paused: bool,
     review_at: Option<Timestamp>,
-    /// The next review must ask the engine again. A busy publisher causes many reviews that need not.
+    /// The next review must recompute the engine's findings. A busy publisher causes many reviews that can skip this.
     has_stale_findings: bool,
     records: usize,
     clients: ClientInputs,
 }
 
-/// What the client map is built from beside the engine, and when.
+/// The inputs of the client map other than the engine, and the time of its last rebuild.
 #[derive(Debug, Default)]
 struct ClientInputs {
     options: ClientOptions,
@@ -190,12 +190,12 @@ impl State {
         deadlines.flatten().min().filter(|_| !self.paused)
     }
 
-    /// All objects, and what follows from them.
+    /// The engine, with all objects and the records computed from them.
     pub fn engine(&self) -> &Engine {
         &self.engine
     }
 
-    /// Where clients are.
+    /// The map from client addresses to locations.
     pub fn clients(&self) -> &Arc<ClientMap> {
         self.catalog.clients()
     }
@@ -215,7 +215,7 @@ impl State {
         self.role
     }
 
-    /// The state of each list of discovery, as the leader reports it.
+    /// The state of each discovery list, as the leader reports it.
     pub fn lists(&self) -> &BTreeMap<ListId, ListState> {
         self.reports.states()
     }
@@ -241,7 +241,8 @@ impl State {
         others.flat_map(|(_, status)| &status.findings)
     }
 
-    /// All current findings about the input, sorted; an outage of a workload is no error here. This visits all records.
+    /// All current findings about the input, sorted; an outage of a workload is not an error here. This visits all
+    /// records.
     pub fn diagnostics(&self) -> Vec<Diagnostic> {
         let mut all = self.with_own_findings(self.engine.inspect().diagnose());
         all.extend(self.source_diagnostics().cloned());
@@ -288,17 +289,17 @@ impl State {
     }
 
     fn apply_event(&mut self, event: SourceEvent, now: Timestamp, commit: &mut Commit) {
-        // No snapshot may deny the names that these changes remove, if they are only unknown.
+        // Apply the new gaps first, so that no snapshot denies a removed name that is merely unknown.
         if let Some(status) = &event.status {
             let zones = Permissions::of(self.gaps().chain(&status.gaps)).incomplete_zones;
             self.catalog.set_incomplete_zones(&mut self.engine, zones);
         }
         for change in event.changes {
             // The rest of the event arrives only once, so a panic must not lose it.
-            let survived = faults::survive(|| self.apply(event.source, change, now, commit));
+            let survived = faults::catch_panic(|| self.apply(event.source, change, now, commit));
             commit.failed |= survived.is_none();
         }
-        // Before the status, which may allow denials.
+        // This must precede the new status, which may allow denials.
         self.resolve_records(now, commit);
         if commit.sites && !commit.initial {
             self.resolve_sites(now, commit);
@@ -381,7 +382,7 @@ impl State {
         }
     }
 
-    /// Tells the engine which lists to take from the report; true if it must then be given observations.
+    /// Sets the lists that the engine takes from the site report. Returns true if the engine then needs a step.
     fn substitute(&mut self) -> bool {
         let substitution = self.reports.is_dirty.then(|| self.reports.resolve(&self.engine)).flatten();
         let Some(substitution) = substitution else { return false };
@@ -401,7 +402,7 @@ impl State {
         }
         self.sites.review(&self.engine, &update);
         self.update_engine_gaps(now);
-        // Which members exist decides which lists count.
+        // The set of members determines which lists are relevant.
         self.reports.is_dirty |= update.accepted.iter().any(|one| one.key.kind == ResourceKind::Cluster);
         report(self.catalog.commit_update(&mut self.engine, &mut update, lag, now), commit);
         self.journal.record(&self.engine, &update, now);
@@ -415,7 +416,7 @@ impl State {
         commit.updates.push(update);
     }
 
-    /// Does what time and the progress of the sources have made due.
+    /// Runs the work that is due because time has passed or the sources have progressed.
     fn advance(&mut self, now: Timestamp, commit: &mut Commit) {
         let sync = self.sources.sync().unwrap_or_default();
         commit.sites |= self.sites.set_progress(sync.names, self.role.leads);

@@ -63,7 +63,7 @@ impl SourceStatuses {
         true
     }
 
-    /// What all syncing sources know; `None` if no source syncs.
+    /// The initial sync progress that all sources have reached; `None` if no source reports any.
     pub(crate) fn sync(&self) -> Option<InitialSync> {
         let all = self.by_id.values().filter_map(|status| status.sync);
         all.reduce(|one, other| InitialSync { zones: one.zones && other.zones, names: one.names && other.names })

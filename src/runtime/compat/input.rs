@@ -1,4 +1,4 @@
-//! The released forms of what enters the runtime.
+//! The released input types of the runtime, and their conversions to the internal types.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,7 +31,7 @@ pub trait Source: Send {
     /// Waits for the next event. The runtime drops this future whenever anything else happens, which must lose nothing.
     fn next(&mut self) -> BoxFuture<'_, SourceEvent>;
 
-    /// Called on SIGHUP with the settings now in force.
+    /// Called on SIGHUP with the settings now in effect.
     fn reload(&mut self, _settings: &Settings) -> Option<SourceEvent> {
         None
     }
@@ -54,7 +54,7 @@ pub struct SourceEvent {
 /// One change to the runtime's data.
 #[derive(Debug)]
 pub enum Change {
-    /// Changed and deleted objects, with what the cluster inventory itself reported if the source can tell that apart.
+    /// Changed and deleted objects, and the cluster inventory's own report if the source can distinguish it.
     Objects(Vec<Observation>, Option<HostWord>),
     /// Results of probes that differ from the last ones reported.
     Probes(Vec<(ProbeKey, ProbeResult)>),
@@ -62,7 +62,7 @@ pub enum Change {
     Options(Box<Options>),
     /// New settings for locating clients and for rotation.
     ClientOptions(Box<ClientOptions>),
-    /// The compiled geolocation database, or that there is none.
+    /// The compiled geolocation database, if there is one.
     Geoip(Option<Arc<GeoTable>>),
     /// The generations that Domains are annotated with, by Domain name.
     Serials(Vec<(String, Option<Published>)>),
@@ -117,7 +117,7 @@ pub enum Input {
     Cordon(ClusterName, bool),
     /// An operator starts or ends (`None`) the drain of this name at this replica.
     Drain(Arc<str>, Option<Drain>),
-    /// The publishers hold the content that a drain waits for.
+    /// The providers serve the records that a drain waits for.
     ConfirmDrain(DrainCheckpoint, Confirmation),
     /// An operator releases the held objects with this checksum. An unknown checksum gives no update.
     Release(String),

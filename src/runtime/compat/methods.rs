@@ -1,4 +1,4 @@
-//! The released methods that have successors.
+//! Released methods that are kept for compatibility. They delegate to their replacements.
 
 use std::{collections::BTreeMap, sync::Arc};
 

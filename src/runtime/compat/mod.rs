@@ -1,4 +1,4 @@
-//! The released items that have successors.
+//! Released APIs that are kept for compatibility. mcdns itself uses their replacements in `internal`.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 

@@ -1,4 +1,4 @@
-//! The released forms of what leaves the runtime.
+//! The released output types of the runtime, and their conversions to the internal types.
 
 use std::{collections::BTreeSet, future, time::Duration};
 
@@ -24,7 +24,7 @@ pub struct Commit {
     pub statuses: BTreeSet<RecordKey>,
     /// Findings that were not reported before.
     pub new_findings: Vec<(SourceId, Diagnostic)>,
-    /// True at most every two seconds after changes: the time for work whose cost grows with the number of records.
+    /// Whether to do work whose cost grows with the number of records. True after changes, at most every two seconds.
     pub review: bool,
     /// Generations that the leader must write to Domains, by Domain name.
     pub serials: Vec<(String, Published)>,

@@ -1,3 +1,5 @@
+//! Tests the permissions of each combination of gaps against the table in the manual.
+
 use super::{
     Action::{AddTargets, AssignSerials, Delete, Deny, Publish, Transfer},
     *,

@@ -1,4 +1,4 @@
-//! Finds the problem that explains each other one.
+//! Links each problem to its root cause.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,8 @@ use mcdns_model::check::{Cause, FindingCode, Reason, Severity};
 
 use super::{Problem, Topic};
 
-/// The signs that a site or a cluster is lost. Each explains those after it, and the problems of workloads there.
+/// Reasons that mean a site or a cluster is lost. Each is a cause of the later ones, and of the problems of workloads
+/// there.
 const LOST: [Reason; 7] = [
     Reason::SiteTokenRejected,
     Reason::SiteSilent,
@@ -16,7 +17,7 @@ const LOST: [Reason; 7] = [
     Reason::TrafficControl,
     Reason::MemberUnread,
 ];
-/// The signs that it cannot be read in full. They explain only those after them.
+/// Reasons that mean a site or a cluster cannot be fully read. Each is a cause of the later ones only.
 const IMPAIRED: [Reason; 6] = [
     Reason::SiteUnreachable,
     Reason::MemberProbeFailing,
@@ -26,7 +27,7 @@ const IMPAIRED: [Reason; 6] = [
     Reason::MemberOutdated,
 ];
 
-/// The position of a reason among the signs of an outage.
+/// The precedence of an outage reason as a root cause, lowest first; `None` for other reasons.
 pub(super) fn outage_rank(reason: Reason) -> Option<usize> {
     LOST.iter().chain(&IMPAIRED).position(|one| *one == reason)
 }

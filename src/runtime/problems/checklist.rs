@@ -1,4 +1,4 @@
-//! Presents the list to one audience.
+//! Builds the checklist of `mcdns status` from the problem list, for the installation or for namespaces.
 
 use std::collections::BTreeMap;
 
@@ -16,12 +16,12 @@ const MAX_CONSEQUENCES: usize = 5;
 /// Whose problems are shown.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Audience {
-    /// Everybody's.
+    /// All problems.
     #[default]
     All,
-    /// Those of the installation.
+    /// The problems of the installation.
     Installation,
-    /// Those of one namespace, or of all.
+    /// The problems of one namespace, or of all namespaces.
     Namespaces(Option<String>),
 }
 
@@ -44,10 +44,11 @@ impl Problem {
 }
 
 impl ProblemList {
-    /// Returns the errors and warnings that no other one explains, the worst first, each with lines for its consequences.
+    /// Returns the errors and warnings that no other one explains, the worst first, each with lines for its
+    /// consequences.
     pub fn roots(&self, audience: &Audience) -> Vec<(&Problem, Vec<String>)> {
         let mut sorted: Vec<_> = self.iter().enumerate().filter(|(_, one)| one.severity != Severity::Info).collect();
-        // No number of failing workloads may push a problem of the installation out of sight.
+        // Problems of the installation come first, so that many failing workloads cannot hide them.
         sorted.sort_by_key(|(_, one)| (one.severity, one.namespace().is_some()));
         let (mut roots, mut children) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
         for (index, problem) in sorted {

@@ -1,4 +1,4 @@
-//! Builds the list from the findings of all components, and from the state of the server.
+//! Builds the problem list from the findings of all components, and from the state of the server.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::{RuntimeHandle, SourceId, State, plural, readiness::ServerReadiness};
 
 /// The source of the problems that no component reports.
 pub(super) const SERVER: SourceId = SourceId("server");
-/// With up to this many records, a request does not have to wait for the next review.
+/// With up to this many records, the engine's findings are recomputed for each request.
 const FEW_RECORDS: usize = 200;
 /// Fewer failing workloads than this may be a coincidence.
 const MIN_FAILING: usize = 3;

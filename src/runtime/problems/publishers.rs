@@ -1,4 +1,4 @@
-//! The problems in the reports of the publishers.
+//! Derives problems from the zone reports of the publishers.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{RuntimeHandle, SourceId, State, plural, publishers::about_domain};
 
-/// A queue that takes more seconds than this is no longer routine.
+/// A backlog of more seconds than this is reported.
 const LONG_BACKLOG: u64 = 10;
 const WAIT: &str = "run `mcdns status --wait`";
 
@@ -107,7 +107,8 @@ fn skipped_names(report: &ZoneReport, publishing: &Publishing, state: &State) ->
     for (name, why) in refused.chain(skipped.map(|one| (&one.owner, one.why.clone()))) {
         let record = view.as_ref().and_then(|view| view.owner_of(name));
         let severity = match why {
-            // The policy is meant to keep the names that are no longer wanted. Others may lead to a cluster that is down.
+            // Keeping obsolete names is the purpose of the policy. A skipped name that is in use may point to a failed
+            // cluster.
             SkipReason::Policy(_) if record.is_none() => Severity::Info,
             SkipReason::Policy(_) => Severity::Warning,
             SkipReason::Quarantined(_) => Severity::Error,

@@ -1,3 +1,5 @@
+//! Tests the root causes, severities and audiences in the problem list.
+
 use mcdns_model::{
     ObjectKey,
     check::{Cause, Severity, checklist::Verdict},
@@ -18,7 +20,7 @@ fn site() -> Cause {
     Cause::Site("tokyo".into())
 }
 
-fn sign(reason: Reason, cause: Cause) -> Diagnostic {
+fn outage(reason: Reason, cause: Cause) -> Diagnostic {
     Diagnostic::new(reason, reason.as_str()).with_severity(Severity::Warning).caused_by(cause)
 }
 
@@ -36,18 +38,19 @@ fn roots(list: &ProblemList, audience: &Audience) -> Vec<(Reason, Severity, usiz
 #[test]
 fn an_outage_is_listed_once_and_is_as_severe_as_its_consequences() {
     use Severity::{Error, Warning};
-    let mut findings = vec![workload("shop", "web", Error).caused_by(cluster()), sign(Reason::SourceStale, cluster())];
+    let mut findings =
+        vec![workload("shop", "web", Error).caused_by(cluster()), outage(Reason::SourceStale, cluster())];
     for (added, expected) in [
         (
-            sign(Reason::WatchFailing, cluster()),
+            outage(Reason::WatchFailing, cluster()),
             vec![(Reason::NoUsableTarget, Error, 0), (Reason::WatchFailing, Warning, 1)],
         ),
-        (sign(Reason::ClusterNotReady, cluster()), vec![(Reason::ClusterNotReady, Error, 3)]),
+        (outage(Reason::ClusterNotReady, cluster()), vec![(Reason::ClusterNotReady, Error, 3)]),
         (
-            sign(Reason::SiteUnreachable, site()),
+            outage(Reason::SiteUnreachable, site()),
             vec![(Reason::ClusterNotReady, Error, 3), (Reason::SiteUnreachable, Warning, 0)],
         ),
-        (sign(Reason::SiteSilent, site()), vec![(Reason::SiteSilent, Error, 5)]),
+        (outage(Reason::SiteSilent, site()), vec![(Reason::SiteSilent, Error, 5)]),
     ] {
         findings.push(added);
         let list = list(findings.clone());
@@ -61,7 +64,7 @@ fn an_outage_is_listed_once_and_is_as_severe_as_its_consequences() {
 
 #[test]
 fn an_accepted_cause_hides_no_consequence() {
-    let accepted = sign(Reason::ClusterNotReady, cluster()).with_severity(Severity::Info);
+    let accepted = outage(Reason::ClusterNotReady, cluster()).with_severity(Severity::Info);
     let list = list([accepted, workload("shop", "web", Severity::Error).caused_by(cluster())]);
     assert_eq!(roots(&list, &Audience::All), [(Reason::NoUsableTarget, Severity::Error, 0)]);
     assert_eq!((list.verdicts().installation, list.verdicts().namespaces), (Verdict::Ok, Verdict::Error));

@@ -1,4 +1,4 @@
-//! Follows the name servers of the zones in `delegate`.
+//! Keeps the delegations of the zones in `delegate` up to date with their name servers.
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
@@ -9,7 +9,7 @@ use crate::{
     gaps::{Action, Gap},
 };
 
-/// The delegation that a publisher should hold.
+/// The delegation that a publisher should write.
 pub(super) fn desired(state: &State, views: &PublisherViews, publisher: &str, zone: &OwnerName) -> Option<Delegation> {
     let engine = views.engine(state.engine(), publisher)?;
     let mut delegation = Delegation::of(&engine, zone, state.unread().next())?;
@@ -21,7 +21,7 @@ pub(super) fn desired(state: &State, views: &PublisherViews, publisher: &str, zo
     Some(delegation)
 }
 
-/// Has the delegations planned again that differ from the `known` ones.
+/// Replans the delegations that differ from `known`.
 pub(super) fn update(known: &mut Vec<Option<Delegation>>, state: &State, publishing: &Publishing) {
     known.resize(publishing.delegations().count(), None);
     for ((publisher, zone, parent), known) in publishing.delegations().zip(known) {

@@ -1,6 +1,7 @@
-//! Confirms the checkpoints of drains once the publishers hold their content.
+//! Confirms each checkpoint of a drain once the providers serve its records.
 //!
-//! At a linked site, another one may write a zone. So each zone is reported on its own, and so is its holder.
+//! With linked sites, each zone may be published by a different site. Progress and the holder of the publishing lease
+//! are therefore reported per zone.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -28,12 +29,12 @@ use crate::{
 #[derive(Default)]
 pub(super) struct Confirmations {
     tasks: Vec<(DrainCheckpoint, AbortHandle)>,
-    /// As last reported.
+    /// The lease holders that were last reported.
     publications: Vec<Publication>,
 }
 
 impl Confirmations {
-    /// Waits for the current checkpoints, and no longer for others.
+    /// Starts a task for each new checkpoint, and aborts the tasks of outdated checkpoints.
     pub(super) fn update(
         &mut self,
         state: &State,

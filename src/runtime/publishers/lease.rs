@@ -1,4 +1,4 @@
-//! Tells the leases at the destinations what this replica knows of the sites, and reports their problems.
+//! Supplies the publishing leases with this replica's information about linked sites, and reports their problems.
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
@@ -11,7 +11,7 @@ use mcdns_publish::lease::{Arbiter, Gap, LeaseStatus, LinkedSite, SiteView, reco
 
 use crate::{State, gaps::Action};
 
-/// What the leases need to know of the sites.
+/// Collects the site information that the publishing leases need.
 pub fn site_view(state: &State) -> SiteView {
     let mut view = without_probes(state);
     view.awaits_probes =

@@ -1,8 +1,8 @@
 //! Looks for a publishing lease when a server starts without `site.join`.
 //!
-//! Only linked sites write a lease. A site without a link that finds one was probably rebuilt: it lacks the names of
-//! the other sites, and a new DNSSEC key would not match the DS record. Every replica looks, and none does so again
-//! once it has passed, so a server that has been ready stays so.
+//! Only linked sites write a lease. An unlinked site that finds one was probably rebuilt: it lacks the names of the
+//! other sites, and a new DNSSEC key would not match the DS record. Each replica runs the check until it passes once,
+//! so it never makes a ready server unready.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ const SOURCE: SourceId = SourceId("publishing leases");
 /// A provider that does not answer delays the start by at most this time.
 const READ_LIMIT: Duration = Duration::from_secs(10);
 const READ_ATTEMPTS: usize = 3;
-/// The pause after a failed read, and between two looks at the links.
+/// The delay after a failed read, and the polling interval for the links.
 const PAUSE: Duration = Duration::from_millis(250);
 /// How often a lease that was found is read again.
 const READ_PERIOD: Duration = Duration::from_secs(15);

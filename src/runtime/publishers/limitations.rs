@@ -14,7 +14,7 @@ use crate::{
 
 const SOURCE: SourceId = SourceId("policy outputs");
 
-/// The subscriber that reports limitations as findings, and has statuses written again when they change.
+/// The subscriber that reports limitations as findings, and refreshes the affected statuses.
 pub(crate) struct LimitationReporter {
     runtime: RuntimeHandle,
     reported: BTreeSet<Limitation>,
@@ -78,7 +78,7 @@ impl Subscriber for LimitationReporter {
             return;
         }
         let engine = state.engine();
-        // Whether anybody reads DNSEndpoints is unknown, so they get a condition but no finding.
+        // mcdns cannot know whether DNSEndpoints have a consumer, so they get a condition but no finding.
         let settings = self.runtime.policy.get().map(PolicyStore::load);
         let has_outputs = self.runtime.publishing().is_some()
             || settings

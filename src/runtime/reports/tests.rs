@@ -1,5 +1,7 @@
-//! Two replicas and a host-only server share a report, while members fall silent, replicas lose their state, the leader
-//! changes and the report is deleted.
+//! Tests two replicas and a host-only server that share a site report, while members become unreachable, replicas lose
+//! their state, the leader changes and the report is deleted.
+
+mod linked;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -189,7 +191,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 #[test]
-fn a_replica_keeps_its_newer_reading_until_the_report_has_a_later_change() {
+fn a_replica_keeps_newer_local_data_until_the_report_has_a_later_change() {
     let mut site = Site::new();
     site.settle();
     // The host is down, so nothing is written.
@@ -201,7 +203,7 @@ fn a_replica_keeps_its_newer_reading_until_the_report_has_a_later_change() {
     assert_eq!(site.answers(0), [Some(3); 3]);
 }
 
-/// Gives a replica the state of an inventory, with no list of a member, and these objects and the report.
+/// Sends a replica these objects, the report and the list state of an inventory, but no member lists.
 fn with_inventory(replica: &mut Replica, list: (Inventory, ListState), objects: Vec<Observation>, host: &Objects) {
     let states = [(ListId { scope: Scope::Host, kind: list.0.kind() }, list.1)].into();
     let report = replica.reader.read(host).ok().flatten().map(Change::Report);
@@ -241,7 +243,7 @@ fn an_inventory_that_cannot_be_listed_comes_from_the_report_with_its_members() {
 }
 
 #[test]
-fn a_replica_goes_on_probing_the_clusters_of_a_stale_inventory() {
+fn a_replica_keeps_probing_the_clusters_of_a_stale_inventory() {
     let site = site_with(Inventory::ArgoCd);
     let mut replica = Replica::new(false, [false; 2]);
     with_inventory(&mut replica, (Inventory::ArgoCd, ListState::Current), host_objects(), &Objects::new());

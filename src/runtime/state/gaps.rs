@@ -10,7 +10,7 @@ use crate::{
     gaps::{Action, Gap, Permissions, Readiness},
 };
 
-/// The wait for the first address after startup. It is stored, because asking the engine may visit all records.
+/// The wait for the first address after startup. It is cached, because computing it may visit all records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum AddressWait {
     /// The engine is not waiting, but the sources have not been read completely.
@@ -54,7 +54,7 @@ impl State {
         self.gaps().filter_map(Gap::unread_part)
     }
 
-    /// Whether a list of a member is not being followed by its reader, which is `site` or else this site.
+    /// Whether any list of a member is stale or unread at the site that reads it: `site`, or else this site.
     pub(crate) fn is_outdated(&self, member: &ClusterName, site: Option<&SiteName>) -> bool {
         let scope = Scope::Member(member.clone());
         let Some(site) = site else { return self.reports.is_outdated(&scope) };
@@ -62,7 +62,7 @@ impl State {
         report.is_some_and(|report| crate::reports::has_outdated_list(report, &scope))
     }
 
-    /// True while verdicts may be from before the start, so that nothing may be published.
+    /// True while verdicts may be from before startup, so that nothing may be published.
     pub fn awaits_probes(&self) -> bool {
         self.has_gap(&Gap::Probes)
     }
@@ -147,8 +147,8 @@ impl State {
         }
     }
 
-    /// Tells the catalog whether the next snapshot may deny names, and returns the permissions that it applied.
-    /// Transfers stop at once, but resume only at the end of the step, when a complete snapshot is served.
+    /// Sets whether the catalog's next snapshot may deny names, and returns the permissions that it applied. Transfers
+    /// stop immediately, but resume only at the end of the step, when a complete snapshot is served.
     pub(super) fn restrict_catalog(&mut self) -> Permissions {
         let permissions = Permissions::of(self.gaps());
         self.catalog.set_has_unknown_names(!permissions.allows(Action::Deny));
@@ -192,7 +192,7 @@ impl State {
         });
     }
 
-    /// Tells the engine whether it knows all claims to names.
+    /// Updates the engine's role in assigning contested names, which depends on whether it knows all claims.
     pub(super) fn update_holder_role(&mut self, now: Timestamp, commit: &mut Commit) {
         let permissions = Permissions::of(self.gaps());
         let is_complete = permissions.allows(Action::Deny)

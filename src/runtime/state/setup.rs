@@ -53,7 +53,7 @@ pub struct Setup {
     pub expects_objects: bool,
     /// Readiness, publishing and denials wait until saved objects and verdicts are renewed. A prober must run.
     pub renews_state: bool,
-    /// The own site.
+    /// This site's settings.
     pub site: SiteOptions,
     /// `serve.views`. [`Runtime::launch`](crate::Runtime::launch) takes them from its settings.
     pub views: Vec<View>,
@@ -138,7 +138,7 @@ impl State {
             }
             this.journal.attach(state, recovered);
         }
-        // One batch, so that no name is computed before the addresses that another source has for it.
+        // Load all objects in one batch, so that no name is computed without the addresses from another source.
         let mut first = Vec::new();
         for mut event in events {
             this.merge(&mut event);
@@ -150,7 +150,8 @@ impl State {
             this.apply_event(event, now, &mut commit);
         }
         if computes {
-            // Reading an unchanged cluster again at the start is no report, which would end its local cordon.
+            // An unchanged cluster must not count as newly reported at startup, because that would end its local
+            // cordon.
             let mut report = InventoryReport::of(&first);
             for Observation { key, object } in &first {
                 if clusters.get(key).zip(object.as_ref()).is_some_and(|(old, new)| old.resource == new.resource) {
@@ -188,12 +189,13 @@ impl State {
             commit.sites = true;
             self.reports.set_link(self.sites.roster.own_link());
             self.startup.await_sites(now);
-            // In the same step as the own objects, so that a restart changes no name.
+            // Apply these in the same step as the local objects, so that a restart changes no name.
             let changes = self.sites.resolve_recovered(&self.engine, now);
             site_rounds::stage(&mut self.engine, changes);
         }
         if !objects.is_empty() {
-            // These are no news from the host, which would end the cordons.
+            // The inventory report is empty, because saved clusters that counted as newly reported would lose their
+            // cordons.
             self.compute(now, commit, |engine| engine.apply(&objects, &InventoryReport::default(), Some(now)));
         }
     }

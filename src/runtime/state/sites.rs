@@ -29,13 +29,13 @@ impl State {
         &self.sites
     }
 
-    /// Whether the links have been read since the start. Until then, a report would present saved state as current.
+    /// Whether the links have been read since startup. Until then, a report would present saved state as current.
     #[doc(hidden)]
     pub fn has_read_links(&self) -> bool {
         self.sites.roster.is_known() && !self.startup.awaits_links
     }
 
-    /// The argument for [`mcdns_report::Planner::set_dates`].
+    /// The sequence numbers of the lists that come from saved state, for [`mcdns_report::Planner::set_dates`].
     #[doc(hidden)]
     pub fn report_dates(&self) -> BTreeMap<ListId, u64> {
         self.reports.dates()

@@ -6,9 +6,9 @@
 
 #[path = "../../engine/tests/generators.rs"]
 mod generators;
+mod linked_sites;
 mod operations;
-mod site;
-mod sites;
+mod single_site;
 mod views;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -341,8 +341,8 @@ fn simulate(replicated: bool, has_views: bool, discovered: &[Draw], events: &[Ev
         return trace;
     }
     assert_eq!(digest(&mirrors.patched), digest(rebuilt.snapshot()));
-    // Publishers are not told if an empty level passes from a discovered record to a record object, because its CNAME
-    // stays the same.
+    // Publishers are not notified if an empty level passes from a discovered record to a record object, because its
+    // CNAME stays the same.
     let comparable = |mut names: BTreeMap<OwnerName, WantedName>| {
         for name in names.values_mut().filter(|name| !discovered.is_empty() && name.targets.is_empty()) {
             (name.record, name.reason) = Default::default();
@@ -445,7 +445,7 @@ fn digest(snapshot: &Snapshot) -> u128 {
     zone_digest(snapshot.authoritative(&apex()).unwrap())
 }
 
-/// What policies and drains make of the answers.
+/// The steering table that results from policies and drains.
 fn steering(snapshot: &Snapshot) -> BTreeMap<OwnerName, String> {
     let table = snapshot.steering();
     table.names().map(|name| (name.clone(), format!("{:?}", table.get(name)))).collect()

@@ -1,6 +1,6 @@
-//! Cordons and drains across linked sites.
+//! Tests cordons and drains across linked sites.
 
-mod network;
+mod harness;
 mod restores;
 
 use mcdns_dns::OwnerName;
@@ -16,7 +16,7 @@ use mcdns_runtime::internal::Change;
 use mcdns_sites::{SiteEvent, operations::Event};
 use proptest::prelude::*;
 
-use self::network::{NAMES, Network, Site, system};
+use self::harness::{NAMES, Network, Site, system};
 
 const OHIO: usize = 0;
 const PARIS: usize = 1;
@@ -68,10 +68,10 @@ impl Network {
         self.sites.each_ref().map(Site::phase)
     }
 
-    /// Waits for longer than a move and all TTLs.
+    /// Advances time past the drain's duration and all TTLs.
     fn wait(&mut self) {
-        self.pass(1000);
-        self.pass(1000);
+        self.advance(1000);
+        self.advance(1000);
     }
 
     fn with_ohio_drained() -> Self {
@@ -109,7 +109,7 @@ fn a_survivor_with_a_slow_clock_undoes_the_cordon_of_a_lost_site() {
     let is_cordoned = |site: &Site| site.state.engine().cluster_states().any(|(_, state)| state.cordoned);
     assert_eq!(network.sites.each_ref().map(is_cordoned), [true, false, false]);
 
-    // The order outlives the site where it was given.
+    // The uncordon stays in effect after the site that issued it is lost.
     network.silence(&[TOKYO]);
     network.link(&[OHIO, PARIS]);
     assert_eq!(network.sites[OHIO].state.engine().own_cordon_annotation("ohio"), Some(false));
@@ -159,7 +159,7 @@ fn a_restore_neither_revives_nor_ends_a_cordon() {
             } else {
                 network.sites[OHIO].annotate(cordoned);
             }
-            network.pass(10);
+            network.advance(10);
             network.sites[OHIO].objects[&key].clone()
         });
         if has_new_uid {
@@ -182,7 +182,7 @@ fn a_restore_neither_revives_nor_ends_a_cordon() {
 fn a_cluster_that_joins_again_is_not_cordoned() {
     let mut network = Network::linked(false);
     network.sites[OHIO].annotate(true);
-    network.pass(10);
+    network.advance(10);
     network.sites[OHIO].store(&system(ResourceKind::Cluster, "ohio"), None);
     network.sites[OHIO].annotate(false);
     network.settle();
@@ -194,9 +194,9 @@ fn a_removed_drain_stays_removed_if_an_earlier_spec_returns_with_a_new_uid() {
     let (mut network, key) = (Network::with_ohio_drained(), system(ResourceKind::Drain, "d"));
     let backup = network.sites[OHIO].objects[&key].clone();
     network.sites[OHIO].drain("ohio", 200);
-    network.pass(10);
+    network.advance(10);
     network.sites[TOKYO].undrain();
-    network.pass(10);
+    network.advance(10);
     network.sites[OHIO].recreate(&key, &backup);
     assert_eq!(network.phases(), [None; 3]);
     network.settle();
@@ -224,7 +224,7 @@ fn drained_waits_for_whichever_site_publishes() {
     network.silence(&[PARIS]);
     network.sites[TOKYO].publish(TOKYO, Some(60));
     network.wait();
-    // For all that ohio knows, tokyo has written to another destination.
+    // Ohio still sees paris as the lease holder, so tokyo may have written to a different provider.
     assert_eq!(network.sites[OHIO].message(), "waiting for publisher aws");
     network.sites[OHIO].publish(TOKYO, None);
     network.settle();
@@ -279,7 +279,7 @@ fn a_drain_stays_complete_through_restarts_a_partition_and_an_unlink() {
     (0..3).for_each(|site| network.restart(site));
     assert_eq!(network.phases(), [Some(DrainPhase::Drained); 3]);
     network.silence(&[OHIO]);
-    network.pass(100_000);
+    network.advance(100_000);
     assert_eq!(network.sites[OHIO].phase(), Some(DrainPhase::Blocked));
     network.silence(&[]);
     assert_eq!(network.address_counts(), [2; 3]);
@@ -347,7 +347,7 @@ proptest! {
                 8 => network.sites[PARIS].recreate(&key, &backups[backups.len() * site / 3]),
                 _ => network.restart(site),
             }
-            network.pass(70);
+            network.advance(70);
         }
         network.silence(&[]);
         network.wait();

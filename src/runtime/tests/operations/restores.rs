@@ -1,4 +1,4 @@
-//! Restores of cordon annotations and of deleted Drains.
+//! Tests restores from backup of cordon annotations and deleted Drains.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ fn drain() -> ObjectKey {
     system(ResourceKind::Drain, "d")
 }
 
-/// Networks in which mcdns cannot write the entry of paris: without the right, at an agent, and in Karmada.
+/// Networks in which mcdns cannot annotate the cluster paris: without permission, at an agent, and in Karmada.
 fn read_only() -> [Network; 3] {
     [(SiteRole::Server, None), (SiteRole::Agent, None), (SiteRole::Server, Some(Inventory::Karmada))].map(
         |(role, inventory)| {
@@ -54,7 +54,7 @@ impl Network {
 
     #[track_caller]
     fn settle_as(&mut self, cordoned: bool) {
-        self.pass(10);
+        self.advance(10);
         self.assert_cordoned(cordoned);
     }
 
@@ -65,7 +65,7 @@ impl Network {
         self.sites[PARIS].objects[&entry()].clone()
     }
 
-    /// Displaces all removals that no report needs.
+    /// Adds enough tombstones to evict all earlier ones that no report needs.
     fn forget_removals(&mut self) {
         let tokyo = &mut self.sites[TOKYO];
         let orders = (1..=200).map(|number: i64| Order {
@@ -77,7 +77,7 @@ impl Network {
         let orders = orders.map(|order| (order.annotation().0, order)).collect();
         tokyo.handle(Event::Orders(orders));
         tokyo.submit(&[]);
-        self.pass(10);
+        self.advance(10);
     }
 }
 
@@ -118,11 +118,11 @@ fn a_site_that_is_restored_without_state_changes_no_cordon() {
             let (mut objects, mut report) = (network.sites[PARIS].objects.clone(), Objects::new());
             if has_report {
                 report.clone_from(&network.sites[PARIS].report);
-                // A status is written before mcdns starts.
+                // A status update raises the resource version before mcdns starts.
                 objects.insert(entry(), changed(&backup, !cordoned, 1000));
             }
             network.edit(cordoned);
-            network.restore_deaf(PARIS, objects, &report);
+            network.restore_before_contact(PARIS, objects, &report);
             assert_eq!(network.sites[TOKYO].state.engine().cluster_states().any(|(_, state)| state.cordoned), cordoned);
             network.settle_as(cordoned);
             network.edit(cordoned);
@@ -184,7 +184,7 @@ fn an_edit_counts_that_was_made_while_the_site_was_stopped() {
             let mut objects = network.sites[PARIS].objects.clone();
             objects.insert(entry(), changed(&last, cordoned, revision));
             let report = if has_report { network.sites[PARIS].report.clone() } else { Objects::new() };
-            network.restore_deaf(PARIS, objects, &report);
+            network.restore_before_contact(PARIS, objects, &report);
             network.settle_as(cordoned);
         }
     }
@@ -233,8 +233,8 @@ fn a_deleted_drain_stays_deleted_however_many_removals_follow() {
         }
         network.wait();
         network.forget_removals();
-        // Only the other servers remember it.
-        network.restore_deaf(OHIO, network.sites[OHIO].objects.clone(), &Objects::new());
+        // Only the other servers still have the tombstone.
+        network.restore_before_contact(OHIO, network.sites[OHIO].objects.clone(), &Objects::new());
         network.settle();
         if by_velero {
             network.sites[OHIO].import_drain(&backup, true);
@@ -267,7 +267,7 @@ fn a_deleted_drain_can_be_created_from_an_export_and_then_be_restored() {
 fn a_drain_that_was_lost_with_its_host_returns() {
     let mut network = Network::with_ohio_drained();
     let backup = network.sites[OHIO].objects.remove(&drain()).unwrap();
-    network.restore_deaf(OHIO, network.sites[OHIO].objects.clone(), &Objects::new());
+    network.restore_before_contact(OHIO, network.sites[OHIO].objects.clone(), &Objects::new());
     network.wait();
     network.sites[OHIO].import_drain(&backup, true);
     network.wait();

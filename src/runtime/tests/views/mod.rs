@@ -1,7 +1,7 @@
 //! Split-horizon DNS in the simulations: no answer, transfer or publisher may have an address of another view.
 //!
-//! In a run with views, load balancers have a public address beside their private one. The simulated provider and the
-//! clients of all other assertions use the internal view, so they expect the same addresses as without views.
+//! In a run with views, load balancers have a public address in addition to their private one. The simulated provider
+//! and the clients of all other assertions use the internal view, so they expect the same addresses as without views.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -20,7 +20,7 @@ use mcdns_runtime::{
 use mcdns_serve::{AccessList, Answer, Client, Policy, Responder, SnapshotStore, Transport};
 use proptest::{collection::vec, prelude::*};
 
-use crate::site::replica::Desired;
+use crate::single_site::replica::Desired;
 
 pub(crate) const INTERNAL: &str = "internal";
 
@@ -72,17 +72,17 @@ pub(crate) fn assert_separate(state: &State, store: &SnapshotStore) -> bool {
     let mut has_addresses = !state.engine().views().is_empty();
     for (view, (name, client, _)) in state.engine().views().iter().zip(VIEWS) {
         let mut responder = Responder::default().with_transfers(store.transfers().clone());
-        let mut ask = |owner: &OwnerName, kind| response_addresses(store, &mut responder, client, owner, kind);
+        let mut query = |owner: &OwnerName, kind| response_addresses(store, &mut responder, client, owner, kind);
         let (mut answered, mut published) = (Vec::new(), Vec::new());
         for wanted in Desired::in_view(state, name).names() {
-            answered.extend(ask(&wanted.owner, RecordType::A));
+            answered.extend(query(&wanted.owner, RecordType::A));
             published.extend(wanted.targets.iter().flat_map(|target| target.addresses.iter().copied()));
             for rrset in &wanted.rrsets {
                 let texts = rrset.data().iter().map(|data| display_rdata(rrset.record_type, data));
                 published.extend(texts.filter_map(|text| text.parse::<IpAddr>().ok()));
             }
         }
-        let transferred = ask(&crate::apex(), RecordType::AXFR);
+        let transferred = query(&crate::apex(), RecordType::AXFR);
         for (output, addresses) in
             [("an answer", answered), ("the transfer", transferred), ("the publisher", published)]
         {

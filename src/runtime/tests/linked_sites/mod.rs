@@ -1,5 +1,5 @@
-//! Three servers, an agent and a provider, under links, unlinks, lost regions, restores, one-way partitions and paused
-//! writers. `MCDNS_SEEDS`, divided by ten, sets the number of runs.
+//! Simulates three servers, an agent and a provider, under links, unlinks, lost regions, restores, one-way partitions
+//! and paused writers. `MCDNS_SEEDS`, divided by ten, sets the number of runs. The invariants are:
 //!
 //! 1. No ready server denies a name of a site that it can know to be linked, and the provider loses none.
 //! 2. The provider never goes back to an older address, and no ready server has an older one than a copy in its reach.
@@ -36,7 +36,7 @@ use tempfile::TempDir;
 use world::{AGENT, Host, SITES, World, apex, name_of, policy, policy_key, services, site_of};
 
 use crate::{
-    site::{replica, seeds},
+    single_site::{replica, seeds},
     views,
 };
 
@@ -49,7 +49,7 @@ const SETTLE: u64 = 120;
 enum Step {
     /// The Services of a site get a new address.
     Move(usize),
-    /// The same, and if the site has the lease, its process stops in mid-write.
+    /// Like `Move`, but if the site has the publishing lease, its process pauses in the middle of the write.
     Pause(usize),
     Continue(usize),
     EditPolicy(usize),
@@ -62,13 +62,13 @@ enum Step {
     /// The host returns to the time of the last [`Step::BackUp`], and has a new Pod.
     Restore(usize),
     BackUp,
-    /// A site no longer reads its member, or only kinds that have no names.
-    Hide {
+    /// A site can no longer read its member. With `is_partial`, only the discovered Services are unreadable.
+    LoseMember {
         site: usize,
         is_partial: bool,
     },
     /// A site reports a new address, and is then restored without its member and without contact to a server.
-    Forget {
+    RestoreOutdated {
         site: usize,
         is_partial: bool,
         server: usize,
@@ -96,8 +96,8 @@ fn step() -> impl Strategy<Value = Step> {
         4 => (site(), any::<bool>()).prop_map(|(site, has_state)| Step::Start { site, has_state }),
         3 => site().prop_map(Step::Restore),
         1 => Just(Step::BackUp),
-        2 => (site(), any::<bool>()).prop_map(|(site, is_partial)| Step::Hide { site, is_partial }),
-        2 => (site(), any::<bool>(), server()).prop_map(|(site, is_partial, server)| Step::Forget { site, is_partial, server }),
+        2 => (site(), any::<bool>()).prop_map(|(site, is_partial)| Step::LoseMember { site, is_partial }),
+        2 => (site(), any::<bool>(), server()).prop_map(|(site, is_partial, server)| Step::RestoreOutdated { site, is_partial, server }),
         3 => (site(), server()).prop_map(|(site, server)| Step::Cut(site, server)),
         3 => site().prop_map(Step::Isolate),
         1 => Just(Step::Reconnect),
@@ -117,7 +117,7 @@ struct Federation {
     processes: [Option<Process>; 4],
     directories: [Option<TempDir>; 4],
     responder: Responder,
-    /// The sites that have been linked since all last agreed.
+    /// The sites that have stayed linked since the last convergence.
     established: BTreeSet<usize>,
     /// The newest address that the provider has had for each Service and established site.
     newest: BTreeMap<(&'static str, usize), Ipv4Addr>,
@@ -142,7 +142,7 @@ impl Federation {
         this
     }
 
-    /// No process runs yet.
+    /// Creates the sites without starting their processes.
     fn stopped(world: World) -> Self {
         let (backup, blocked, processes, directories, established, newest) = Default::default();
         let (provider, responder) = (Store::new([apex()]), replica::responder());
@@ -189,8 +189,8 @@ impl Federation {
                 self.start(site, false);
             }
             Step::BackUp => self.backup = world.hosts.clone(),
-            Step::Hide { site, is_partial } => world.hidden.extend([(site, is_partial)]),
-            Step::Forget { site, is_partial, server } => self.forget(site, is_partial, server),
+            Step::LoseMember { site, is_partial } => world.hidden.extend([(site, is_partial)]),
+            Step::RestoreOutdated { site, is_partial, server } => self.restore_outdated(site, is_partial, server),
             Step::Cut(site, server) => world.cuts.extend([(site, server)]),
             Step::Isolate(site) => world.cuts.extend((0..4).flat_map(|other| [(site, other), (other, site)])),
             Step::Reconnect => world.cuts.clear(),
@@ -212,11 +212,11 @@ impl Federation {
     }
 
     fn unlink(&mut self, site: usize) {
-        let is_heir = |&one: &usize| {
+        let is_successor = |&one: &usize| {
             one != site && self.established.contains(&one) && self.world.has_current_links(one) && self.runs(one)
         };
-        let Some(heir) = (0..AGENT).find(is_heir) else { return };
-        self.world.hand_over(site, heir);
+        let Some(successor) = (0..AGENT).find(is_successor) else { return };
+        self.world.hand_over(site, successor);
         self.wait(2 * ROUND);
         let ended = self.world.links.remove_entry(SITES[site]).map(|(name, link)| (name, link.epoch));
         self.world.links.values_mut().for_each(|link| link.unlinked.extend(ended.clone()));
@@ -253,7 +253,7 @@ impl Federation {
         }
     }
 
-    /// Publishes before it reports, which is the harder order for a successor.
+    /// Runs one round of a site. It publishes before it reports, which is the harder order for the next lease holder.
     fn turn(&mut self, site: usize, pauses: bool) {
         let Some(process) = self.processes[site].as_mut().filter(|one| one.paused.is_none()) else { return };
         process.read(&self.world);
@@ -328,10 +328,10 @@ impl Federation {
                 continue;
             }
             for site in self.established.clone() {
-                let right = BTreeSet::from([self.world.address(site)]);
-                assert_eq!(self.query(server, SITES[site]).as_ref(), Some(&right), "{name} is ok");
+                let expected = BTreeSet::from([self.world.address(site)]);
+                assert_eq!(self.query(server, SITES[site]).as_ref(), Some(&expected), "{name} is ok");
                 if self.holder() == Some(server) && !self.blocked.contains(&server) {
-                    assert_eq!(self.published(SITES[site]), right, "{name} is ok and publishes");
+                    assert_eq!(self.published(SITES[site]), expected, "{name} is ok and publishes");
                 }
             }
         }
@@ -375,11 +375,16 @@ impl Federation {
         let servers: Vec<usize> = self.established.range(..AGENT).copied().collect();
         for service in services() {
             let sites = self.established.iter().filter(|site| ["web", SITES[**site]].contains(&service));
-            let right: BTreeSet<_> = sites.map(|site| self.world.address(*site)).collect();
+            let expected: BTreeSet<_> = sites.map(|site| self.world.address(*site)).collect();
             for &server in &servers {
-                assert_eq!(self.query(server, service).as_ref(), Some(&right), "{service} at {}", SITES[server]);
+                assert_eq!(self.query(server, service).as_ref(), Some(&expected), "{service} at {}", SITES[server]);
             }
-            assert_eq!(self.published(service), right, "{service} with {:?}", self.provider.lease(&manager(), &apex()));
+            assert_eq!(
+                self.published(service),
+                expected,
+                "{service} with {:?}",
+                self.provider.lease(&manager(), &apex())
+            );
         }
         for &server in &servers {
             assert_eq!(self.processes[server].as_ref().unwrap().state.unready_reason(), None);
@@ -407,7 +412,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: seeds() / 10, failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_destination_goes_back_and_some_site_publishes((has_views, steps) in views::runs(step, 25)) {
+    fn published_addresses_never_regress_and_some_site_publishes((has_views, steps) in views::runs(step, 25)) {
         let mut federation = Federation::with_views(has_views);
         federation.run(&steps);
         federation.heal();

@@ -39,7 +39,7 @@ use tokio::sync::watch;
 use super::world::{Addresses, MEMBERS, SERVICES, World, apex, name_of, record_of};
 use crate::views;
 
-/// What keeps a server from reading. It outlasts restarts.
+/// The faults injected into a server. They persist across restarts.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Faults {
     pub(super) silent_members: BTreeSet<usize>,

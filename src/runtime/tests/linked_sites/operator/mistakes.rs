@@ -1,4 +1,4 @@
-//! The objects that the operator manages, the mistakes, and the answers that each mistake is entitled to change.
+//! The operator's manifests, the simulated mistakes, and the answers that each mistake may change.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ pub(super) enum Mistake {
     DeleteRecord,
     /// Deletes a Domain or a policy whose harmless edit has not been applied at the other sites.
     DeleteNewest(ResourceKind),
-    /// Deletes the Site that is this many places after the site's own in [`SITES`].
+    /// Deletes the Site at this offset from the local site in [`SITES`].
     DeleteSite(usize),
     DeleteSites,
     DeleteReports,
@@ -73,7 +73,7 @@ fn shop_records() -> Vec<RecordId> {
     workloads().chain(RecordId::of(&record_key(0))).collect()
 }
 
-/// The right configuration.
+/// The correct configuration.
 pub(super) fn manifests() -> BTreeMap<ObjectKey, Resource> {
     let blog_records = RecordId::of(&record_key(1)).into_iter().collect();
     BTreeMap::from([
@@ -158,7 +158,7 @@ impl Mistake {
         }
     }
 
-    /// Applies the right objects again. Only a rebuilt site and expired tokens get `mcdns link`.
+    /// Applies the correct objects again. Only a rebuilt site and expired tokens get `mcdns link`.
     pub(super) fn undo(self, world: &mut World, site: usize) {
         apply_manifests(world, site);
         world.hosts[site].deleted_sites.clear();

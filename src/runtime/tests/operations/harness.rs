@@ -1,4 +1,4 @@
-//! Three linked servers, each with one cluster that runs the same Service. They exchange real reports.
+//! A test harness of three linked servers that exchange real site reports. Each has one cluster with the same Service.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -42,7 +42,7 @@ pub(super) struct Site {
     pub(super) now: Timestamp,
     /// The objects in its host and its member.
     pub(super) objects: BTreeMap<ObjectKey, Arc<Object>>,
-    /// Those of its own Site.
+    /// The annotations of its own Site object.
     pub(super) annotations: BTreeMap<String, String>,
     pub(super) report: Objects,
     /// False as with `admin.hostActions: false`.
@@ -73,8 +73,8 @@ fn links(sites: &[usize], roles: [SiteRole; 3]) -> Change {
     Change::Site(SiteEvent::Links(sites.iter().map(|site| (NAMES[*site].into(), link(*site))).collect()))
 }
 
-/// What the Kubernetes source reports of an object. Its generation stands for its resource version, and the
-/// label `written` for its managed fields.
+/// The event that the Kubernetes source sends for a cluster. The generation simulates the resource version, and the
+/// label `written` simulates the managed fields.
 fn sighting(key: &ObjectKey, object: &Object, evidence: Evidence) -> Option<Change> {
     let Resource::Cluster(fact) = &object.resource else { return None };
     let seen = Sighting {
@@ -161,7 +161,7 @@ impl Site {
         self.change(Change::Site(SiteEvent::Operations(event)));
     }
 
-    /// Replaces an object as a list does.
+    /// Replaces an object as a relist would, without a watch event.
     pub(super) fn store(&mut self, key: &ObjectKey, object: Option<Arc<Object>>) {
         self.deliver(key, object, Evidence::Found, None);
     }
@@ -301,7 +301,7 @@ impl Network {
         self.settle();
     }
 
-    fn hears(&self, reader: usize, author: usize) -> bool {
+    fn receives_from(&self, reader: usize, author: usize) -> bool {
         reader == author
             || self.sites[reader].roles[reader] == SiteRole::Server
                 && !self.cut_off.contains(&reader)
@@ -313,8 +313,11 @@ impl Network {
         self.cut_off = sites.iter().copied().collect();
         for reader in 0..3 {
             for author in (0..3).filter(|author| *author != reader) {
-                let contact =
-                    if self.hears(reader, author) { Contact::Heard } else { Contact::Silent(self.sites[reader].now) };
+                let contact = if self.receives_from(reader, author) {
+                    Contact::Heard
+                } else {
+                    Contact::Silent(self.sites[reader].now)
+                };
                 self.sites[reader].change(Change::Site(SiteEvent::Contact(NAMES[author].into(), contact)));
             }
         }
@@ -325,7 +328,7 @@ impl Network {
         let mut changes = Vec::new();
         for (author, name) in NAMES.into_iter().enumerate() {
             let objects = self.sites[author].report.clone();
-            if self.hears(reader, author)
+            if self.receives_from(reader, author)
                 && let Ok(Some(version)) = self.sites[reader].readers[author].read(&objects)
             {
                 changes.push(if author == reader {
@@ -349,8 +352,14 @@ impl Network {
         site.submit(&[]);
     }
 
-    /// Starts a site from a backup of its objects and report, and delivers its first report before it has read another's.
-    pub(super) fn restore_deaf(&mut self, index: usize, backup: BTreeMap<ObjectKey, Arc<Object>>, report: &Objects) {
+    /// Starts a site from a backup of its objects and report, and delivers its first report before it has read
+    /// another's.
+    pub(super) fn restore_before_contact(
+        &mut self,
+        index: usize,
+        backup: BTreeMap<ObjectKey, Arc<Object>>,
+        report: &Objects,
+    ) {
         let site = &mut self.sites[index];
         (site.objects, site.state) = (backup, new_state(NAMES[index], site.roles[index], false, site.now));
         (site.planner, site.readers) =
@@ -382,7 +391,7 @@ impl Network {
         panic!("the sites keep writing");
     }
 
-    pub(super) fn pass(&mut self, seconds: i64) {
+    pub(super) fn advance(&mut self, seconds: i64) {
         self.settle();
         self.sites.iter_mut().for_each(|site| site.now = site.now.plus_seconds(seconds));
         self.settle();

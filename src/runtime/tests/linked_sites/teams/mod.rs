@@ -5,7 +5,7 @@
 //! 2. **Ownership.** The answers of the other teams do not change, and no name has an address of another team.
 //! 3. **Standby.** In each family, a standby gets no traffic while its primary is in the same class or a better one.
 //!
-//! Frozen answers would pass these, so every change must also lead to [`Team::right_answer`] everywhere.
+//! Frozen answers would pass these, so every change must also lead to [`Team::expected_answer`] everywhere.
 //! `MCDNS_SEEDS`, divided by 100, sets the number of runs.
 
 mod team;
@@ -18,7 +18,7 @@ use std::{
 
 use mcdns_dns::{OwnerName, RecordType};
 use proptest::{collection::vec, option, prelude::*, sample::select};
-use team::{BLOG, Claim, Family, Pool, REPLICAS, SHOP, Slip, Team, WIKI, origin};
+use team::{BLOG, Claim, Family, Mistake, Pool, REPLICAS, SHOP, Team, WIKI, origin};
 
 use super::{
     Federation, ROUND, SETTLE, replica, seeds,
@@ -27,7 +27,7 @@ use super::{
 use crate::views;
 
 /// Enough rounds for an edit to be stamped, reported and published.
-const SPREAD: u64 = 3;
+const PROPAGATION: u64 = 3;
 
 #[derive(Debug, Clone, Copy)]
 enum Tier {
@@ -47,8 +47,8 @@ enum Action {
     Move,
     /// Claims the host of this team, instead of any earlier claim. A team that names itself only withdraws that claim.
     Claim(usize, Claim),
-    /// Makes a slip, and later corrects it.
-    Slip(Slip),
+    /// Makes a mistake, and later corrects it.
+    Mistake(Mistake),
 }
 
 /// A site that gets a new Pod, and whether that has the state directory.
@@ -58,7 +58,8 @@ type Restart = (usize, bool);
 fn step() -> impl Strategy<Value = (usize, Action, Vec<Option<Restart>>)> {
     let tier = || select(&[Tier::Primary, Tier::Primary, Tier::Standby]);
     let claim = (SHOP..=BLOG, select(&[Claim::Annotation, Claim::Record]));
-    let slip = select(&[Slip::MisspellTier, Slip::DeletePolicies, Slip::WrongPort, Slip::BlockIpv6Probes]);
+    let mistake =
+        select(&[Mistake::MisspellTier, Mistake::DeletePolicies, Mistake::WrongPort, Mistake::BlockIpv6Probes]);
     let action = prop_oneof![
         1 => tier().prop_map(Action::RollOut),
         1 => tier().prop_map(Action::Recreate),
@@ -66,7 +67,7 @@ fn step() -> impl Strategy<Value = (usize, Action, Vec<Option<Restart>>)> {
         2 => tier().prop_map(Action::ReplaceLoadBalancer),
         1 => Just(Action::Move),
         3 => claim.prop_map(|(owner, claim)| Action::Claim(owner, claim)),
-        3 => slip.prop_map(Action::Slip),
+        3 => mistake.prop_map(Action::Mistake),
     ];
     (SHOP..=BLOG, action, vec(option::weighted(0.4, (0..SITES.len(), any::<bool>())), 0..9))
 }
@@ -121,18 +122,18 @@ impl Run {
                 self.change(|team| team.pools.retain(|site, _| *site != primary));
             }
             Action::Claim(owner, claim) => self.change(|team| team.claim = (owner != actor).then_some((owner, claim))),
-            Action::Slip(slip) => {
+            Action::Mistake(mistake) => {
                 // Reports lack deleted objects, so a site needs a Pod or its state until it has stored the hold.
-                if slip == Slip::DeletePolicies {
+                if mistake == Mistake::DeletePolicies {
                     let keeps_state =
                         |(site, has_state): &Restart| *has_state && self.sites.directories[*site].is_some();
-                    for (_, restart) in (0..SPREAD).zip(&mut self.restarts) {
+                    for (_, restart) in (0..PROPAGATION).zip(&mut self.restarts) {
                         *restart = restart.filter(keeps_state);
                     }
                 }
-                self.change(|team| team.slip = Some(slip));
+                self.change(|team| team.mistake = Some(mistake));
                 self.settle();
-                self.change(|team| team.slip = None);
+                self.change(|team| team.mistake = None);
             }
         }
         for server in 0..AGENT {
@@ -141,11 +142,11 @@ impl Run {
     }
 
     /// Takes a pool through these numbers of ready and of all endpoints.
-    fn scale(&mut self, site: usize, stages: &[(usize, usize)]) {
-        for stage in stages {
+    fn scale(&mut self, site: usize, steps: &[(usize, usize)]) {
+        for counts in steps {
             self.change(|team| {
                 let pool = team.pools.get_mut(&site).unwrap();
-                (pool.ready, pool.total) = *stage;
+                (pool.ready, pool.total) = *counts;
             });
         }
     }
@@ -157,7 +158,7 @@ impl Run {
         self.settle();
     }
 
-    /// Runs until a change has spread, and all answers are right.
+    /// Runs until a change has spread, and all answers are correct.
     fn settle(&mut self) {
         for round in 1.. {
             if let Some((site, has_state)) = self.restarts.pop_front().flatten() {
@@ -172,7 +173,7 @@ impl Run {
                     wrong.extend([Some(site), None].into_iter().flat_map(|server| self.check(server)));
                 }
             }
-            if round >= SPREAD && wrong.is_empty() {
+            if round >= PROPAGATION && wrong.is_empty() {
                 break;
             }
             assert!(round < SETTLE / ROUND, "convergence: {wrong:#?} with {:?}", self.teams);
@@ -180,16 +181,16 @@ impl Run {
         self.before = self.teams.clone();
     }
 
-    /// Checks the answers of a server, or else of the provider. Returns those that are not right yet.
+    /// Checks the answers of a server, or else of the provider. Returns those that are not correct yet.
     fn check(&mut self, server: Option<usize>) -> Vec<String> {
-        let (place, time) = (server.map_or("the provider", |site| SITES[site]), self.sites.world.elapsed);
+        let (location, time) = (server.map_or("the provider", |site| SITES[site]), self.sites.world.elapsed);
         if let Some(reason) = server.and_then(|site| self.sites.state(site).unready_reason()) {
-            return vec![format!("{place} is not ready: {reason}")];
+            return vec![format!("{location} is not ready: {reason}")];
         }
         let is_stateless = server.or_else(|| self.sites.holder()).is_some_and(|site| self.stateless.contains(&site));
         let mut wrong = Vec::new();
         for (number, family) in (SHOP..=BLOG).flat_map(|number| [(number, Family::V4), (number, Family::V6)]) {
-            let [former, right] = [&self.before, &self.teams].map(|teams| teams[number].right_answer(family));
+            let [former, expected] = [&self.before, &self.teams].map(|teams| teams[number].expected_answer(family));
             let first = self.teams[number].first_answer(&self.before[number], family);
             for name in self.teams[number].names() {
                 let answer = self.answer(server, &name, family);
@@ -197,14 +198,15 @@ impl Run {
                 if answer.is_none() && is_stateless && self.teams[number].is_unresolved() {
                     continue;
                 }
-                let seen = || format!("at {time:?}, {place} has {answer:?} for {name}, not {right:?}");
-                wrong.extend((answer.as_ref() != Some(&right)).then(seen));
+                let seen = || format!("at {time:?}, {location} has {answer:?} for {name}, not {expected:?}");
+                wrong.extend((answer.as_ref() != Some(&expected)).then(seen));
                 let Some(actor) = self.actor else { continue };
                 let Some(answer) = answer.as_ref().filter(|answer| !answer.is_empty()) else {
                     panic!("denial: {}", seen())
                 };
 
-                // A Pod that starts without state as a contest begins learns the holder from the other sites' reports.
+                // A Pod that starts without state just as a second team claims a name learns its holder from the other
+                // sites' reports.
                 let claim = self.teams[actor].claim.filter(|claim| self.before[actor].claim != Some(*claim));
                 if is_stateless && claim.is_some_and(|(owner, _)| name == self.teams[owner].names()[1]) {
                     continue;
@@ -214,7 +216,7 @@ impl Run {
 
                 let standby = self.teams[number].standby();
                 let has_standby = |answer: &BTreeSet<_>| answer.iter().any(|one| Some(origin(*one).0) == standby);
-                let is_due = [&former, &first, &right].into_iter().any(has_standby);
+                let is_due = [&former, &first, &expected].into_iter().any(has_standby);
                 assert!(is_due || !has_standby(answer), "standby: {}", seen());
             }
         }
@@ -266,26 +268,26 @@ fn a_pod_that_missed_the_start_of_a_contest_learns_the_holder() {
     Run::new(false).act(SHOP, Action::Claim(BLOG, Claim::Annotation), &[Some((0, false)), Some((1, false))]);
 }
 
-fn slip_in_both_policies(slip: Slip) {
+fn mistake_in_both_policies(mistake: Mistake) {
     let mut run = Run::new(false);
     for team in [SHOP, WIKI] {
-        run.act(team, Action::Slip(slip), &NEW_PODS);
+        run.act(team, Action::Mistake(mistake), &NEW_PODS);
     }
 }
 
 #[test]
 fn a_wrong_health_check_moves_no_traffic() {
-    slip_in_both_policies(Slip::WrongPort);
+    mistake_in_both_policies(Mistake::WrongPort);
 }
 
 #[test]
 fn a_misspelt_tier_moves_no_traffic() {
-    slip_in_both_policies(Slip::MisspellTier);
+    mistake_in_both_policies(Mistake::MisspellTier);
 }
 
 #[test]
 fn deleted_policies_move_no_traffic() {
-    slip_in_both_policies(Slip::DeletePolicies);
+    mistake_in_both_policies(Mistake::DeletePolicies);
 }
 
 proptest! {

@@ -1,4 +1,4 @@
-//! Chosen sequences of steps, with their exact results.
+//! Fixed scenarios for the single-site simulation, with exact expected results.
 
 use mcdns_model::traffic::{TrafficPolicy, Weights};
 
@@ -61,8 +61,8 @@ impl Site {
 
     #[track_caller]
     fn assert_outputs(&self, service: usize, members: &[usize]) {
-        let right: Addresses = members.iter().map(|member| self.world.services[&(service, *member)]).collect();
-        assert_eq!([&self.published()[&service], &self.world.in_endpoints()[&service]], [&right; 2]);
+        let expected: Addresses = members.iter().map(|member| self.world.services[&(service, *member)]).collect();
+        assert_eq!([&self.published()[&service], &self.world.in_endpoints()[&service]], [&expected; 2]);
     }
 }
 
@@ -92,7 +92,7 @@ fn a_dead_primary_does_not_fail_open_while_its_standby_is_unknown() {
 }
 
 #[test]
-fn an_unknown_member_leaves_the_outputs_once_it_is_withdrawn_unless_a_check_might_vouch_for_it() {
+fn an_unread_withdrawn_member_stays_published_only_at_names_with_health_checks() {
     let mut site = Site::new();
     site.lead_without(PRIMARY);
     site.world.withdrawn = Some(PRIMARY);
@@ -117,7 +117,7 @@ fn a_pool_of_weight_0_does_not_answer_for_an_unknown_one() {
 #[test]
 fn a_host_only_server_follows_a_report_that_a_leader_with_a_slow_clock_has_rebuilt() {
     let mut site = Site::new();
-    site.run(&[Step::Stop(0), Step::LoseReport { is_whole: true }, Step::ShiftClock(0, -3_600_000)]);
+    site.run(&[Step::Stop(0), Step::LoseReport { all_shards: true }, Step::ShiftClock(0, -3_600_000)]);
     site.run(&[Step::Assign((BOTH, PRIMARY)), Step::Start { server: 0, has_state: false }, Step::Heal]);
     assert_eq!(site.query(HOST_ONLY, BOTH), Some(site.world.answer(BOTH)));
 }

@@ -1,4 +1,4 @@
-//! A CRD is deleted at some of the linked sites.
+//! Tests the deletion of a CRD at some of the linked sites.
 
 use mcdns_model::ResourceKind;
 use mcdns_runtime::internal::Input;

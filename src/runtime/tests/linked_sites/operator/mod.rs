@@ -5,7 +5,7 @@
 //! * **Findings.** While the mistake is held or makes sites differ, some server has a finding that names the object.
 //! * **Recovery.** After the undo, all answers are right, and no hold or finding remains.
 //!
-//! Every mistake runs once for every 300 of `MCDNS_SEEDS`, in alternating modes of `site.copies`. The simulation of keys
+//! Every mistake runs once forevery 300 of `MCDNS_SEEDS`, in alternating modes of `site.copies`. The simulation of keys
 //! in `mcdns-authority` covers signatures.
 
 mod mistakes;
@@ -30,7 +30,7 @@ use super::{
 type Answers = BTreeMap<&'static str, BTreeSet<Ipv4Addr>>;
 
 /// Enough seconds for a change to reach every server and its shared holds.
-const SPREAD: u64 = 2 * ROUND;
+const PROPAGATION: u64 = 2 * ROUND;
 /// Enough seconds for a site to become silent, and for the publishing lease to move.
 const TAKEOVER: u64 = 45;
 const UNDO: &str = "after the undo";
@@ -92,7 +92,7 @@ impl Case {
         // Answers that are merely frozen would have passed so far.
         run.sites.world.failing = None;
         run.sites.world.moves = [1; 4];
-        run.sites.wait(SPREAD + ROUND);
+        run.sites.wait(PROPAGATION + ROUND);
         run.sites.check_agreement();
     }
 }
@@ -100,7 +100,7 @@ impl Case {
 struct Run {
     case: Case,
     sites: Federation,
-    right: Answers,
+    expected: Answers,
     /// See [`Mistake::effect`].
     changed: Answers,
     /// Hides findings, to show that the assertion needs them.
@@ -123,16 +123,17 @@ impl Run {
             Some(site) => (service, [world.address(site)].into()),
             None => (service, (0..AGENT).map(|site| world.address(site)).collect()),
         };
-        let mut right: Answers = services().chain(RECORDS.map(|(_, name)| name)).map(answer).collect();
+        let mut expected: Answers = services().chain(RECORDS.map(|(_, name)| name)).map(answer).collect();
         if case.mistake == Mistake::MisspellRules {
-            right.insert(add_hosts(&mut world, case.site), (0..SITES.len()).map(|site| world.address(site)).collect());
+            expected
+                .insert(add_hosts(&mut world, case.site), (0..SITES.len()).map(|site| world.address(site)).collect());
         }
-        let changed = case.mistake.effect(right.clone(), &world, case.site, case.is_sole);
-        let mut this = Self { case, sites: Federation::stopped(world), right, changed, hidden: None };
+        let changed = case.mistake.effect(expected.clone(), &world, case.site, case.is_sole);
+        let mut this = Self { case, sites: Federation::stopped(world), expected, changed, hidden: None };
         (0..AGENT).for_each(|server| this.restart(server));
         this.sites.start(AGENT, false);
-        this.sites.wait(2 * SPREAD);
-        while this.right.iter().any(|(service, right)| this.sites.published(service) != *right) {
+        this.sites.wait(2 * PROPAGATION);
+        while this.expected.iter().any(|(service, expected)| this.sites.published(service) != *expected) {
             assert!(this.sites.world.elapsed.as_secs() < TAKEOVER, "setup: the names are not published");
             this.sites.wait(ROUND);
         }
@@ -148,13 +149,13 @@ impl Run {
         let Case { mistake, site, restarts, .. } = self.case;
         if let Mistake::DeleteNewest(kind) = mistake {
             edit_harmlessly(&mut self.sites.world, site, kind);
-            self.wait("before the mistake", SPREAD);
+            self.wait("before the mistake", PROPAGATION);
         }
         mistake.make(&mut self.sites.world, site);
         if mistake == Mistake::Rebuild {
             self.sites.start(site, false);
         }
-        self.wait("after the mistake", SPREAD);
+        self.wait("after the mistake", PROPAGATION);
         if !mistake.affects_links() {
             self.check_findings();
         }
@@ -184,7 +185,7 @@ impl Run {
         if std::mem::replace(&mut self.sites.world.values[site], self.case.values()) != self.case.values() {
             self.restart(site);
         }
-        self.wait(UNDO, if mistake.affects_links() { TAKEOVER } else { 2 * SPREAD });
+        self.wait(UNDO, if mistake.affects_links() { TAKEOVER } else { 2 * PROPAGATION });
         self.check_result("recovery", false);
         for (server, name) in SITES.into_iter().enumerate().take(AGENT) {
             assert_eq!(self.sites.query(server, "unknown"), Some([].into()), "recovery: {name}");
@@ -205,11 +206,11 @@ impl Run {
 
     fn check_answers(&mut self, phase: &str, server: usize) {
         let (name, is_ready) = (SITES[server], self.sites.state(server).unready_reason().is_none());
-        for (service, right) in &self.right {
+        for (service, expected) in &self.expected {
             let changed = &self.changed[service];
             if is_ready {
                 let answer = self.sites.query(server, service);
-                let is_allowed = |answer| answer == right || self.case.reaches(server) && answer == changed;
+                let is_allowed = |answer| answer == expected || self.case.reaches(server) && answer == changed;
                 assert!(
                     answer.as_ref().is_some_and(is_allowed),
                     "answers: {phase}, {name} has {answer:?} for {service}"
@@ -218,9 +219,9 @@ impl Run {
             if self.sites.holder().is_none_or(|holder| holder == server) {
                 let answer = self.sites.published(service);
                 // A name that returns is new, so it has all its addresses until its first verdicts are stored.
-                let is_new = changed.is_empty() && phase == UNDO && answer.is_superset(right);
+                let is_new = changed.is_empty() && phase == UNDO && answer.is_superset(expected);
                 assert!(
-                    [right, changed].contains(&&answer) || is_new,
+                    [expected, changed].contains(&&answer) || is_new,
                     "answers: {phase}, {name} published {answer:?} for {service}"
                 );
             }
@@ -238,7 +239,7 @@ impl Run {
             }
             assert_eq!(reason, None, "{label}: {name} is not ready");
             self.sites.check_views(server);
-            for (service, answer) in if is_mistaken && case.reaches(server) { &self.changed } else { &self.right } {
+            for (service, answer) in if is_mistaken && case.reaches(server) { &self.changed } else { &self.expected } {
                 assert_eq!(self.sites.query(server, service).as_ref(), Some(answer), "{label}: {service} at {name}");
                 if server == holder {
                     assert_eq!(self.sites.published(service), *answer, "{label}: {service} as published by {name}");
@@ -353,10 +354,10 @@ fn only_own_copies_recover_without_the_site_of_the_mistake() {
     for copies in [CopyMode::Newest, CopyMode::Own] {
         let mut run = Run::new(Case::new(Mistake::ApplyOldDomain, copies, 0));
         run.case.mistake.make(&mut run.sites.world, 0);
-        run.wait("after the mistake", SPREAD);
+        run.wait("after the mistake", PROPAGATION);
         run.sites.apply(Step::Lose(0));
         run.case.mistake.undo(&mut run.sites.world, 1);
-        run.sites.wait(SPREAD);
+        run.sites.wait(PROPAGATION);
         assert_eq!(run.sites.query(1, "news").unwrap().is_empty(), copies == CopyMode::Newest);
     }
 }

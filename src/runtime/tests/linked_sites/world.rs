@@ -24,7 +24,7 @@ use crate::views::load_balancer;
 
 /// Each site has a member of its name, with the Service `web` and a Service of its name.
 pub(super) const SITES: [&str; 4] = ["ohio", "paris", "tokyo", "factory"];
-/// The sites before it are servers.
+/// The index of the agent. All lower indices are servers.
 pub(super) const AGENT: usize = 3;
 /// The only port at which health checks pass.
 pub(super) const PORT: u16 = 80;
@@ -40,7 +40,7 @@ pub(super) struct Values {
     pub(super) copies: CopyMode,
 }
 
-/// What a backup of an API server has.
+/// The contents of a host cluster's API server. A clone serves as a backup.
 #[derive(Clone, Default)]
 pub(super) struct Host {
     pub(super) objects: BTreeMap<ObjectKey, Arc<Object>>,
@@ -50,12 +50,12 @@ pub(super) struct Host {
     pub(super) links: Links,
     /// The links whose Site object is missing. Their namespaces and credentials remain.
     pub(super) deleted_sites: BTreeSet<SiteName>,
-    /// The own Site with the record of its unlink. `unlink` deletes it once the report has no header.
+    /// The local Site with the record of its unlink. `unlink` deletes it once the report has no header.
     pub(super) ending: Option<(SiteName, Link)>,
     pub(super) holds: SharedHolds,
     /// The Sites with the condition Ready.
     pub(super) ready: Vec<SiteName>,
-    /// By author, including the own site.
+    /// The site reports by author, including this site's own.
     pub(super) reports: [Objects; 4],
     pub(super) heartbeats: [Option<Heartbeat>; 4],
 }
@@ -100,7 +100,7 @@ pub(super) struct World {
     pub(super) links: Links,
     /// The regions whose API server, process and backends are down.
     pub(super) lost: BTreeSet<usize>,
-    /// Each site with an API server that it cannot reach.
+    /// Pairs of a site and an API server that it cannot reach.
     pub(super) cuts: BTreeSet<(usize, usize)>,
     /// The sites that cannot read the discovered Services of their member, each with whether it can read other kinds.
     pub(super) hidden: BTreeMap<usize, bool>,
@@ -128,7 +128,7 @@ pub(super) fn apex() -> OwnerName {
     OwnerName::parse("example.com").unwrap()
 }
 
-/// The global name of a Service. A host name stands for itself.
+/// The global name of a Service. A name with dots is returned unchanged.
 pub(super) fn name_of(service: &str) -> OwnerName {
     if service.contains('.') {
         return OwnerName::parse(service).unwrap();
@@ -179,7 +179,7 @@ pub(super) fn policy(version: u64) -> Resource {
     policy_for(workloads().collect(), version)
 }
 
-/// A health check. Versions differ in a field that changes no answer.
+/// A policy with a health check. Versions differ in a field that changes no answer.
 pub(super) fn policy_for(records: Vec<RecordId>, version: u64) -> Resource {
     let spec = TrafficPolicy {
         health_check: Some(Arc::new(HealthCheck::new(Protocol::Tcp, PORT))),
@@ -317,8 +317,8 @@ impl World {
         (0..AGENT).filter(reaches).collect()
     }
 
-    /// Does what `unlink` does for a policy that is in force and that only the leaving site has.
-    pub(super) fn hand_over(&mut self, leaving: usize, heir: usize) {
+    /// Simulates `mcdns unlink`: copies the effective policies that only the leaving site has to another site.
+    pub(super) fn hand_over(&mut self, leaving: usize, successor: usize) {
         let read = |site: usize| {
             let servers = (0..AGENT).filter(|one| *one != leaving && self.is_linked(*one) && !self.lost.contains(one));
             let copies = servers.filter_map(|one| Reader::new(COPY_NAME).read(&self.hosts[one].reports[site]).ok()?);
@@ -326,8 +326,8 @@ impl World {
             Some((SITES[site].into(), version.report))
         };
         for copy in sole_copies(SITES[leaving], &(0..AGENT).filter_map(read).collect()) {
-            self.put(heir, copy.content.key.clone(), copy.content.object.resource.clone());
-            let object = self.hosts[heir].objects.get_mut(&copy.content.key).unwrap();
+            self.put(successor, copy.content.key.clone(), copy.content.object.resource.clone());
+            let object = self.hosts[successor].objects.get_mut(&copy.content.key).unwrap();
             *object = object.with_stamp(copy.stamp).into();
         }
     }
@@ -348,7 +348,8 @@ impl World {
         self.write_links();
     }
 
-    /// Does what the commands do: chooses a coordinator if there is none, and writes the Sites of all running hosts.
+    /// Simulates `mcdns link` and `unlink`: chooses a coordinator if there is none, and writes the Sites of all running
+    /// hosts.
     pub(super) fn write_links(&mut self) {
         if self.links.values().all(|link| link.coordinator_term == 0) {
             let term = self.next_number();

@@ -1,4 +1,4 @@
-//! Sites that are restored from a backup while they cannot read their member.
+//! Tests sites that are restored from a backup while they cannot read their member.
 
 use super::{AGENT, Federation, Process, SETTLE, SITES, Step, name_of, replica};
 
@@ -8,10 +8,10 @@ const TOKYO: usize = 2;
 
 impl Federation {
     /// Leaves the latest address of a site only at `server`, which the site no longer reaches.
-    pub(super) fn forget(&mut self, site: usize, is_partial: bool, server: usize) {
+    pub(super) fn restore_outdated(&mut self, site: usize, is_partial: bool, server: usize) {
         let cuts = self.world.cuts.clone();
         self.world.cuts.extend((0..AGENT).filter(|other| *other != server).map(|other| (site, other)));
-        self.run(&[Step::Move(site), Step::Hide { site, is_partial }]);
+        self.run(&[Step::Move(site), Step::LoseMember { site, is_partial }]);
         self.world.cuts = cuts;
         self.apply(Step::Cut(site, server));
         self.apply(Step::Restore(site));
@@ -56,7 +56,7 @@ impl Federation {
 #[test]
 fn every_site_warns_while_one_cannot_read_its_member() {
     let mut sites = Federation::new();
-    sites.run(&[Step::Hide { site: TOKYO, is_partial: true }, Step::Wait(20)]);
+    sites.run(&[Step::LoseMember { site: TOKYO, is_partial: true }, Step::Wait(20)]);
     for site in [OHIO, PARIS, TOKYO] {
         let failing = format!("{:?}", sites.failing_checks(site));
         assert!(failing.contains("cannot read all of cluster tokyo"), "{failing}");
@@ -68,7 +68,7 @@ fn every_site_warns_while_one_cannot_read_its_member() {
 fn new_pods_take_each_list_from_the_best_copy_before_the_restored_site_has_adopted_it() {
     for is_partial in [false, true] {
         let mut sites = Federation::new();
-        sites.run(&[Step::Forget { site: TOKYO, is_partial, server: OHIO }, Step::Wait(20)]);
+        sites.run(&[Step::RestoreOutdated { site: TOKYO, is_partial, server: OHIO }, Step::Wait(20)]);
         let latest = sites.world.address(TOKYO);
         assert!(sites.world.reported_address(TOKYO, TOKYO).unwrap() < latest);
         sites.run(&[Step::Start { site: PARIS, has_state: true }]);
@@ -88,7 +88,7 @@ fn new_pods_take_each_list_from_the_best_copy_before_the_restored_site_has_adopt
 #[test]
 fn a_host_only_server_at_a_restored_host_is_unready_until_the_host_has_the_later_entries() {
     let mut sites = Federation::new();
-    sites.forget(TOKYO, true, OHIO);
+    sites.restore_outdated(TOKYO, true, OHIO);
     sites.stop(TOKYO);
     let mut server = sites.new_pod(TOKYO);
     server.is_host_only = true;
@@ -107,7 +107,7 @@ fn a_host_only_server_at_a_restored_host_is_unready_until_the_host_has_the_later
 #[test]
 fn a_restored_holder_without_any_later_copy_publishes_no_old_address() {
     let mut sites = Federation::new();
-    sites.forget(TOKYO, true, OHIO);
+    sites.restore_outdated(TOKYO, true, OHIO);
     sites.apply(Step::Lose(OHIO));
     sites.run(&[Step::Lose(PARIS), Step::Wait(SETTLE), Step::Start { site: TOKYO, has_state: false }, Step::Wait(30)]);
     assert_eq!((sites.holder(), sites.published("tokyo")), (Some(TOKYO), [sites.world.address(TOKYO)].into()));
@@ -119,7 +119,7 @@ fn a_restored_holder_without_any_later_copy_publishes_no_old_address() {
 fn a_site_that_only_restarts_without_its_member_has_its_addresses_published_again() {
     let mut sites = Federation::new();
     let address = sites.world.address(TOKYO);
-    sites.run(&[Step::Lose(TOKYO), Step::Hide { site: TOKYO, is_partial: true }, Step::Wait(10)]);
+    sites.run(&[Step::Lose(TOKYO), Step::LoseMember { site: TOKYO, is_partial: true }, Step::Wait(10)]);
     assert!(!sites.published("web").contains(&address));
     sites.run(&[Step::Start { site: TOKYO, has_state: false }, Step::Wait(45)]);
     assert!(sites.published("web").contains(&address));

@@ -1,7 +1,7 @@
 //! A test fixture: two servers and an agent, with one replica each, that exchange their reports.
 
 mod flomesh;
-mod tests;
+mod merging;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -63,7 +63,7 @@ fn cluster(name: &str, identity: &str, cordoned: bool) -> Observation {
     Observation::new(ObjectKey::host(ResourceKind::Cluster, SYSTEM_NAMESPACE, name), Resource::Cluster(fact.into()))
 }
 
-/// A discovered Service that claims to be from 1970.
+/// A discovered Service with a creation time in 1970.
 fn service(cluster: &str, namespace: &str, name: &str, address: u8) -> Vec<Observation> {
     let key = |kind| ObjectKey::member(&cluster.into(), kind, namespace, name);
     let load_balancer = targets([format!("192.0.2.{address}")]);

@@ -28,12 +28,12 @@ pub(super) const SERVICES: [(&str, &[usize]); 4] =
 pub(super) const WEB: usize = 0;
 
 /// A Service in a member, by their indices.
-pub(super) type Place = (usize, usize);
+pub(super) type Instance = (usize, usize);
 pub(super) type Addresses = BTreeSet<Ipv4Addr>;
 
 #[derive(Default)]
 pub(super) struct World {
-    pub(super) services: BTreeMap<Place, Ipv4Addr>,
+    pub(super) services: BTreeMap<Instance, Ipv4Addr>,
     /// The members whose backends fail their health checks.
     pub(super) dead: BTreeSet<usize>,
     pub(super) is_host_down: bool,
@@ -49,7 +49,7 @@ pub(super) struct World {
     addresses_used: u16,
 }
 
-pub(super) fn places() -> impl Iterator<Item = Place> {
+pub(super) fn instances() -> impl Iterator<Item = Instance> {
     SERVICES.iter().enumerate().flat_map(|(service, (_, members))| members.iter().map(move |member| (service, *member)))
 }
 
@@ -66,17 +66,17 @@ pub(super) fn record_of(service: usize) -> RecordId {
     RecordId::of_workload(&WorkloadRef { kind: WorkloadKind::Service, name }, None)
 }
 
-/// An address names its member.
+/// The index of the member, which is encoded in the second octet.
 pub(super) fn member_of(address: Ipv4Addr) -> usize {
     address.octets()[1].into()
 }
 
 impl World {
     /// Creates a Service, or gives it an address that was never used.
-    pub(super) fn assign(&mut self, place: Place) {
+    pub(super) fn assign(&mut self, instance: Instance) {
         self.addresses_used += 1;
         let [high, low] = self.addresses_used.to_be_bytes();
-        self.services.insert(place, Ipv4Addr::new(10, place.1.try_into().unwrap(), high, low));
+        self.services.insert(instance, Ipv4Addr::new(10, instance.1.try_into().unwrap(), high, low));
     }
 
     /// The addresses of each global name in the DNSEndpoints.
@@ -92,17 +92,17 @@ impl World {
         matches!(address, IpAddr::V4(address) if !self.dead.contains(&member_of(address)))
     }
 
-    /// The right answer for a Service. If all checks fail, traffic stays with the primary.
+    /// The correct answer for a Service. If all checks fail, traffic stays with the primary.
     pub(super) fn answer(&self, service: usize) -> Addresses {
-        let all = self.services.iter().filter(|(place, _)| place.0 == service).map(|(_, address)| *address);
+        let all = self.services.iter().filter(|(instance, _)| instance.0 == service).map(|(_, address)| *address);
         let best = all.clone().filter(|_| service == WEB).min_by_key(|address| !self.passes((*address).into()));
         best.map_or_else(|| all.collect(), |best| [best].into())
     }
 
-    /// What a list of a member gives, with the deletions of all that it lacks.
+    /// The result of listing a member, with a deletion for each absent object.
     pub(super) fn objects_in(&self, member: usize) -> impl Iterator<Item = Observation> {
-        places().filter(move |place| place.1 == member).flat_map(move |place| {
-            let (name, address) = (SERVICES[place.0].0, self.services.get(&place));
+        instances().filter(move |instance| instance.1 == member).flat_map(move |instance| {
+            let (name, address) = (SERVICES[instance.0].0, self.services.get(&instance));
             let load_balancer = address.map(|one| views::load_balancer(*one, self.has_views)).unwrap_or_default();
             let service =
                 ServiceFact { is_labelled: true, kind: ServiceType::LoadBalancer, load_balancer, ..Default::default() };

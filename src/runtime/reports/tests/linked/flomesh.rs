@@ -1,4 +1,4 @@
-//! Imports of ErieCanal that list a cluster which another site reads.
+//! Tests Flomesh (ErieCanal) imports that list a cluster which another site reads.
 
 use mcdns_model::discovery::{FlomeshFact, FlomeshTarget};
 

@@ -1,4 +1,4 @@
-//! Sequences with a known result, which also show that the steps have their effects.
+//! Fixed scenarios for the simulation of linked sites. They also verify that each step has its intended effect.
 
 use super::{AGENT, Federation, SETTLE, Step};
 
@@ -23,7 +23,7 @@ fn a_policy_stays_in_force_when_the_site_of_the_last_edit_is_restored() {
     let mut sites = Federation::new();
     sites.run(&[Step::EditPolicy(OHIO), Step::Start { site: OHIO, has_state: false }, Step::Pause(OHIO)]);
     let edited = sites.policy_at(PARIS).clone();
-    sites.run(&[Step::EditPolicy(TOKYO), Step::Forget { site: TOKYO, is_partial: false, server: OHIO }]);
+    sites.run(&[Step::EditPolicy(TOKYO), Step::RestoreOutdated { site: TOKYO, is_partial: false, server: OHIO }]);
     sites.heal();
     assert_eq!(sites.policy_at(TOKYO), &edited);
 }
@@ -91,7 +91,7 @@ fn a_restart_has_the_saved_reports_before_it_reads_anything() {
 }
 
 #[test]
-fn a_server_without_a_counting_report_is_unready_and_denies_nothing() {
+fn a_server_that_lacks_a_required_report_is_unready_and_denies_nothing() {
     let mut sites = Federation::new();
     sites.world.hosts[TOKYO].reports[PARIS].clear();
     sites.apply(Step::Isolate(TOKYO));

@@ -1,3 +1,5 @@
+//! Tests how linked sites merge their reports, including outages, restores and held deletions.
+
 use mcdns_model::{
     NamespacedName, RecordId, RecordKind, WorkloadKind, WorkloadRef,
     discovery::{NacosFact, NacosInstance},
@@ -121,7 +123,7 @@ fn different_clusters_of_one_name_are_not_mixed() {
 }
 
 #[test]
-fn a_site_prefers_its_own_reading_but_obeys_the_cordon_of_any_reader() {
+fn a_site_prefers_local_data_but_obeys_the_cordon_of_any_site() {
     let mut world = World::new();
     world.join(OHIO, "tokyo", "tokyo", 2);
     world.set_address(TOKYO, "tokyo", 12);
@@ -171,7 +173,7 @@ fn an_agent_leaves_out_what_its_site_does_not_list() {
 }
 
 #[test]
-fn a_server_says_that_a_mistyped_limit_excludes_an_agent() {
+fn a_server_reports_a_mistyped_limit_that_excludes_an_agent() {
     for typo in ["shpo", "factroy"] {
         let mut world = World::new();
         let hints = |world: &World, service| {
@@ -208,10 +210,10 @@ fn a_report_that_exceeds_the_limits_of_an_agent_is_refused() {
         ("factory", exporter("shop", &"w".repeat(2000), "factory", 0), "too long"),
         ("factory", Entry::Member([("0.0.0.0/0".parse().unwrap(), None)].into()), "networks"),
     ];
-    for (member, entry, words) in cases {
+    for (member, entry, expected) in cases {
         let key = ObjectKey::member(&member.into(), ResourceKind::DiscoveredService, "shop", "web");
         let report = SiteReport { shards: vec![Arc::new([(key, entry.into())].into())], ..(*valid).clone() };
-        assert!(admit(link, &report).unwrap_err().contains(words), "{words}");
+        assert!(admit(link, &report).unwrap_err().contains(expected), "{expected}");
     }
     let report = SiteReport { statements: world.report(OHIO).report.statements.clone(), ..(*valid).clone() };
     assert!(admit(link, &report).unwrap_err().contains("only a server"));
@@ -246,7 +248,7 @@ fn the_uid_that_an_agent_reports_displaces_no_cluster() {
 }
 
 #[test]
-fn the_claim_of_an_agent_is_as_old_as_its_first_sighting_also_for_new_pods() {
+fn an_agents_claim_keeps_its_first_seen_time_across_restarts() {
     let mut world = World::new();
     let ages = |world: &World| {
         [OHIO, TOKYO]

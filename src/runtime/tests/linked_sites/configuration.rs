@@ -1,4 +1,4 @@
-//! Objects that exist only at other sites, and objects that a server has not received.
+//! Tests configuration objects that exist only at other sites, or that a server has not received.
 
 use mcdns_dns::Serial;
 use mcdns_model::{

@@ -1,5 +1,6 @@
-//! A site with two replicas, a host-only server, two members and a provider, under crashes, starts without state, stale
-//! and forbidden watches, silent members, lost objects and clock steps. `MCDNS_SEEDS` sets the number of runs.
+//! Simulates a site with two replicas, a host-only server, two members and a provider, under crashes, starts without
+//! state, stale and forbidden watches, unreachable members, lost objects and clock steps. `MCDNS_SEEDS` sets the number
+//! of runs. The invariants are:
 //!
 //! 1. A ready server never denies a name, or answers with a standby, because of something that it has not read.
 //! 2. Nothing is withdrawn at the provider or in a DNSEndpoint without a cause.
@@ -26,7 +27,9 @@ use mcdns_serve::Responder;
 use proptest::{prelude::*, sample::select};
 use replica::{Faults, Replica};
 use tempfile::TempDir;
-use world::{Addresses, MEMBERS, PRIMARY, Place, SERVICES, STANDBY, WEB, World, apex, member_of, name_of, places};
+use world::{
+    Addresses, Instance, MEMBERS, PRIMARY, SERVICES, STANDBY, WEB, World, apex, instances, member_of, name_of,
+};
 
 use crate::views;
 
@@ -35,8 +38,8 @@ const HOST_ONLY: usize = 2;
 #[derive(Debug, Clone, Copy)]
 enum Step {
     /// A Service is created, or gets another address.
-    Assign(Place),
-    Delete(Place),
+    Assign(Instance),
+    Delete(Instance),
     /// The backends of a member die or recover.
     Backends {
         member: usize,
@@ -51,7 +54,7 @@ enum Step {
     StaleWatch(usize, bool),
     ForbidReport(usize, bool),
     LoseReport {
-        is_whole: bool,
+        all_shards: bool,
     },
     LoseEndpoints,
     Stop(usize),
@@ -72,17 +75,18 @@ enum Step {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    let (place, server, fault) = (|| select(places().collect::<Vec<_>>()), || 0..3_usize, || prop::bool::weighted(0.7));
+    let (instance, server, fault) =
+        (|| select(instances().collect::<Vec<_>>()), || 0..3_usize, || prop::bool::weighted(0.7));
     prop_oneof![
-        4 => place().prop_map(Step::Assign),
-        1 => place().prop_map(Step::Delete),
+        4 => instance().prop_map(Step::Assign),
+        1 => instance().prop_map(Step::Delete),
         1 => (0..2_usize, any::<bool>()).prop_map(|(member, are_dead)| Step::Backends { member, are_dead }),
         2 => prop::bool::weighted(0.3).prop_map(Step::HostDown),
         6 => (0..2_usize, 0..2_usize, fault())
             .prop_map(|(server, member, is_silent)| Step::Silent { server, member, is_silent }),
         1 => (server(), any::<bool>()).prop_map(|(server, is_stale)| Step::StaleWatch(server, is_stale)),
         1 => (server(), fault()).prop_map(|(server, is_forbidden)| Step::ForbidReport(server, is_forbidden)),
-        1 => any::<bool>().prop_map(|is_whole| Step::LoseReport { is_whole }),
+        1 => any::<bool>().prop_map(|all_shards| Step::LoseReport { all_shards }),
         1 => Just(Step::LoseEndpoints),
         1 => server().prop_map(Step::Stop),
         5 => (server(), prop::bool::weighted(0.4)).prop_map(|(server, has_state)| Step::Start { server, has_state }),
@@ -95,19 +99,19 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// What has happened, and so may be the reason for an answer.
+/// Past events that may justify a changed answer.
 #[derive(Default, Clone)]
 struct Causes {
-    deleted: BTreeSet<Place>,
-    moved: BTreeSet<Place>,
+    deleted: BTreeSet<Instance>,
+    moved: BTreeSet<Instance>,
     died: BTreeSet<usize>,
 }
 
 impl Causes {
     /// Whether the address of a Service in a member may be missing.
-    fn explain(&self, place @ (service, member): Place) -> bool {
+    fn explain(&self, instance @ (service, member): Instance) -> bool {
         let has_failed = |member| self.died.contains(&member) || self.deleted.contains(&(WEB, member));
-        self.deleted.contains(&place) || service == WEB && (has_failed(member) || member == STANDBY)
+        self.deleted.contains(&instance) || service == WEB && (has_failed(member) || member == STANDBY)
     }
 }
 
@@ -121,7 +125,7 @@ struct Site {
     now: Timestamp,
     responder: Responder,
     ever: Causes,
-    /// Since the servers last agreed. The report tells every server of the end of older ones.
+    /// The causes since the servers last converged. Every server learns from the report that older causes have ended.
     recent: Causes,
     has_lost_report: bool,
 }
@@ -147,7 +151,7 @@ impl Site {
             has_lost_report: false,
         };
         this.world.has_views = has_views;
-        places().for_each(|place| this.world.assign(place));
+        instances().for_each(|instance| this.world.assign(instance));
         (0..3).for_each(|server| this.start(server, server != 0));
         this.heal();
         assert_eq!(this.check_views(this.leader), has_views);
@@ -167,13 +171,13 @@ impl Site {
     fn apply(&mut self, step: Step) {
         self.now.0 += 1;
         match step {
-            Step::Assign(place) => {
-                self.world.assign(place);
-                self.note(|causes| causes.moved.insert(place));
+            Step::Assign(instance) => {
+                self.world.assign(instance);
+                self.note(|causes| causes.moved.insert(instance));
             }
-            Step::Delete(place) => {
-                self.world.services.remove(&place);
-                self.note(|causes| causes.deleted.insert(place));
+            Step::Delete(instance) => {
+                self.world.services.remove(&instance);
+                self.note(|causes| causes.deleted.insert(instance));
             }
             Step::Backends { member, are_dead } => {
                 set(&mut self.world.dead, member, are_dead);
@@ -188,8 +192,8 @@ impl Site {
                 self.faults[server].is_report_forbidden = is_forbidden;
                 self.has_lost_report |= is_forbidden;
             }
-            Step::LoseReport { is_whole } => {
-                self.world.report.retain(|name, _| !is_whole && name == "mcdns");
+            Step::LoseReport { all_shards } => {
+                self.world.report.retain(|name, _| !all_shards && name == "mcdns");
                 self.has_lost_report = true;
             }
             Step::LoseEndpoints => self.world.endpoints.clear(),
@@ -206,7 +210,7 @@ impl Site {
                 self.now.0 += milliseconds;
             }
             Step::ShiftClock(server, by) => {
-                // The waits of a start would end early.
+                // Finish the probes first, because the clock step would end the startup timeouts early.
                 self.deliver(true);
                 self.faults[server].clock_offset += by;
             }
@@ -248,7 +252,7 @@ impl Site {
             if probes {
                 server.probe(&self.world);
             }
-            // Whoever can renew the Lease has a connection to the host.
+            // A leader needs a working connection to the host to renew its Lease.
             server.set_leads(index == self.leader && !self.world.is_host_down && !faults.has_stale_watch);
         }
     }
@@ -273,14 +277,14 @@ impl Site {
         let causes = self.causes(leader);
         for (before, after) in before.iter().zip([self.world.in_endpoints(), self.published()]) {
             assert!(after.values().flatten().all(Ipv4Addr::is_private), "a public address was written: {after:?}");
-            for place @ (service, member) in places() {
+            for instance @ (service, member) in instances() {
                 let has = |names: &BTreeMap<usize, Addresses>| {
                     names.get(&service).into_iter().flatten().any(|address| member_of(*address) == member)
                 };
                 let is_explained = !has(before)
                     || has(&after)
-                    || causes.explain(place)
-                    || service == WEB && causes.moved.contains(&place);
+                    || causes.explain(instance)
+                    || service == WEB && causes.moved.contains(&instance);
                 assert!(
                     is_explained,
                     "{} in {} was withdrawn: {before:?} {after:?}",
@@ -339,16 +343,16 @@ impl Site {
             self.now.0 += 100;
         }
         self.deliver(true);
-        let mut right: BTreeMap<_, _> = (0..SERVICES.len()).map(|one| (one, self.world.answer(one))).collect();
+        let mut expected: BTreeMap<_, _> = (0..SERVICES.len()).map(|one| (one, self.world.answer(one))).collect();
         for server in (0..3).filter(|server| self.servers[*server].is_some()).collect::<Vec<_>>() {
             assert!(self.servers[server].as_ref().unwrap().is_ready());
-            for (service, addresses) in &right {
+            for (service, addresses) in &expected {
                 assert_eq!(self.query(server, *service).as_ref(), Some(addresses), "server {server} has not converged");
             }
         }
-        right.retain(|_, addresses| !addresses.is_empty());
-        assert_eq!([&self.published(), &self.world.in_endpoints()], [&right; 2], "the outputs have not converged");
-        let deleted = places().filter(|place| !self.world.services.contains_key(place)).collect();
+        expected.retain(|_, addresses| !addresses.is_empty());
+        assert_eq!([&self.published(), &self.world.in_endpoints()], [&expected; 2], "the outputs have not converged");
+        let deleted = instances().filter(|instance| !self.world.services.contains_key(instance)).collect();
         self.recent = Causes { deleted, died: self.world.dead.clone(), moved: BTreeSet::new() };
     }
 }

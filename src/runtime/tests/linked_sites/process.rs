@@ -34,7 +34,7 @@ use tokio::sync::watch;
 
 use super::world::{AGENT, PORT, SITES, Values, World, apex, cluster_key, epoch, role, site_of};
 use crate::{
-    site::replica::{Desired, event},
+    single_site::replica::{Desired, event},
     views,
 };
 
@@ -43,27 +43,27 @@ pub(super) struct Process {
     pub(super) state: State,
     pub(super) store: Arc<SnapshotStore>,
     pub(super) is_host_only: bool,
-    /// The state directory has the member.
+    /// Whether the state directory contains the member's objects.
     is_saved: bool,
     discovers: bool,
     collector: Collector,
     link_memory: LinkMemory,
     /// The servers that reject the token.
     rejecting: BTreeSet<usize>,
-    /// The versions of the own report that wait for the end of the start.
+    /// Versions of this site's report, buffered until startup ends.
     own_versions: Vec<Version>,
-    /// The events that wait for the end of the start.
+    /// Events that are buffered until startup ends.
     events: Vec<SiteEvent>,
-    /// The servers whose copy of the own report has been read.
+    /// The servers whose copy of this site's report has been read.
     reached: BTreeSet<usize>,
     lists: Lists,
     reader: Reader,
     /// `None` until the report is resumed from the host.
     planner: Option<Planner>,
-    /// The highest sequence number of the own report at another server.
+    /// The highest sequence number of this site's report at another server.
     copied: u64,
     version: Option<Encoded>,
-    /// What the watches have delivered; the copies by server and author.
+    /// `links`, `objects` and `copies` cache what the watches have delivered. `copies` is keyed by server and author.
     links: Option<Links>,
     objects: BTreeMap<ObjectKey, Arc<Object>>,
     /// The objects in the state directory, until the first list shows which of them are gone.
@@ -150,7 +150,7 @@ impl Process {
         }
     }
 
-    /// Gives the planner only what the commit names, as the writer does.
+    /// Processes an input. Like the real report writer, it updates only the keys that the commit lists.
     pub(super) fn process(&mut self, input: Input, world: &World) {
         let now = world.now(self.site);
         let commit = self.state.process(input, now);
@@ -269,14 +269,14 @@ impl Process {
         events
     }
 
-    /// The servers in reach whose links are in force.
+    /// The servers within reach whose links are in effect.
     fn servers(&self, world: &World) -> Vec<usize> {
         let is_linked = |server: &usize| self.links.as_ref().is_some_and(|links| links.contains_key(SITES[*server]));
         let servers = world.servers_of(self.site).into_iter().filter(is_linked);
         servers.filter(|server| !self.is_host_only || *server == self.site).collect()
     }
 
-    /// Looks up the host names that the engine asks for, and deletes the results for all others.
+    /// Resolves the host names that the engine needs, and deletes the results for all others.
     fn resolve(&mut self, world: &World) {
         let look_up = |host: &Arc<str>| {
             let addresses = world.host_names.get(&**host).cloned().unwrap_or_default();
@@ -293,7 +293,7 @@ impl Process {
         }
     }
 
-    /// Former addresses pass too, so that no probe hides an old report.
+    /// Delivers probe results. Former addresses pass too, so that health checks cannot mask an outdated report.
     fn probe(&mut self, world: &World) {
         let results = self.state.engine().probe_results().filter_map(|(probe, known)| {
             let fails = |site| world.lost.contains(&site) || world.failing == Some(site);
@@ -307,7 +307,7 @@ impl Process {
         self.process(Input::Source(SourceEvent::new(SourceId("probes"), changes, None)), world);
     }
 
-    /// Writes holds, stamps, statuses and the report to the own host.
+    /// Writes holds, stamps, statuses and the report to the local host.
     pub(super) fn write_host(&mut self, world: &mut World) {
         let (now, engine, sites) = (world.now(self.site), self.state.engine(), self.state.sites());
         let host = &mut world.hosts[self.site];
@@ -354,7 +354,7 @@ impl Process {
         }
     }
 
-    /// Writes the report and the heartbeat to every server in reach.
+    /// Writes the report and the heartbeat to every server within reach.
     pub(super) fn deliver(&mut self, world: &mut World) {
         let (site, renewed) = (self.site, world.now(self.site));
         let Some((version, epoch)) = self.version.clone().zip(epoch(self.links.as_ref().unwrap(), site)) else {

@@ -1,4 +1,4 @@
-//! The objects of one team, and the answers that they ask for. Nothing here calls the engine's rules.
+//! The objects of one simulated team and their expected answers, which are computed independently of the engine.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,7 +38,7 @@ pub(super) enum Family {
     V6,
 }
 
-/// How a team asks for the host of another.
+/// How a team claims another team's host name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Claim {
     Annotation,
@@ -47,7 +47,7 @@ pub(super) enum Claim {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Slip {
+pub(super) enum Mistake {
     /// Misspells the cluster or region of the primary.
     MisspellTier,
     /// Deletes all its policies. A team with only one deletes their CRD.
@@ -87,12 +87,12 @@ impl Pool {
 
 #[derive(Debug, Clone)]
 pub(super) struct Team {
-    /// Also the only site that has the team's host objects.
+    /// The team's index, which is also that of the only site with its host objects.
     number: usize,
     /// By site.
     pub(super) pools: BTreeMap<usize, Pool>,
     pub(super) claim: Option<(usize, Claim)>,
-    pub(super) slip: Option<Slip>,
+    pub(super) mistake: Option<Mistake>,
 }
 
 fn host_of(team: usize) -> String {
@@ -111,7 +111,7 @@ impl Team {
     pub(super) fn new(number: usize) -> Self {
         let pool = Pool::new(REPLICAS, Timestamp(1_700_000_000_000).plus_seconds(CREATED[number]));
         let pools = [PRIMARIES[number][0]].into_iter().chain(STANDBYS[number]).map(|site| (site, pool)).collect();
-        Self { number, pools, claim: None, slip: None }
+        Self { number, pools, claim: None, mistake: None }
     }
 
     /// Its global name and its host.
@@ -136,11 +136,11 @@ impl Team {
     }
 
     /// The addresses of the best class. Within it, a primary comes before the standby.
-    pub(super) fn right_answer(&self, family: Family) -> BTreeSet<IpAddr> {
+    pub(super) fn expected_answer(&self, family: Family) -> BTreeSet<IpAddr> {
         self.first_answer(self, family)
     }
 
-    /// The same while the load balancers that are newer than `before` wait for their first check.
+    /// The expected answer while the load balancers that are newer than `before` wait for their first health check.
     pub(super) fn first_answer(&self, before: &Self, family: Family) -> BTreeSet<IpAddr> {
         let is_new = |site| before.pools.get(&site).is_none_or(|old| old.resolved != self.pools[&site].resolved);
         let rank = |site: usize| (self.class(site, family, is_new(site)), self.standby() == Some(site));
@@ -150,7 +150,7 @@ impl Team {
     }
 
     fn class(&self, site: usize, family: Family, is_pending: bool) -> Class {
-        let fails = self.slip == Some(Slip::WrongPort) || family == Family::V6 && self.blocks_probes(site);
+        let fails = self.mistake == Some(Mistake::WrongPort) || family == Family::V6 && self.blocks_probes(site);
         match self.pools[&site] {
             Pool { total: 0, .. } => Class::NoPods,
             Pool { ready: 0, .. } => Class::NoneReady,
@@ -161,11 +161,11 @@ impl Team {
     }
 
     fn has_check(&self) -> bool {
-        self.number == SHOP || self.number == WIKI && self.slip == Some(Slip::WrongPort)
+        self.number == SHOP || self.number == WIKI && self.mistake == Some(Mistake::WrongPort)
     }
 
     fn blocks_probes(&self, site: usize) -> bool {
-        self.slip == Some(Slip::BlockIpv6Probes) && self.standby() != Some(site)
+        self.mistake == Some(Mistake::BlockIpv6Probes) && self.standby() != Some(site)
     }
 
     fn address(&self, site: usize, load_balancer: u8, family: Family) -> IpAddr {
@@ -186,8 +186,8 @@ impl Team {
         for (site, pool) in &self.pools {
             self.deploy(world, *site, *pool);
         }
-        world.hosts[self.number].deleted_crd =
-            (self.number == WIKI && self.slip == Some(Slip::DeletePolicies)).then_some(ResourceKind::TrafficPolicy);
+        world.hosts[self.number].deleted_crd = (self.number == WIKI && self.mistake == Some(Mistake::DeletePolicies))
+            .then_some(ResourceKind::TrafficPolicy);
         let manifests = self.manifests();
         world.hosts[self.number].objects.retain(|key, _| {
             let kind = if key.kind == ResourceKind::PolicyStatus { ResourceKind::TrafficPolicy } else { key.kind };
@@ -243,7 +243,7 @@ impl Team {
             let record = IngressRecordFact { hosts: [host_of(owner)].into(), ttl: 0 };
             all.insert(key(ResourceKind::IngressRecord, "app"), Resource::IngressRecord(record));
         }
-        if let Some(standby) = self.standby().filter(|_| self.slip != Some(Slip::DeletePolicies)) {
+        if let Some(standby) = self.standby().filter(|_| self.mistake != Some(Mistake::DeletePolicies)) {
             all.insert(key(ResourceKind::TrafficPolicy, "app"), Resource::TrafficPolicy(self.policy(standby).into()));
             for name in (1..10).filter(|_| self.number == SHOP).map(|number| format!("idle-{number}")) {
                 let policy = Policy::new(vec![self.record(&name)], TrafficPolicy::default());
@@ -261,14 +261,14 @@ impl Team {
     fn policy(&self, standby: usize) -> Policy {
         let spell = |&site: &usize| {
             let name = if self.number == WIKI { region_of(site) } else { SITES[site].to_owned() };
-            let is_misspelt = self.slip == Some(Slip::MisspellTier) && site == self.primaries()[0];
+            let is_misspelt = self.mistake == Some(Mistake::MisspellTier) && site == self.primaries()[0];
             Arc::from(&name[usize::from(is_misspelt)..])
         };
         let tier = |sites: &[usize]| match (self.number, sites.iter().map(spell).collect()) {
             (WIKI, regions) => Tier { regions, ..Tier::default() },
             (_, clusters) => Tier { clusters, ..Tier::default() },
         };
-        let port = if self.slip == Some(Slip::WrongPort) { 8080 } else { PORT };
+        let port = if self.mistake == Some(Mistake::WrongPort) { 8080 } else { PORT };
         let spec = TrafficPolicy {
             health_check: self.has_check().then(|| HealthCheck::new(Protocol::Tcp, port).into()),
             failover: Failover { tiers: vec![tier(&PRIMARIES[self.number]), tier(&[standby])], ..Failover::default() },
