@@ -1,20 +1,20 @@
-//! Who may transfer a zone: access by address, by key, or by both.
+//! Access control for zone transfers, by client address, TSIG key or both.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use mcdns_dns::OwnerName;
 
 /// Length of the prefix in front of an IPv4 address mapped into IPv6 (RFC 4291 section 2.5.5.2).
-const MAPPED: u8 = 96;
+const MAPPED_PREFIX: u8 = 96;
 
-/// Rules of which any one is enough; an empty list lets nobody in.
+/// Allows a request that matches any rule. An empty list denies all requests.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AccessList {
     /// In the order of the settings.
     pub rules: Vec<AccessRule>,
 }
 
-/// One way in: everything that a rule names must hold.
+/// Matches a request that meets both conditions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AccessRule {
     /// The client's address must be in one of these; if empty, any address will do.
@@ -33,12 +33,12 @@ pub struct Network {
 }
 
 impl AccessList {
-    /// Lets in clients on this machine only.
+    /// Allows only loopback clients.
     pub fn loopback() -> Self {
         Self { rules: vec![AccessRule { networks: Network::LOOPBACK.to_vec(), keys: Vec::new() }] }
     }
 
-    /// True if a request from `address`, signed with `key` if there is one, is let in. The signature must have been
+    /// True if a request from `address`, signed with `key` if there is one, is allowed. The signature must have been
     /// verified.
     pub fn allows(&self, address: IpAddr, key: Option<&OwnerName>) -> bool {
         self.rules.iter().any(|rule| {
@@ -57,17 +57,19 @@ impl Network {
 
     /// True if the address is in this network. IPv4 addresses mapped into IPv6 count as IPv4, on either side.
     pub fn contains(&self, address: IpAddr) -> bool {
-        let same = |ours: u128, theirs: u128, bits: u32, prefix: u8| {
+        let same = |network: u128, candidate: u128, bits: u32, prefix: u8| {
             let shift = bits.saturating_sub(prefix.into());
-            shift >= 128 || ours >> shift == theirs >> shift
+            shift >= 128 || network >> shift == candidate >> shift
         };
         let prefix = match (self.address, self.address.to_canonical()) {
-            (IpAddr::V6(_), IpAddr::V4(_)) => self.prefix.saturating_sub(MAPPED),
+            (IpAddr::V6(_), IpAddr::V4(_)) => self.prefix.saturating_sub(MAPPED_PREFIX),
             _ => self.prefix,
         };
         match (self.address.to_canonical(), address.to_canonical()) {
-            (IpAddr::V4(ours), IpAddr::V4(theirs)) => same(ours.to_bits().into(), theirs.to_bits().into(), 32, prefix),
-            (IpAddr::V6(ours), IpAddr::V6(theirs)) => same(ours.to_bits(), theirs.to_bits(), 128, prefix),
+            (IpAddr::V4(network), IpAddr::V4(candidate)) => {
+                same(network.to_bits().into(), candidate.to_bits().into(), 32, prefix)
+            }
+            (IpAddr::V6(network), IpAddr::V6(candidate)) => same(network.to_bits(), candidate.to_bits(), 128, prefix),
             _ => false,
         }
     }
@@ -100,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_wants_all_that_it_names_and_a_list_any_rule() {
+    fn a_request_must_meet_all_conditions_of_one_rule() {
         let key: OwnerName = "transfer-key".parse().expect("a name");
         let other: OwnerName = "other".parse().expect("a name");
         let inside = "192.0.2.1".parse().expect("an address");

@@ -1,4 +1,4 @@
-//! Who sent a request, and over which transport.
+//! The source address and transport of a request.
 
 use std::net::SocketAddr;
 
@@ -18,7 +18,7 @@ pub enum Transport {
 }
 
 impl Transport {
-    /// All of them, in the order of their discriminants.
+    /// All transports, in the order of their discriminants.
     pub const ALL: [Self; 5] = [Self::Udp, Self::Tcp, Self::Tls, Self::Https, Self::Quic];
 
     /// The name used in settings, metrics and logs.
@@ -32,13 +32,13 @@ impl Transport {
         }
     }
 
-    /// True if nobody on the way can read the messages, so that padding is useful (RFC 7830).
+    /// True for encrypted transports, on which padding is useful (RFC 7830).
     pub fn is_encrypted(self) -> bool {
         !matches!(self, Self::Udp | Self::Tcp)
     }
 }
 
-/// Who sent a request.
+/// The sender of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Client {
     /// Source address; only over UDP can it be forged.

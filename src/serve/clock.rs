@@ -1,4 +1,4 @@
-//! The time of day, as a value that tests can choose.
+//! A wall clock that tests can replace.
 
 use std::{
     fmt,
@@ -6,7 +6,7 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
-/// Tells the time as Unix time in seconds. Clones share the same clock.
+/// A source of Unix time in seconds. Clones share the same clock.
 #[derive(Clone)]
 pub struct Clock(Arc<dyn Fn() -> u64 + Send + Sync>);
 

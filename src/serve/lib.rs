@@ -1,4 +1,4 @@
-//! Sockets and messages: the authoritative DNS server of mcdns.
+//! The authoritative DNS server of mcdns: listeners, transports and message handling.
 //!
 //! ```text
 //!   UDP sockets, one per core ─┐              ┌─ SnapshotStore ◄── patches, from the one thread that computes
@@ -10,12 +10,13 @@
 //!
 //! [`Responder`] is a function from a snapshot and a request to an answer: for a plain query it takes no lock and
 //! allocates nothing. [`Server`] owns the sockets. A query never outlives its snapshot, and no snapshot is held while
-//! waiting for a socket, so that old ones are freed at once. A panic costs the query that caused it and is counted.
+//! waiting for a socket, so that old ones are freed at once. A panic loses only the query that caused it and is
+//! counted.
 //!
 //! The server reports what it does through [`Counters`], which every thread keeps for itself, and through samples: a
 //! query log and dnstap ([`TapStore`]), written by threads of their own.
 //!
-//! Dynamic updates are only admitted here, and applied by whoever reads the [`UpdateQueue`].
+//! This crate only authenticates dynamic updates. The consumer of the [`UpdateQueue`] applies them.
 
 mod access;
 mod client;

@@ -1,10 +1,10 @@
-//! What the server listens on.
+//! Listener settings: address, protocol and certificate.
 
 use std::{net::SocketAddr, path::PathBuf};
 
 use crate::policy::ListenerOptions;
 
-/// An address and what is served there.
+/// A listening address and its protocol.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listener {
     /// Port 0 stands for any free port.

@@ -1,6 +1,7 @@
 //! Writes an answer, RRset by RRset, into a buffer with a limit.
 //!
-//! Owner names are always compressed, names in RDATA only in referrals and if the answer does not fit otherwise: see [`packed`].
+//! Owner names are always compressed, names in RDATA only in referrals and if the answer does not fit otherwise: see
+//! [`packed`].
 
 mod packed;
 mod written;
@@ -11,13 +12,13 @@ use mcdns_dns::{RecordType, Ttl};
 use crate::{
     edns::ReplyOptions,
     request::{CLASS_IN, Edns, HEADER, Question},
-    wire::{AA, CD, CO, DO, FARTHEST, OPCODE, OPT, QR, RD, RECORD_HEAD, TC},
+    wire::{AA, CD, CO, DO, MAX_POINTER_OFFSET, OPCODE, OPT, QR, RD, RECORD_HEAD, TC},
 };
 
 pub(crate) use written::Written;
 
 /// Longest character string in octets (RFC 1035 section 3.3).
-const LONGEST_STRING: usize = 255;
+const MAX_STRING: usize = 255;
 
 /// QDCOUNT 1 among the four counts of the header.
 const ONE_QUESTION: u64 = 1 << 48;
@@ -31,14 +32,15 @@ pub(crate) enum Section {
 }
 
 impl Section {
-    /// `records` more. They fit into 65,535 octets, so no count overflows into the next.
+    /// The increment that adds `records` to this section's count. The records fit into 65,535 octets, so no count
+    /// overflows into the next.
     #[inline]
     fn count(self, records: u16) -> u64 {
         u64::from(records) << self as u32
     }
 }
 
-/// A name that is in the message uncompressed at `at`, so that a pointer can refer to it; or too far away for that.
+/// An owner name that occurs uncompressed at offset `at`. A compression pointer refers to it if it is in range.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Owner<'a> {
     /// Its offset in the message.
@@ -49,10 +51,10 @@ pub(crate) struct Owner<'a> {
 }
 
 impl<'a> Owner<'a> {
-    /// The name from its label `label` on, if the whole name is at `place`.
+    /// The name from its label `label` on, if the whole name is at `offset`.
     #[inline]
-    pub(crate) fn within(place: usize, name: &'a QueryName, label: usize) -> Self {
-        Self { at: place.saturating_add(name.start(label)), name, label }
+    pub(crate) fn within(offset: usize, name: &'a QueryName, label: usize) -> Self {
+        Self { at: offset.saturating_add(name.start(label)), name, label }
     }
 }
 
@@ -61,7 +63,7 @@ impl<'a> Owner<'a> {
 pub(crate) struct Limit {
     /// For the whole message, in octets.
     pub(crate) octets: usize,
-    /// Octets of it that are reserved for what is appended later: a signature.
+    /// Octets of the limit that are reserved for a TSIG record.
     pub(crate) reserve: usize,
 }
 
@@ -69,8 +71,8 @@ pub(crate) struct Limit {
 pub(crate) struct Message<'a> {
     out: &'a mut [u8],
     at: usize,
-    /// For everything but the OPT record, which has room reserved after it. 0 while the message is packed, so that no RRset
-    /// is copied as it is stored.
+    /// For everything but the OPT record, which has room reserved after it. 0 while the message is packed, so that no
+    /// RRset is copied as it is stored.
     limit: usize,
     /// The limit of a packed message, otherwise 0.
     packed: usize,
@@ -99,8 +101,8 @@ impl<'a> Message<'a> {
         Self { out, at, limit, packed: 0, counts, edns, echoed: DO, authoritative: false, truncated: false }
     }
 
-    /// Starts with the header and the question, if there is one; reserves room for an OPT record with `options` octets
-    /// of options, and for what is appended to the message.
+    /// Starts with the header and the question, if there is one. Reserves space for an OPT record with `options` octets
+    /// of options, and for a TSIG record.
     pub(crate) fn start_with(
         out: &'a mut [u8],
         request: &[u8],
@@ -112,8 +114,8 @@ impl<'a> Message<'a> {
         out[..HEADER].copy_from_slice(&request[..HEADER]);
         let at = question.map_or(HEADER, |question| question.end);
         out[HEADER..at].copy_from_slice(&request[HEADER..at]);
-        let kept = limit.reserve + if edns.is_some() { OPT + options } else { 0 };
-        let limit = limit.octets.min(out.len()).saturating_sub(kept);
+        let reserved = limit.reserve + if edns.is_some() { OPT + options } else { 0 };
+        let limit = limit.octets.min(out.len()).saturating_sub(reserved);
         let counts = if question.is_some() { ONE_QUESTION } else { 0 };
         Self { out, at, limit, packed: 0, counts, edns, echoed: DO, authoritative: false, truncated: false }
     }
@@ -135,7 +137,7 @@ impl<'a> Message<'a> {
         self.counts &= ONE_QUESTION;
     }
 
-    /// What has been written so far.
+    /// The octets written so far.
     pub(crate) fn octets(&self) -> &[u8] {
         &self.out[..self.at]
     }
@@ -160,13 +162,10 @@ impl<'a> Message<'a> {
         }
     }
 
-    /// Appends a whole RRset at the name of the question as it is stored; `None`, with nothing written, if that does not
-    /// fit. [`Message::put`] does more: any name, and a packed message.
+    /// Appends a whole RRset at the name of the question as it is stored; `None`, with nothing written, if that does
+    /// not fit. [`Message::put`] does more: any name, and a packed message.
     #[inline(always)]
-    #[expect(
-        clippy::inline_always,
-        reason = "what nearly every answer is; a call would cost as much as all of it does"
-    )]
+    #[expect(clippy::inline_always, reason = "nearly every answer takes this path, and a call would double its cost")]
     pub(crate) fn put_direct(&mut self, section: Section, rrset: EncodedRrset<'_>) -> Option<usize> {
         let start = self.at;
         let octets = rrset.octets();
@@ -213,7 +212,7 @@ impl<'a> Message<'a> {
     /// Appends a whole RRset and returns its offset; `None`, with nothing written, if it does not fit.
     #[inline]
     pub(crate) fn put(&mut self, section: Section, rrset: EncodedRrset<'_>, owner: Owner<'_>) -> Option<usize> {
-        if owner.at > FARTHEST {
+        if owner.at > MAX_POINTER_OFFSET {
             return self.put_far(section, rrset, owner);
         }
         let Some(start) = self.put_direct(section, rrset) else { return self.put_packed(section, rrset, owner.at) };
@@ -280,7 +279,7 @@ impl<'a> Message<'a> {
         let data = record.len();
         // "One or more <character-string>s" (RFC 1035 section 3.3.14): an empty text is one empty string.
         let nothing = text.is_empty().then_some(&[][..]);
-        for part in text.as_bytes().chunks(LONGEST_STRING).chain(nothing) {
+        for part in text.as_bytes().chunks(MAX_STRING).chain(nothing) {
             record.push(u8::try_from(part.len()).unwrap_or(0));
             record.extend_from_slice(part);
         }
@@ -307,7 +306,7 @@ impl<'a> Message<'a> {
         self.at
     }
 
-    /// Like [`Message::finish`], with options in the OPT record, if there is one; what lies beyond `limit` stays free.
+    /// Like [`Message::finish`], with options in the OPT record, if there is one; the buffer beyond `limit` stays free.
     /// Whether there is a question is read from the header.
     pub(crate) fn finish_with(
         mut self,
@@ -371,7 +370,7 @@ impl<'a> Message<'a> {
     /// Writes an owner, as a pointer if one can reach it, and returns where it ends. Does not advance the message.
     fn put_owner(&mut self, at: usize, owner: Owner<'_>) -> Option<usize> {
         let pointer = pointer_to(owner.at);
-        let name = if owner.at > FARTHEST { owner.name.suffix(owner.label) } else { &pointer };
+        let name = if owner.at > MAX_POINTER_OFFSET { owner.name.suffix(owner.label) } else { &pointer };
         let (end, limit) = (at + name.len(), self.limit());
         self.out.get_mut(at..end).filter(|_| end <= limit)?.copy_from_slice(name);
         Some(end)
@@ -391,8 +390,12 @@ fn compress<'o>(owner: &'o [u8], known: Owner<'_>) -> (&'o [u8], Option<[u8; 2]>
     at = 0;
     while left > 0 {
         if left <= labels && owner[at..] == *known.name.suffix(labels - left) {
-            let place = known.at.saturating_add(known.name.start(labels - left) - known.name.start(known.label));
-            return if place > FARTHEST { (&owner[..end], None) } else { (&owner[..at], Some(pointer_to(place))) };
+            let offset = known.at.saturating_add(known.name.start(labels - left) - known.name.start(known.label));
+            return if offset > MAX_POINTER_OFFSET {
+                (&owner[..end], None)
+            } else {
+                (&owner[..at], Some(pointer_to(offset)))
+            };
         }
         left -= 1;
         at += 1 + usize::from(owner[at]);

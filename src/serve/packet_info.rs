@@ -1,7 +1,7 @@
-//! Wildcard sockets that answer from the address that was asked.
+//! Wildcard sockets that answer from the queried address.
 //!
 //! By default, the source address of an answer depends on the route back, so on a machine with several addresses it
-//! need not be the one that was asked; resolvers drop such answers. So a socket that is bound to `0.0.0.0` or `[::]`
+//! need not be the queried address; resolvers drop such answers. So a socket that is bound to `0.0.0.0` or `[::]`
 //! learns with each datagram which address it was sent to (`IP_PKTINFO`, ip(7); `IPV6_RECVPKTINFO`, RFC 3542 section
 //! 6), and uses it as the source of the answer. For link-local addresses that includes the interface.
 
@@ -12,7 +12,7 @@ use nix::{
     sys::socket::{ControlMessage, ControlMessageOwned, setsockopt, sockopt},
 };
 
-/// The address that was asked.
+/// The queried address.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Source {
     V4(libc::in_pktinfo),

@@ -1,4 +1,4 @@
-//! Everything besides zones that decides how requests are answered.
+//! Server settings that affect how requests are answered.
 //!
 //! A [`Policy`] is replaced as a whole when settings are reread ([`PolicyStore`]); [`ListenerOptions`] belong to the
 //! listener that a request came to and last as long as it does.
@@ -16,10 +16,10 @@ pub const UDP_PAYLOAD: u16 = 1232;
 /// Default limit of connections per client address: a quarter of those of a listener. A resolver needs a handful, but
 /// behind address translation a whole site is one client, and so is a Kubernetes node that hides its clients
 /// (`externalTrafficPolicy: Cluster`). It need not be small: idle connections make room for new ones, and the memory of
-/// all connections has its own limit; it only keeps a single address from taking all places.
+/// all connections has its own limit; it only keeps a single address from taking all connection slots.
 const CONNECTIONS_PER_CLIENT: usize = 2_500;
 
-/// Everything besides zones that decides how requests are answered.
+/// Server-wide settings that affect how requests are answered.
 #[derive(Debug, Clone, Default)]
 pub struct Policy {
     /// Answer to NSID (RFC 5001); if `None`, the option is not answered.
@@ -45,13 +45,13 @@ pub struct Policy {
 /// How reliable the answers of this program are; reported to clients by extended errors (RFC 8914).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Condition {
-    /// All is well.
+    /// All data is loaded and current.
     #[default]
     Ready,
     /// Not everything has been loaded yet: names outside all zones get SERVFAIL with "Not Ready" (section 4.15) instead
     /// of REFUSED.
     NotReady,
-    /// All zones are known, but names may be missing from some: what fails for that reason says "Not Ready" too.
+    /// All zones are known, but some may lack names. Queries that fail for that reason also get "Not Ready".
     Incomplete,
     /// Sources have been out of contact for too long: answers carry "Stale Answer" (section 4.4) or "Stale NXDOMAIN
     /// Answer" (section 4.20).
@@ -72,7 +72,7 @@ pub struct ZonePolicy {
 pub struct ListenerOptions {
     /// Largest UDP answer, in octets, which our OPT records also announce; from 512 to 4096.
     pub udp_payload: u16,
-    /// If false, transfers are refused here, whoever asks.
+    /// If false, this listener refuses all zone transfers.
     pub transfers: bool,
     /// If false, answers of this listener are not rate limited.
     pub rate_limit: bool,
@@ -87,7 +87,7 @@ pub struct ListenerOptions {
     pub lifetime: Duration,
 }
 
-/// Holds the policy in force; clones share it.
+/// Holds the current policy; clones share it.
 #[derive(Debug, Clone, Default)]
 pub struct PolicyStore {
     current: Arc<ArcSwap<Policy>>,
@@ -120,17 +120,17 @@ impl PolicyStore {
         Self { current: Arc::new(ArcSwap::from_pointee(policy)) }
     }
 
-    /// The policy in force, for readers that cache it.
+    /// The current policy, for readers that cache it.
     pub(crate) fn shared(&self) -> Arc<ArcSwap<Policy>> {
         Arc::clone(&self.current)
     }
 
-    /// The policy in force.
+    /// The current policy.
     pub fn load(&self) -> Arc<Policy> {
         self.current.load_full()
     }
 
-    /// Puts a policy in force, for all requests from now on.
+    /// Replaces the policy for all subsequent requests.
     pub fn store(&self, policy: Policy) {
         self.current.store(Arc::new(policy));
     }

@@ -8,7 +8,7 @@ use std::fmt;
 use crate::{
     handover::{Inherited, Offer},
     listener::Listener,
-    sockets::{BindError, Opened, open},
+    sockets::{BindError, BoundSockets, open},
     streams::{Certificates, SetupError, StreamSetup},
 };
 
@@ -25,7 +25,7 @@ pub struct Ports {
 pub(crate) struct Port {
     pub(crate) listener: Listener,
     pub(crate) setup: StreamSetup,
-    pub(crate) sockets: Opened,
+    pub(crate) sockets: BoundSockets,
 }
 
 impl fmt::Debug for Port {

@@ -1,8 +1,8 @@
 //! Response rate limiting, as NSD and BIND do it.
 //!
-//! Someone who forges a victim's address in UDP queries makes us send answers to the victim. Such a flood inevitably
-//! gets many answers of one kind for one network in a second, while the genuine queries of a resolver in that network
-//! are mostly of other kinds. So answers are counted by network and kind:
+//! An attacker who forges a victim's address in UDP queries makes the server send answers to the victim. Such a flood
+//! causes many answers of one kind for one network, while the genuine queries of a resolver in that network are mostly
+//! of other kinds. So answers are counted by network and kind:
 //!
 //! ```text
 //!   prefix of the address + kind ──► keyed hash ──► line of 8 buckets ──► rate ──► send, slip (TC) or drop
@@ -15,9 +15,9 @@
 //!
 //! Invariants: only UDP is limited; clients with a valid server cookie or signature are exempt (RFC 7873 section 5.1:
 //! their address is not forged). The table has a fixed size and is shared by all threads; it takes no lock and
-//! allocates nothing, and a bucket is a single word that is changed atomically. The hash is keyed with a random value,
-//! so that nobody can aim at another's bucket. A busy bucket is never given up for a quiet one, so that a flood from
-//! ever new addresses does not erase what is known of another flood. An answer that slips is no longer than the query.
+//! allocates nothing, and a bucket is a single word that is changed atomically. The hash has a random key, so that an
+//! attacker cannot target another client's bucket. The bucket with the lowest rate is evicted, so that a flood from
+//! changing addresses does not erase the state of another flood. A slipped answer is no longer than the query.
 
 use std::{
     array,
@@ -48,7 +48,7 @@ const TRIES: usize = 64;
 /// Minimum interval between log lines, in seconds: a flood of queries must not become a flood of log lines.
 const LOG_EVERY: u64 = 10;
 /// Longest answer that slips, in octets: header, question and a short OPT record.
-const LONGEST_SLIP: usize = 512;
+const MAX_SLIP_LENGTH: usize = 512;
 
 /// How many answers a client network gets; applies to UDP only.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,7 +76,7 @@ impl RateLimit {
     fn allows(self, rate: u64) -> bool {
         // The rate settles at twice the number of answers per second; the limit is one below the largest rate, so that
         // it can be reached.
-        rate < (u64::from(self.responses_per_second) * 2).min(MOST - 1)
+        rate < (u64::from(self.responses_per_second) * 2).min(MAX_COUNT - 1)
     }
 
     fn exempts(self, reply: &Reply<'_>) -> bool {
@@ -119,11 +119,11 @@ pub(crate) enum Verdict {
 /// An answer with TC set and without records.
 #[derive(Debug)]
 pub(crate) struct Slipped {
-    octets: [u8; LONGEST_SLIP],
+    octets: [u8; MAX_SLIP_LENGTH],
     length: usize,
 }
 
-/// Buckets that compete with each other.
+/// A cache line of buckets, within which eviction happens.
 #[derive(Debug, Default)]
 #[repr(align(64))]
 struct Line([AtomicU64; WAYS]);
@@ -141,9 +141,9 @@ const TAG_BITS: u32 = 20;
 const SECOND_BITS: u32 = 10;
 const COUNT_BITS: u32 = 17;
 /// Largest rate and counter. A rate is twice the number of answers per second.
-const MOST: u64 = (1 << COUNT_BITS) - 1;
+const MAX_COUNT: u64 = (1 << COUNT_BITS) - 1;
 /// After this many seconds nothing is left of a rate (as in NSD).
-const FORGOTTEN: u64 = 16;
+const DECAY_SECONDS: u64 = 16;
 
 impl Default for RateLimiter {
     fn default() -> Self {
@@ -170,21 +170,22 @@ impl RateLimiter {
 
     /// Counts an answer and decides what to do with it.
     #[cold]
-    pub(crate) fn judge(&self, limit: RateLimit, client: IpAddr, reply: &Reply<'_>) -> Verdict {
-        self.judge_at(self.start.elapsed().as_secs(), limit, client, reply)
+    pub(crate) fn decide(&self, limit: RateLimit, client: IpAddr, reply: &Reply<'_>) -> Verdict {
+        self.decide_at(self.start.elapsed().as_secs(), limit, client, reply)
     }
 
-    /// True if [`RateLimiter::judge`] would not send this answer now. It counts nothing.
+    /// True if [`RateLimiter::decide`] would not send this answer now. It counts nothing.
     pub(crate) fn is_limiting(&self, limit: RateLimit, client: IpAddr, reply: &Reply<'_>) -> bool {
         if limit.exempts(reply) {
             return false;
         }
         let (line, tag) = self.line(self.seed.hash_one((network(client, limit), Kind::of(reply))));
-        let mine = line.iter().map(|word| Bucket::unpack(word.load(Ordering::Relaxed))).find(|one| one.tag == tag);
-        mine.is_some_and(|bucket| !limit.allows(bucket.counted(self.start.elapsed().as_secs()).projected_rate()))
+        let matching =
+            line.iter().map(|word| Bucket::unpack(word.load(Ordering::Relaxed))).find(|bucket| bucket.tag == tag);
+        matching.is_some_and(|bucket| !limit.allows(bucket.counted(self.start.elapsed().as_secs()).projected_rate()))
     }
 
-    fn judge_at(&self, now: u64, limit: RateLimit, client: IpAddr, reply: &Reply<'_>) -> Verdict {
+    fn decide_at(&self, now: u64, limit: RateLimit, client: IpAddr, reply: &Reply<'_>) -> Verdict {
         if limit.exempts(reply) {
             return Verdict::Send;
         }
@@ -196,7 +197,7 @@ impl RateLimiter {
         }
         self.log(now, network, kind);
         let turn = self.slipped.load(Ordering::Relaxed) + self.dropped.load(Ordering::Relaxed);
-        // Random, as in NSD, so that nobody can arrange that only others' answers slip.
+        // Random, as in NSD, so that an attacker cannot control which answers slip.
         let slips = match u64::from(limit.slip) {
             0 => false,
             slip => self.seed.hash_one(turn).is_multiple_of(slip),
@@ -220,11 +221,11 @@ impl RateLimiter {
         let (line, tag) = self.line(hash);
         for _ in 0..TRIES {
             let words: [u64; WAYS] = array::from_fn(|way| line[way].load(Ordering::Relaxed));
-            let mine = (0..WAYS).find(|&way| words[way] != 0 && Bucket::unpack(words[way]).tag == tag);
-            // The quietest bucket makes room.
+            let matching = (0..WAYS).find(|&way| words[way] != 0 && Bucket::unpack(words[way]).tag == tag);
+            // The bucket with the lowest rate is evicted.
             let quietest = || (0..WAYS).min_by_key(|&way| Bucket::unpack(words[way]).at(now).projected_rate());
-            let Some(way) = mine.or_else(quietest) else { return 0 };
-            let bucket = match mine {
+            let Some(way) = matching.or_else(quietest) else { return 0 };
+            let bucket = match matching {
                 Some(way) => Bucket::unpack(words[way]).counted(now),
                 None => Bucket { tag, second: now, rate: 0, counter: 1 },
             };
@@ -251,7 +252,7 @@ impl Slipped {
     /// The answer that is sent in place of `reply`: TC set, no records except OPT, no longer than the request.
     #[cold]
     pub(crate) fn new(request: &[u8], reply: &[u8]) -> Self {
-        let mut octets = [0; LONGEST_SLIP];
+        let mut octets = [0; MAX_SLIP_LENGTH];
         let end = question_end(reply).unwrap_or(HEADER);
         octets[..end].copy_from_slice(&reply[..end]);
         octets[2] |= TC;
@@ -260,11 +261,11 @@ impl Slipped {
         // RFC 6891 section 6.1.1: "If an OPT record is present in a received request, compliant responders MUST
         // include an OPT record in their respective responses."
         if let Some(opt) = find_opt(reply, end) {
-            let whole = end + opt.len() <= request.len().min(LONGEST_SLIP);
-            let taken = if whole { opt } else { &opt[..OPT] };
+            let options_fit = end + opt.len() <= request.len().min(MAX_SLIP_LENGTH);
+            let taken = if options_fit { opt } else { &opt[..OPT] };
             length += taken.len();
             octets[end..length].copy_from_slice(taken);
-            if !whole {
+            if !options_fit {
                 octets[length - 2..length].fill(0);
             }
             octets[HEADER - 1] = 1;
@@ -292,8 +293,8 @@ impl Bucket {
         let second = self.second % (1 << SECOND_BITS);
         self.tag << (SECOND_BITS + 2 * COUNT_BITS)
             | second << (2 * COUNT_BITS)
-            | self.rate.min(MOST) << COUNT_BITS
-            | self.counter.min(MOST)
+            | self.rate.min(MAX_COUNT) << COUNT_BITS
+            | self.counter.min(MAX_COUNT)
     }
 
     /// The bucket at the start of second `now`, or unchanged if it is of that second. Seconds are stored modulo 1,024;
@@ -302,7 +303,7 @@ impl Bucket {
         match now.wrapping_sub(self.second) % (1 << SECOND_BITS) {
             0 => self,
             // r(t) = r(t-1)/2 + c, and no answers in the seconds between.
-            passed @ 1..FORGOTTEN => {
+            passed @ 1..DECAY_SECONDS => {
                 Self { second: now, rate: (self.rate >> passed) + (self.counter >> (passed - 1)), counter: 0, ..self }
             }
             _ => Self { second: now, rate: 0, counter: 0, ..self },
@@ -362,12 +363,12 @@ impl Kind {
 fn network(client: IpAddr, limit: RateLimit) -> (IpAddr, u8) {
     match client.to_canonical() {
         IpAddr::V4(address) => {
-            let kept = u32::MAX.checked_shl(32_u32.saturating_sub(limit.ipv4_prefix.into())).unwrap_or(0);
-            (IpAddr::V4((address.to_bits() & kept).into()), limit.ipv4_prefix)
+            let mask = u32::MAX.checked_shl(32_u32.saturating_sub(limit.ipv4_prefix.into())).unwrap_or(0);
+            (IpAddr::V4((address.to_bits() & mask).into()), limit.ipv4_prefix)
         }
         IpAddr::V6(address) => {
-            let kept = u128::MAX.checked_shl(128_u32.saturating_sub(limit.ipv6_prefix.into())).unwrap_or(0);
-            (IpAddr::V6((address.to_bits() & kept).into()), limit.ipv6_prefix)
+            let mask = u128::MAX.checked_shl(128_u32.saturating_sub(limit.ipv6_prefix.into())).unwrap_or(0);
+            (IpAddr::V6((address.to_bits() & mask).into()), limit.ipv6_prefix)
         }
     }
 }
@@ -393,5 +394,4 @@ fn find_opt(reply: &[u8], mut at: usize) -> Option<&[u8]> {
 }
 
 #[cfg(test)]
-#[path = "rate_limit_tests.rs"]
 mod tests;

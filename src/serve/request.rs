@@ -14,7 +14,7 @@ pub(crate) const CLASS_CH: u16 = 3;
 /// Octets of an OPT record without options.
 const OPT: usize = 11;
 
-/// What was asked.
+/// The question section, without its name.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Question {
     pub(crate) record_type: RecordType,
@@ -23,7 +23,7 @@ pub(crate) struct Question {
     pub(crate) end: usize,
 }
 
-/// What an OPT record says (RFC 6891 section 6.1).
+/// The fixed fields of an OPT record (RFC 6891 section 6.1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Edns {
     /// Largest UDP answer that the client accepts, in octets.
@@ -59,7 +59,7 @@ pub(crate) struct Parts<'r> {
     pub(crate) tsig: Option<usize>,
     /// Where the authority section starts; for IXFR.
     pub(crate) authorities: usize,
-    /// What is wrong.
+    /// The format error, if there is one.
     pub(crate) malformed: Option<Malformed>,
 }
 
@@ -81,12 +81,12 @@ pub(crate) fn read_question(request: &[u8], name: &mut QueryName) -> Option<Ques
 /// Reads what follows the question of a plain query: nothing, or one OPT record of version 0 without options.
 #[inline]
 pub(crate) fn read_plain_edns(request: &[u8], question_end: usize) -> Result<Option<Edns>, NotPlain> {
-    let behind = &request[question_end..];
-    if let Ok(opt) = <&[u8; OPT]>::try_from(behind)
+    let remainder = &request[question_end..];
+    if let Ok(opt) = <&[u8; OPT]>::try_from(remainder)
         && request[10..HEADER] == [0, 1]
     {
-        // As two overlapping pieces: name, type, version and RDLENGTH are fixed; payload, RCODE and flags may have any
-        // value.
+        // Compared as two overlapping integers: name, type, version and RDLENGTH are fixed; payload, RCODE and flags
+        // may have any value.
         let [o0, o1, o2, o3, o4, o5, o6, o7, ..] = *opt;
         let [.., p0, p1, p2, p3] = *opt;
         let head = u64::from_be_bytes([o0, o1, o2, o3, o4, o5, o6, o7]);
@@ -96,7 +96,7 @@ pub(crate) fn read_plain_edns(request: &[u8], question_end: usize) -> Result<Opt
         }
         return Ok(Some(Edns { payload: u16::from_be_bytes([o3, o4]), version: 0, flags: o7 }));
     }
-    if behind.is_empty() && number(request, 10) == 0 { Ok(None) } else { Err(NotPlain) }
+    if remainder.is_empty() && number(request, 10) == 0 { Ok(None) } else { Err(NotPlain) }
 }
 
 /// Reads a message of any kind; the name of a question goes to `name`. The message must have at least a header.

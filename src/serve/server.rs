@@ -1,4 +1,4 @@
-//! The server: its listeners and the threads behind them.
+//! Starts and stops the server's listeners and threads.
 
 use std::{
     fmt::Write as _,
@@ -52,8 +52,8 @@ pub struct Server {
     offer: Arc<Offer>,
 }
 
-/// What a server reports about itself besides its [`Counters`]; a clone sees the same values, and stays readable after
-/// the server has ended.
+/// Statistics of rate limiting, TSIG, NOTIFY and thread failures. Clones share the values, which stay readable after
+/// the server has stopped.
 #[derive(Debug, Clone, Default)]
 pub struct Vitals {
     limiter: Arc<RateLimiter>,
@@ -62,17 +62,17 @@ pub struct Vitals {
     lost: Arc<AtomicUsize>,
 }
 
-/// What the names of threads that answer queries begin with.
-const ANSWERING: [&str; 2] = ["udp-", "streams-"];
+/// Name prefixes of the threads that answer queries.
+const QUERY_THREAD_PREFIXES: [&str; 2] = ["udp-", "streams-"];
 
 /// True for the name of a thread that answers queries. Such a thread survives a panic, and counts it.
 pub fn is_answering_thread(name: &str) -> bool {
-    ANSWERING.iter().any(|kind| name.starts_with(kind))
+    QUERY_THREAD_PREFIXES.iter().any(|kind| name.starts_with(kind))
 }
 
 impl Server {
-    /// Listens on `listeners` and starts to answer from what `store` holds under `policy`, with `workers` threads for
-    /// UDP on each address and as many for all streams (at least one).
+    /// Listens on `listeners` and starts to answer from the snapshot in `store` under `policy`, with `workers` threads
+    /// for UDP on each address and as many for all streams (at least one).
     pub fn bind(
         listeners: &[Listener],
         workers: usize,
@@ -104,7 +104,7 @@ impl Server {
         &self.counters
     }
 
-    /// What the server reports about itself otherwise.
+    /// Statistics of rate limiting, TSIG, NOTIFY and thread failures.
     pub fn vitals(&self) -> &Vitals {
         &self.vitals
     }
@@ -127,7 +127,7 @@ impl Server {
         self.stop_within(GRACE);
     }
 
-    /// Like [`Server::stop`], with `grace` for what is in progress on open connections, which are told to end.
+    /// Like [`Server::stop`], but gives open connections `grace` to finish their requests.
     pub fn stop_within(mut self, grace: Duration) {
         self.phase.drain();
         self.end_threads(grace);
@@ -169,13 +169,13 @@ impl Server {
         self.spawn("streams", move || runtime.block_on(streams::serve(listeners, stop, &phase)))
     }
 
-    /// `kind` is one of [`ANSWERING`].
+    /// `kind` is one of [`QUERY_THREAD_PREFIXES`].
     fn spawn(&mut self, kind: &str, run: impl FnOnce() + Send + 'static) -> Result<(), BindError> {
         let mut name = String::from(kind);
         let _ = write!(name, "-{}", self.threads.len());
-        let watched = Watched { phase: Arc::clone(&self.phase), lost: Arc::clone(&self.vitals.lost) };
+        let guard = ThreadGuard { phase: Arc::clone(&self.phase), lost: Arc::clone(&self.vitals.lost) };
         let run = move || {
-            let _watched = watched;
+            let _guard = guard;
             run();
         };
         self.threads.push(thread::Builder::new().name(name).spawn(run).map_err(BindError::Thread)?);
@@ -184,7 +184,7 @@ impl Server {
 
     fn end_threads(&mut self, grace: Duration) {
         drop(self.notifier.take());
-        // So that each listener is closed by the last thread that uses it, once that has emptied it.
+        // Drop the duplicate descriptors, so that each listener closes when its last thread has drained it.
         self.offer = Arc::default();
         // A grace period that was already set stays.
         self.stop_streams.send_if_modified(|stop| stop.is_none() && stop.replace(grace).is_none());
@@ -205,7 +205,7 @@ impl Vitals {
         self.limiter.totals()
     }
 
-    /// Number of threads that ended without being told to; above 0, some queries may get no answer.
+    /// Number of threads that exited unexpectedly; above 0, some queries may get no answer.
     pub fn lost_threads(&self) -> usize {
         self.lost.load(Ordering::Relaxed)
     }
@@ -222,7 +222,8 @@ impl Vitals {
 }
 
 impl Ports {
-    /// Starts to answer from what `store` holds under `policy`. `inherited` must be what the ports were opened with.
+    /// Starts to answer from the snapshot in `store` under `policy`. `inherited` must be what the ports were opened
+    /// with.
     pub fn start(
         self,
         store: &Arc<SnapshotStore>,
@@ -230,7 +231,7 @@ impl Ports {
         inherited: &mut Inherited,
     ) -> Result<Server, BindError> {
         let (vitals, counters) = (Vitals::default(), Counters::default());
-        let mut server = self.start_with(vitals.clone(), counters.clone(), inherited, |listener| Live {
+        let mut server = self.start_with(vitals.clone(), counters.clone(), inherited, |listener| SnapshotHandler {
             store: Arc::clone(store),
             snapshots: store.reader(),
             policy: Cache::new(policy.shared()),
@@ -297,12 +298,12 @@ impl Drop for Server {
 }
 
 /// Reports a thread that ends while it should be serving, by a panic or otherwise.
-struct Watched {
+struct ThreadGuard {
     phase: Arc<Phase>,
     lost: Arc<AtomicUsize>,
 }
 
-impl Drop for Watched {
+impl Drop for ThreadGuard {
     fn drop(&mut self) {
         if self.phase.is_serving() {
             self.lost.fetch_add(1, Ordering::Relaxed);
@@ -312,8 +313,8 @@ impl Drop for Watched {
     }
 }
 
-/// Answers from the snapshot in force.
-struct Live {
+/// Answers from the current snapshot.
+struct SnapshotHandler {
     store: Arc<SnapshotStore>,
     snapshots: SnapshotReader,
     policy: Cache<Arc<ArcSwap<Policy>>, Arc<Policy>>,
@@ -322,16 +323,16 @@ struct Live {
     rate_limit: bool,
 }
 
-impl Handler for Live {
+impl Handler for SnapshotHandler {
     #[inline]
     fn handle(&mut self, request: &[u8], client: &Client) -> Answer<'_> {
-        // Streams wait in many places, and must not keep a snapshot while they do.
-        let moment;
+        // Stream tasks can be suspended for a long time, so they must not cache a snapshot.
+        let loaded;
         let snapshot = if client.transport == Transport::Udp {
             self.snapshots.load()
         } else {
-            moment = self.store.load();
-            &moment
+            loaded = self.store.load();
+            &loaded
         };
         self.responder.respond(snapshot, self.policy.load(), request, client)
     }
@@ -352,7 +353,7 @@ impl Handler for Live {
         self.responder.take_update()
     }
 
-    fn rest(&mut self) {
+    fn on_idle(&mut self) {
         self.snapshots.release();
     }
 
@@ -374,16 +375,16 @@ mod tests {
     use crate::respond::Reply;
 
     /// Echoes the request. `boom` panics; `wait` waits until the other end of the gate is closed.
-    struct Touchy {
+    struct FaultyHandler {
         answer: Vec<u8>,
         gate: Arc<Mutex<mpsc::Receiver<()>>>,
     }
 
-    impl Handler for Touchy {
+    impl Handler for FaultyHandler {
         fn handle(&mut self, request: &[u8], _: &Client) -> Answer<'_> {
             if request == b"boom" {
-                // A panic without the message of one.
-                std::panic::resume_unwind(Box::new("this panic is what is tried"));
+                // Unwinds without printing a panic message.
+                std::panic::resume_unwind(Box::new("deliberate panic"));
             }
             if request == b"wait" {
                 let _ = self.gate.lock().expect("one at a time").recv();
@@ -394,7 +395,7 @@ mod tests {
     }
 
     /// A server with one worker, the sender that opens its gate, and a client with a time limit.
-    fn touchy() -> (Server, mpsc::Sender<()>, UdpSocket) {
+    fn faulty_server() -> (Server, mpsc::Sender<()>, UdpSocket) {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let ports = Ports::open(&[Listener::plain(any)], 1, &mut Inherited::default()).expect("a free port");
         let (open, server) = gated(ports);
@@ -407,7 +408,7 @@ mod tests {
     fn gated(ports: Ports) -> (mpsc::Sender<()>, Server) {
         let (open, gate) = mpsc::channel();
         let gate = Arc::new(Mutex::new(gate));
-        let handler = |_: &Listener| Touchy { answer: Vec::new(), gate: Arc::clone(&gate) };
+        let handler = |_: &Listener| FaultyHandler { answer: Vec::new(), gate: Arc::clone(&gate) };
         let server = ports.start_with(Vitals::default(), Counters::default(), &mut Inherited::default(), handler);
         (open, server.expect("threads"))
     }
@@ -419,7 +420,7 @@ mod tests {
 
     #[test]
     fn a_panic_under_load_loses_no_other_datagram() {
-        let (server, _gate, socket) = touchy();
+        let (server, _gate, socket) = faulty_server();
         let good = (0..2_000_u32).filter(|number| number % 10 != 0);
         for number in 0..2_000_u32 {
             let request = if number % 10 == 0 { b"boom".to_vec() } else { format!("query {number}").into_bytes() };
@@ -438,8 +439,8 @@ mod tests {
     }
 
     #[test]
-    fn what_the_kernel_has_delivered_is_answered_before_a_stop() {
-        let (server, gate, socket) = touchy();
+    fn queued_datagrams_are_answered_before_a_stop() {
+        let (server, gate, socket) = faulty_server();
         socket.send(b"wait").expect("sent");
         for number in 0..100 {
             socket.send(format!("query {number}").as_bytes()).expect("sent");
@@ -455,13 +456,12 @@ mod tests {
             assert_eq!(receive(&socket).expect("an answer"), format!("query {number}").as_bytes());
         }
         stopping.join().expect("stopped");
-        // Whoever comes later is refused at once.
+        // Later queries are refused at once.
         socket.send(b"late").expect("sent");
-        assert_eq!(receive(&socket).expect_err("nobody there").kind(), io::ErrorKind::ConnectionRefused);
+        assert_eq!(receive(&socket).expect_err("the port is closed").kind(), io::ErrorKind::ConnectionRefused);
     }
 
-    /// Connections that the kernel has accepted, each with a query in it, while the thread that would take them is
-    /// blocked; by the time it continues, the server has been told to stop.
+    /// Stops the server while connections with queries wait in the accept backlog of a blocked thread.
     fn stop_with_backlog(server: Server, gate: mpsc::Sender<()>) -> (Vec<TcpStream>, JoinHandle<()>) {
         let connect = |message: &[u8]| {
             let mut stream = TcpStream::connect(server.addresses()[0]).expect("a connection");
@@ -475,7 +475,7 @@ mod tests {
             thread::yield_now();
         }
         let waiting = (0..30).map(|_| connect(b"\x00\x04late")).collect();
-        // What `stop` says first, said here: it is known before the gate opens.
+        // Signal the stop here, as `stop` does, so that it is visible before the thread is unblocked.
         server.phase().drain();
         server.stop_streams.send_replace(Some(GRACE));
         let stopping = thread::spawn(move || server.stop());
@@ -485,8 +485,8 @@ mod tests {
     }
 
     #[test]
-    fn connections_that_the_kernel_has_taken_are_served_before_a_stop() {
-        let (server, gate, _) = touchy();
+    fn the_accept_backlog_is_served_before_a_stop() {
+        let (server, gate, _) = faulty_server();
         let address = server.addresses()[0];
         let (waiting, stopping) = stop_with_backlog(server, gate);
         for mut stream in waiting {
@@ -495,7 +495,10 @@ mod tests {
             assert_eq!(all, b"\x00\x04late");
         }
         stopping.join().expect("stopped");
-        assert_eq!(TcpStream::connect(address).expect_err("nobody there").kind(), io::ErrorKind::ConnectionRefused);
+        assert_eq!(
+            TcpStream::connect(address).expect_err("the port is closed").kind(),
+            io::ErrorKind::ConnectionRefused
+        );
     }
 
     #[test]
@@ -514,18 +517,18 @@ mod tests {
 
     #[test]
     fn a_thread_that_ends_by_itself_is_reported() {
-        let (mut server, _gate, _) = touchy();
+        let (mut server, _gate, _) = faulty_server();
         server.spawn("udp", || ()).expect("a thread");
         server.threads.pop().expect("that thread").join().expect("ended");
         assert_eq!(server.vitals().lost_threads(), 1);
         let vitals = server.vitals().clone();
         server.stop();
-        assert_eq!(vitals.lost_threads(), 1, "those that are told to end are not lost");
+        assert_eq!(vitals.lost_threads(), 1, "a regular stop loses no thread");
     }
 
     #[test]
-    fn a_panic_costs_the_query_that_caused_it() {
-        let (server, _gate, socket) = touchy();
+    fn a_panic_loses_only_the_query_that_caused_it() {
+        let (server, _gate, socket) = faulty_server();
         let address = server.addresses()[0];
         for request in ["boom", "boom", "good"] {
             socket.send(request.as_bytes()).expect("sent");
@@ -537,7 +540,7 @@ mod tests {
             stream.write_all(request).expect("sent");
             stream.shutdown(std::net::Shutdown::Write).expect("closed");
             let mut all = Vec::new();
-            // A reset is an end as well.
+            // A connection reset counts as a close.
             let _ = stream.read_to_end(&mut all);
             all
         };

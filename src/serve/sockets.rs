@@ -80,7 +80,7 @@ pub fn raise_file_limit() -> Option<u64> {
 
 /// The sockets of one listener. Those of transports that it does not serve are empty.
 #[derive(Debug)]
-pub(crate) struct Opened {
+pub(crate) struct BoundSockets {
     /// With the port that was chosen for port 0.
     pub(crate) address: SocketAddr,
     /// One for each UDP thread: `udp_sockets` different ones first, which may then repeat.
@@ -92,7 +92,7 @@ pub(crate) struct Opened {
     pub(crate) quic: Vec<UdpSocket>,
 }
 
-impl Opened {
+impl BoundSockets {
     /// The socket that one stream thread needs.
     pub(crate) fn for_one_thread(&mut self) -> io::Result<StreamSocket> {
         match (&self.tcp, self.quic.pop()) {
@@ -107,7 +107,7 @@ impl Opened {
 ///
 /// If the predecessor had more UDP sockets, all of them are taken over, because the kernel spreads clients among them
 /// and would keep filling those that nobody reads; if it had fewer, some are shared by several threads.
-pub(crate) fn open(listener: &Listener, workers: usize, inherited: &mut Inherited) -> Result<Opened, BindError> {
+pub(crate) fn open(listener: &Listener, workers: usize, inherited: &mut Inherited) -> Result<BoundSockets, BindError> {
     let address = listener.address;
     match listener.service {
         Service::Plain => {
@@ -130,7 +130,7 @@ pub(crate) fn open(listener: &Listener, workers: usize, inherited: &mut Inherite
             for socket in &udp {
                 prepare_udp(socket, address).map_err(|source| refused(address, "UDP", source))?;
             }
-            Ok(Opened { address, udp, udp_sockets, tcp: Some(tcp), quic: Vec::new() })
+            Ok(BoundSockets { address, udp, udp_sockets, tcp: Some(tcp), quic: Vec::new() })
         }
         Service::Tls(_) | Service::Https { .. } => {
             let tcp = match inherited.take_tcp(listener) {
@@ -138,20 +138,20 @@ pub(crate) fn open(listener: &Listener, workers: usize, inherited: &mut Inherite
                 None => tcp_listener(address).map_err(|source| refused(address, "TCP", source))?,
             };
             let address = tcp.local_addr().map_err(|source| refused(address, "TCP", source))?;
-            Ok(Opened { address, udp: Vec::new(), udp_sockets: 0, tcp: Some(tcp), quic: Vec::new() })
+            Ok(BoundSockets { address, udp: Vec::new(), udp_sockets: 0, tcp: Some(tcp), quic: Vec::new() })
         }
         // Each process has its own QUIC sockets: a connection's state cannot be handed over.
         Service::Quic(_) => {
-            let (quic, address) = open_quic(address, workers, inherited.is_nothing())?;
-            Ok(Opened { address, udp: Vec::new(), udp_sockets: 0, tcp: None, quic })
+            let (quic, address) = open_quic(address, workers, inherited.has_no_predecessor())?;
+            Ok(BoundSockets { address, udp: Vec::new(), udp_sockets: 0, tcp: None, quic })
         }
     }
 }
 
-fn open_both(address: SocketAddr, workers: usize) -> Result<Opened, BindError> {
+fn open_both(address: SocketAddr, workers: usize) -> Result<BoundSockets, BindError> {
     let (tcp, address, first) = bind_both(address)?;
     let udp = share(first, address, workers)?;
-    Ok(Opened { address, udp, udp_sockets: workers, tcp: Some(tcp), quic: Vec::new() })
+    Ok(BoundSockets { address, udp, udp_sockets: workers, tcp: Some(tcp), quic: Vec::new() })
 }
 
 /// Opens a socket for each thread. A predecessor still has its own on the same port.
@@ -168,8 +168,8 @@ fn open_quic(address: SocketAddr, threads: usize, alone: bool) -> Result<(Vec<Ud
     Ok((sockets, found))
 }
 
-/// Opens further sockets on the port that `first` has bound exclusively. Closing `first` instead would not free the port
-/// while another thread starts a child process, and would let others take it.
+/// Opens further sockets on the port that `first` has bound exclusively. Closing `first` instead would not free the
+/// port while another thread starts a child process, and would let others take it.
 fn share(first: UdpSocket, address: SocketAddr, workers: usize) -> Result<Vec<UdpSocket>, BindError> {
     sockopt::set_socket_reuseport(&first, true).map_err(|error| refused(address, "UDP", error.into()))?;
     add_sockets(first, address, workers)
@@ -229,7 +229,7 @@ pub(crate) fn udp_socket(address: SocketAddr, shared: bool) -> io::Result<UdpSoc
 
 /// Makes the kernel refuse new datagrams for this socket, so that clients turn elsewhere at once; those already
 /// delivered stay in it. Works by connecting the socket to itself.
-pub(crate) fn let_no_more_in(socket: &UdpSocket) {
+pub(crate) fn refuse_new_datagrams(socket: &UdpSocket) {
     if let Ok(mut address) = socket.local_addr() {
         if address.ip().is_unspecified() {
             address.set_ip(if address.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() });
@@ -239,12 +239,12 @@ pub(crate) fn let_no_more_in(socket: &UdpSocket) {
     }
 }
 
-/// Options that a UDP socket needs, whoever opened it.
+/// Options that a UDP socket needs, whether it is new or inherited.
 fn prepare_udp(socket: &UdpSocket, address: SocketAddr) -> io::Result<()> {
     // As much as the system allows; less is still enough to serve.
     let _ = sockopt::set_socket_recv_buffer_size(socket, RECEIVE_BUFFER);
-    // Answers normally fit every path. Forged ICMP messages about the path MTU must not make us send fragments, into
-    // which others could slip theirs (RFC 9715); BIND, NSD and Knot do the same.
+    // Answers normally fit every path. Forged ICMP messages about the path MTU must not cause fragmentation, which
+    // would let an attacker inject fragments (RFC 9715); BIND, NSD and Knot do the same.
     #[cfg(linux)]
     let _ = match address {
         SocketAddr::V4(_) => sockopt::set_ip_mtu_discover(socket, sockopt::Ipv4PathMtuDiscovery::OMIT),
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_said_of_a_path_by_icmp_makes_no_fragments() {
+    fn udp_sockets_ignore_path_mtu_messages() {
         let v4 = udp_socket((Ipv4Addr::LOCALHOST, 0).into(), true).expect("a socket");
         assert_eq!(sockopt::ip_mtu_discover(&v4), Ok(sockopt::Ipv4PathMtuDiscovery::OMIT));
         let v6 = udp_socket((Ipv6Addr::LOCALHOST, 0).into(), true).expect("a socket");

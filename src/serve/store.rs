@@ -1,4 +1,4 @@
-//! Holds the snapshot in force.
+//! Holds the current snapshot, and frees old snapshots outside the query path.
 //!
 //! ```text
 //!   writer ──store──► current ◄──comparison── SnapshotReader (a serving thread; caches the last one)
@@ -7,8 +7,8 @@
 //!           retired ──► freed by the next writer or by `sweep`, as soon as no reader has them
 //! ```
 //!
-//! Freeing a zone of a million names takes milliseconds. The last one to release a snapshot has to do it, so the writer
-//! keeps the previous snapshot until no reader has it: a serving thread never frees one.
+//! Freeing a zone of a million names takes milliseconds. The last thread to release a snapshot has to do it, so the
+//! writer keeps the previous snapshot until no reader has it: a serving thread never frees one.
 
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -17,17 +17,17 @@ use mcdns_answer::{Generation, Snapshot};
 
 use crate::{transfer::TransferHistory, update::UpdateQueue};
 
-/// Holds the snapshot in force. Readers never wait for a writer, nor a writer for readers.
+/// Holds the current snapshot. Readers never wait for a writer, nor a writer for readers.
 #[derive(Debug, Default)]
 pub struct SnapshotStore {
     current: Arc<ArcSwap<Snapshot>>,
-    /// No longer in force, but readers may still have them. Locked by writers only.
+    /// Replaced snapshots that readers may still hold. Locked by writers only.
     retired: Mutex<Vec<Arc<Snapshot>>>,
     transfers: Arc<TransferHistory>,
     updates: OnceLock<UpdateQueue>,
 }
 
-/// A thread's view of the snapshot in force: if nothing has changed, loading it again costs a comparison.
+/// A thread's view of the current snapshot: if nothing has changed, loading it again costs a comparison.
 ///
 /// It keeps the memory of the last loaded generation. Before a long wait, or when a wait becomes long, call
 /// [`SnapshotReader::release`].
@@ -38,7 +38,7 @@ pub struct SnapshotReader {
 }
 
 impl SnapshotReader {
-    /// The snapshot in force.
+    /// The current snapshot.
     #[inline]
     pub fn load(&mut self) -> &Snapshot {
         self.seen.get_or_insert_with(|| Cache::new(Arc::clone(&self.current))).load()
@@ -56,7 +56,7 @@ impl SnapshotStore {
         Self { current: Arc::new(ArcSwap::from_pointee(snapshot)), ..Self::default() }
     }
 
-    /// The snapshot in force. Hold it for a query or a batch of them, never while waiting: it keeps the memory of its
+    /// The current snapshot. Hold it for a query or a batch of them, never while waiting: it keeps the memory of its
     /// generation.
     #[inline]
     pub fn load(&self) -> Guard<Arc<Snapshot>> {
@@ -68,7 +68,7 @@ impl SnapshotStore {
         SnapshotReader { current: Arc::clone(&self.current), seen: None }
     }
 
-    /// Puts a snapshot in force, for all queries from now on.
+    /// Replaces the snapshot for all subsequent queries.
     pub fn store(&self, snapshot: Snapshot) {
         let before = self.current.swap(Arc::new(snapshot));
         self.free(Some(before));
@@ -89,7 +89,7 @@ impl SnapshotStore {
         drop(unread);
     }
 
-    /// The differences that led to the snapshot in force, and the transfers in progress. The difference that leads to a
+    /// The differences that led to the current snapshot, and the transfers in progress. The difference that leads to a
     /// snapshot must be recorded before that snapshot is stored.
     pub fn transfers(&self) -> &Arc<TransferHistory> {
         &self.transfers
@@ -104,7 +104,7 @@ impl SnapshotStore {
         self.updates.get()
     }
 
-    /// The generation in force.
+    /// The current generation.
     pub fn generation(&self) -> Generation {
         self.current.load().generation()
     }
@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reader_sees_the_newest_and_never_frees_what_it_saw() {
+    fn a_reader_gets_the_newest_snapshot_and_never_frees_the_previous() {
         let store = SnapshotStore::default();
         let mut reader = store.reader();
         reader.load();

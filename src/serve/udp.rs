@@ -1,11 +1,11 @@
-//! One UDP socket, served by one thread.
+//! The loop of a UDP worker thread, which serves one socket.
 //!
 //! ```text
-//!   serving ──drain──► draining: answer what the kernel has delivered, accept no more ──► end
+//!   serving ──drain──► draining: answer the queued datagrams, accept no more ──► end
 //!      └─────retire──► end at once: another process reads the same socket
 //! ```
 //!
-//! The thread receives what the kernel has, answers it and sends the answers together; it never waits to fill a batch.
+//! The thread receives the queued datagrams, answers it and sends the answers together; it never waits to fill a batch.
 //! This saves system calls, which are expensive with page-table isolation. It wakes up a few times a second to see
 //! whether it has to stop.
 
@@ -44,11 +44,11 @@ use crate::{
 
 /// How long a thread waits for a datagram before it checks whether it has to stop.
 pub(crate) const WAIT: Duration = Duration::from_millis(200);
-/// How long a stopping thread continues with what the kernel has delivered: a full receive buffer of 4 MiB holds some
+/// How long a stopping thread continues with the queued datagrams: a full receive buffer of 4 MiB holds some
 /// 5,000 queries, which take less than a tenth of this.
-const DRAIN: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The smallest batch for which prefetching is worth reading each name twice.
-const PREFETCHED: usize = 4;
+const MIN_PREFETCH_BATCH: usize = 4;
 /// Pause after a socket error that does not concern a single datagram.
 const PAUSE: Duration = Duration::from_millis(10);
 
@@ -57,7 +57,7 @@ pub(crate) trait Handler: Send + 'static {
     /// The answer to a request.
     fn handle(&mut self, request: &[u8], client: &Client) -> Answer<'_>;
 
-    /// Loads what these requests will read into the processor's cache.
+    /// Loads the data that these requests will read into the processor's cache.
     fn prefetch<'r>(&mut self, _requests: impl Iterator<Item = &'r [u8]>) {}
 
     /// Sets whether zone transfers are allowed over the connection that the next requests come from; they are by
@@ -69,13 +69,13 @@ pub(crate) trait Handler: Send + 'static {
         false
     }
 
-    /// After silence: the update that the request was, which is answered later.
+    /// After [`Answer::Silence`]: takes the pending update, if the request was an update.
     fn take_update(&mut self) -> Option<Box<PendingUpdate>> {
         None
     }
 
-    /// Called when nothing has come for a while: releases what is kept only for the next request.
-    fn rest(&mut self) {}
+    /// Called when no request has arrived for a while, to release cached state.
+    fn on_idle(&mut self) {}
 
     /// The rate limit of answers over UDP, if there is one.
     #[inline]
@@ -84,7 +84,7 @@ pub(crate) trait Handler: Send + 'static {
     }
 }
 
-/// Tells the threads of a server what to do; all of them notice a change within [`WAIT`].
+/// The lifecycle state of a server. All its threads notice a change within [`WAIT`].
 #[derive(Debug, Default)]
 pub(crate) struct Phase {
     now: AtomicU8,
@@ -97,7 +97,7 @@ const DRAINING: u8 = 1;
 const RETIRED: u8 = 2;
 
 impl Phase {
-    /// Answer what the kernel has delivered, then end.
+    /// Answer the queued datagrams, then end.
     pub(crate) fn drain(&self) {
         self.now.store(DRAINING, Ordering::Relaxed);
     }
@@ -112,17 +112,17 @@ impl Phase {
         self.shared.store(true, Ordering::Relaxed);
     }
 
-    /// The other process no longer uses them.
+    /// Marks the sockets as no longer shared with another process.
     pub(crate) fn own(&self) {
         self.shared.store(false, Ordering::Relaxed);
     }
 
     /// True if another process continues with the sockets, or may do so.
-    pub(crate) fn leaves_sockets(&self) -> bool {
+    pub(crate) fn shares_sockets(&self) -> bool {
         self.get() == RETIRED || self.shared.load(Ordering::Relaxed)
     }
 
-    /// False once the threads were told to end.
+    /// False once shutdown has begun.
     pub(crate) fn is_serving(&self) -> bool {
         self.get() == SERVING
     }
@@ -133,7 +133,7 @@ impl Phase {
     }
 }
 
-/// What the thread of a socket works with.
+/// The state of one UDP worker thread.
 #[derive(Debug)]
 pub(crate) struct Worker<H> {
     pub(crate) handler: H,
@@ -143,7 +143,7 @@ pub(crate) struct Worker<H> {
     pub(crate) updates: Option<UdpUpdates>,
 }
 
-/// Answers what comes in until the phase changes. A panic costs the request that caused it.
+/// Answers requests until the phase changes. A panic loses only the request that caused it.
 pub(crate) fn serve<H: Handler>(socket: &UdpSocket, mut worker: Worker<H>) {
     match socket.local_addr() {
         Ok(SocketAddr::V4(_)) => worker.run::<SockaddrIn>(socket),
@@ -165,7 +165,7 @@ impl<H: Handler> Worker<H> {
             match requests.receive(wait) {
                 Ok(()) => self.answer_batch(&requests, &mut answers),
                 Err(Errno::EAGAIN) if !wait => return,
-                Err(Errno::EAGAIN) => self.handler.rest(),
+                Err(Errno::EAGAIN) => self.handler.on_idle(),
                 Err(Errno::EINTR) => {}
                 Err(error) => {
                     tracing::warn!(%error, "cannot receive from a UDP socket");
@@ -178,14 +178,14 @@ impl<H: Handler> Worker<H> {
     /// Returns when to stop at the latest.
     fn start_draining(&self, socket: &UdpSocket) -> Instant {
         if !self.phase.shared.load(Ordering::Relaxed) {
-            sockets::let_no_more_in(socket);
+            sockets::refuse_new_datagrams(socket);
         }
-        Instant::now() + DRAIN
+        Instant::now() + DRAIN_TIMEOUT
     }
 
     /// Answers all requests, even if the phase changes: no other process can read them any more.
     fn answer_batch<A: Address>(&mut self, requests: &Requests<'_, A>, answers: &mut Answers<'_, A>) {
-        if requests.iter().len() >= PREFETCHED {
+        if requests.iter().len() >= MIN_PREFETCH_BATCH {
             let _ =
                 catch_unwind(AssertUnwindSafe(|| self.handler.prefetch(requests.iter().map(|(request, _)| request))));
         }
@@ -213,7 +213,7 @@ impl<H: Handler> Worker<H> {
                 _ => self.cells.answered(received, &client, request, &Answer::Silence),
             };
         };
-        match limit.map_or(Verdict::Send, |limit| self.limiter.judge(limit, client.address.ip(), reply)) {
+        match limit.map_or(Verdict::Send, |limit| self.limiter.decide(limit, client.address.ip(), reply)) {
             Verdict::Send => {
                 self.cells.answered(received, &client, request, &answer);
                 answers.push(reply.octets, route);

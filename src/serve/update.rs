@@ -1,4 +1,4 @@
-//! The way of a dynamic update (RFC 2136) from a listener to whoever applies it, and of its response code back.
+//! Queues dynamic updates (RFC 2136) from the listeners, and returns their response codes to the clients.
 //!
 //! The listener has verified the signature, and signs the answer. No thread that answers queries waits for an update.
 
@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Updates of one zone that may wait. Further ones get SERVFAIL.
-const WAITING: usize = 256;
+const QUEUE_CAPACITY: usize = 256;
 
 /// A correctly signed update.
 #[derive(Debug)]
@@ -66,9 +66,9 @@ pub(crate) type SendAnswer = Box<dyn FnOnce(&[u8]) -> bool + Send>;
 pub(crate) struct UdpUpdates(blocking::Sender<(Box<PendingUpdate>, SendAnswer)>);
 
 impl UpdateQueue {
-    /// Accepts updates for a zone, and returns them.
+    /// Accepts updates for a zone, and returns the receiver of its queue.
     pub fn add_zone(&mut self, apex: OwnerName) -> mpsc::Receiver<UpdateRequest> {
-        let (sender, receiver) = mpsc::channel(WAITING);
+        let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
         Arc::make_mut(&mut self.zones).insert(apex, sender);
         receiver
     }

@@ -1,4 +1,4 @@
-//! Numbers of the wire format that more than one module needs (RFC 1035 section 4.1, RFC 6891 section 6.1).
+//! Wire format constants that more than one module needs (RFC 1035 section 4.1, RFC 6891 section 6.1).
 
 pub(crate) use mcdns_dns::MAX_NAME;
 
@@ -7,7 +7,7 @@ pub(crate) const RECORD_HEAD: usize = 10;
 /// Octets of an OPT record without options.
 pub(crate) const OPT: usize = 11;
 /// The highest offset that a compression pointer can reach (RFC 1035 section 4.1.4).
-pub(crate) const FARTHEST: usize = 0x3fff;
+pub(crate) const MAX_POINTER_OFFSET: usize = 0x3fff;
 
 /// Header bits of the third octet (RFC 1035 section 4.1.1).
 pub(crate) const QR: u8 = 0x80;

@@ -1,4 +1,4 @@
-//! Which bucket of its histogram a size or a time belongs to.
+//! Histogram buckets for response sizes and latencies.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ pub(super) const SIZES: usize = SIZE_BOUNDS.len();
 /// microsecond; one that takes much longer has waited for a processor. One more bucket holds everything above.
 pub const LATENCY_BOUNDS: [u64; 12] =
     [250, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 50_000, 100_000, 1_000_000, 10_000_000, 100_000_000];
-/// Number of time buckets.
+/// Number of latency buckets.
 pub(super) const LATENCIES: usize = LATENCY_BOUNDS.len() + 1;
 
 /// The bucket of a size in octets.
@@ -20,7 +20,7 @@ pub(super) fn size(octets: usize) -> usize {
     SIZE_BOUNDS.partition_point(|&bound| bound < octets as u64).min(SIZES - 1)
 }
 
-/// The bucket of a time.
+/// The bucket of a latency.
 pub(super) fn latency(nanoseconds: u64) -> usize {
     LATENCY_BOUNDS.partition_point(|&bound| bound < nanoseconds)
 }

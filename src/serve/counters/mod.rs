@@ -1,4 +1,4 @@
-//! Counts answers at no noticeable cost to the hot path.
+//! Per-thread query counters that add little cost to the query path.
 //!
 //! ```text
 //!   thread ──► Cells (written by that thread alone) ──┐
@@ -9,7 +9,7 @@
 //!
 //! Each thread counts in cells that it alone writes and that share no cache line with those of another thread; a reader
 //! sums them up. The sum is consistent only if no thread is counting at the time. Counting takes a load, an addition
-//! and a store: no atomic addition, no lock, no hash of a label. What costs more, above all reading the clock, is done
+//! and a store: no atomic addition, no lock, no hash of a label. Costlier work, such as reading the clock, is done
 //! for a sample only.
 
 mod buckets;
@@ -30,7 +30,7 @@ use std::{
 use crate::{
     client::{Client, Transport},
     respond::{Answer, Reply},
-    taps::{Outcome, Sampler, TapStore, Wanted},
+    taps::{Outcome, SampleFlags, Sampler, TapStore},
 };
 
 pub use buckets::{LATENCY_BOUNDS, SIZE_BOUNDS};
@@ -76,7 +76,7 @@ pub struct Totals {
     pub other_zones: ZoneTotals,
 }
 
-/// What was counted for one transport.
+/// The counter totals of one transport.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TransportTotals {
     /// Messages that came in.
@@ -112,7 +112,7 @@ pub struct TransportTotals {
     pub latency_nanoseconds: u64,
 }
 
-/// What one thread counts for one transport. Only that thread may count here: counts by others could be lost.
+/// One thread's counters for one transport. Only that thread may write them, or increments could be lost.
 ///
 /// Two cache lines of alignment, because processors fetch lines in pairs.
 #[derive(Debug, Default)]
@@ -146,7 +146,7 @@ pub struct Received(Option<Sampled>);
 #[derive(Debug)]
 struct Sampled {
     at: Instant,
-    wanted: Wanted,
+    flags: SampleFlags,
 }
 
 impl Counters {
@@ -210,14 +210,14 @@ impl Cells {
     /// panicked.
     #[inline]
     pub fn received(&self) -> Received {
-        let queries = step(&self.queries);
+        let queries = increment(&self.queries);
         if self.sampler.is_due(queries) { self.sample(queries) } else { Received(None) }
     }
 
     /// Counts the answer to a query; for a sampled query, also records its time and feeds the query log and dnstap.
     #[inline]
     pub fn answered(&self, received: Received, client: &Client, request: &[u8], answer: &Answer<'_>) {
-        // Most answers are messages; told apart here, where the compiler already knows which it is.
+        // Most answers are single messages. Matching here lets the compiler remove the branch after inlining.
         match answer {
             Answer::Message(reply) => self.count_reply(reply),
             _ => self.count_answer(answer),
@@ -227,8 +227,7 @@ impl Cells {
         }
     }
 
-    /// Like [`Cells::answered`], for an `answer` that rate limiting put in place of the original: a truncated one, or
-    /// silence.
+    /// Like [`Cells::answered`], for an answer that rate limiting has truncated or dropped.
     #[cold]
     pub(crate) fn limited(&self, received: Received, client: &Client, request: &[u8], answer: &Answer<'_>) {
         self.count_answer(answer);
@@ -240,15 +239,15 @@ impl Cells {
     /// Counts a query without checking whether it belongs to a sample.
     #[inline]
     pub fn count_query(&self) {
-        step(&self.queries);
+        increment(&self.queries);
     }
 
     /// Counts an answer without knowing its query.
     pub fn count_answer(&self, answer: &Answer<'_>) {
         match answer {
             Answer::Message(reply) => self.count_reply(reply),
-            Answer::Silence => _ = step(&self.dropped),
-            Answer::Transfer(_) => _ = step(&self.transfers),
+            Answer::Silence => _ = increment(&self.dropped),
+            Answer::Transfer(_) => _ = increment(&self.transfers),
         }
     }
 
@@ -257,16 +256,16 @@ impl Cells {
     /// Not inlined: the registers it needs would cost the answer path nearly twice as much as the call.
     #[inline(never)]
     fn count_reply(&self, reply: &Reply<'_>) {
-        step(&self.types[types::cell(reply.record_type)]);
+        increment(&self.types[types::cell(reply.record_type)]);
         add(&self.octets, reply.octets.len() as u64);
         if reply.truncated {
-            step(&self.truncated);
+            increment(&self.truncated);
         }
         // NOERROR first, since most answers have it; one test serves both counts.
         let outcome = if reply.rcode == NOERROR {
             ZoneOutcome::without_error(reply)
         } else {
-            step(&self.rcodes[usize::from(reply.rcode).min(RCODES - 1)]);
+            increment(&self.rcodes[usize::from(reply.rcode).min(RCODES - 1)]);
             ZoneOutcome::of_error(reply)
         };
         self.zones.count(reply.zone, outcome);
@@ -274,47 +273,47 @@ impl Cells {
 
     /// Counts an answer that could not be sent.
     pub fn count_unsent(&self) {
-        step(&self.unsent);
+        increment(&self.unsent);
     }
 
     /// Counts a query that was lost to a panic.
     pub fn count_panic(&self) {
-        step(&self.panics);
+        increment(&self.panics);
     }
 
     /// Counts a connection that was accepted (`taken`), or closed because there were too many.
     pub fn count_connection(&self, taken: bool) {
-        step(if taken { &self.connections } else { &self.connections_refused });
+        increment(if taken { &self.connections } else { &self.connections_refused });
     }
 
     #[cold]
     #[inline(never)]
     fn sample(&self, queries: u64) -> Received {
-        let wanted = self.sampler.take(queries);
-        Received(Some(Sampled { at: Instant::now(), wanted }))
+        let flags = self.sampler.take(queries);
+        Received(Some(Sampled { at: Instant::now(), flags }))
     }
 
     #[cold]
     #[inline(never)]
     fn observe(&self, sampled: &Sampled, client: &Client, request: &[u8], answer: &Answer<'_>, limited: bool) {
         let took = sampled.at.elapsed();
-        if sampled.wanted.is_timed() {
+        if sampled.flags.is_timed() {
             let nanoseconds = buckets::nanoseconds(took);
-            step(&self.latencies[buckets::latency(nanoseconds)]);
+            increment(&self.latencies[buckets::latency(nanoseconds)]);
             add(&self.latency_nanoseconds, nanoseconds);
             if let Answer::Message(reply) = answer {
-                step(&self.sizes[buckets::size(reply.octets.len())]);
+                increment(&self.sizes[buckets::size(reply.octets.len())]);
                 add(&self.sized_octets, reply.octets.len() as u64);
             }
         }
         let outcome = Outcome { answer, limited };
-        self.sampler.offer(sampled.wanted, took, client, request, outcome);
+        self.sampler.offer(sampled.flags, took, client, request, outcome);
     }
 }
 
 /// Adds one; returns the count before.
 #[inline]
-fn step(cell: &AtomicU64) -> u64 {
+fn increment(cell: &AtomicU64) -> u64 {
     add(cell, 1)
 }
 
@@ -329,7 +328,7 @@ fn add(cell: &AtomicU64, more: u64) -> u64 {
 fn sum(threads: &[Arc<Cells>]) -> TransportTotals {
     let types = sums(threads, |cells| &cells.types);
     let mut rcodes = sums(threads, |cells| &cells.rcodes);
-    // Every answer has a type. What is counted between the two reads is missing until the next sum.
+    // Every answer is counted by type. Answers counted between the two reads are missing until the next sum.
     rcodes[usize::from(NOERROR)] = types.iter().sum::<u64>().saturating_sub(rcodes.iter().sum());
     let total = |cell: fn(&Cells) -> &AtomicU64| threads.iter().map(|cells| cell(cells).load(Ordering::Relaxed)).sum();
     TransportTotals {
@@ -373,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn what_threads_count_is_summed_by_transport_and_over_all_of_them_by_zone() {
+    fn totals_sum_all_threads_by_transport_and_by_zone() {
         let mut counters = Counters::default();
         for transport in Transport::ALL {
             let threads = [counters.add_thread(transport), counters.add_thread(transport)];

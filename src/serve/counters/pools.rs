@@ -1,4 +1,4 @@
-//! Steered answers by pool: a table of fixed size for each responder, which alone writes to it.
+//! Counts steered answers by pool. Each responder has a fixed-size hash table that only it writes to.
 
 use std::{
     array,
@@ -12,12 +12,12 @@ use std::{
 use mcdns_answer::EncodedPool;
 use mcdns_model::ClusterName;
 
-use super::step;
+use super::increment;
 
 /// Pools that are counted separately.
-const PLACES: usize = 256;
-/// How many places are tried for a pool.
-const TRIES: usize = 32;
+const SLOTS: usize = 256;
+/// How many slots are tried for a pool.
+const MAX_PROBES: usize = 32;
 
 /// Steered answers since the start. An answer with the addresses of several pools counts for each.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -32,12 +32,12 @@ pub struct PoolTotals {
 #[derive(Debug)]
 #[repr(align(128))]
 pub(crate) struct PoolCells {
-    places: [Place; PLACES],
+    slots: [Slot; SLOTS],
     others: AtomicU64,
 }
 
 #[derive(Debug, Default)]
-struct Place {
+struct Slot {
     /// The tag and the name of the first pool that was counted here.
     pool: OnceLock<(u64, ClusterName)>,
     answers: AtomicU64,
@@ -45,7 +45,7 @@ struct Place {
 
 impl Default for PoolCells {
     fn default() -> Self {
-        Self { places: array::from_fn(|_| Place::default()), others: AtomicU64::new(0) }
+        Self { slots: array::from_fn(|_| Slot::default()), others: AtomicU64::new(0) }
     }
 }
 
@@ -53,32 +53,32 @@ impl PoolCells {
     #[inline]
     pub(crate) fn count(&self, pool: &EncodedPool) {
         let first = usize::from(pool.tag().to_le_bytes()[0]);
-        let place = &self.places[first];
-        if place.pool.get().is_some_and(|(tag, _)| *tag == pool.tag()) {
-            step(&place.answers);
+        let slot = &self.slots[first];
+        if slot.pool.get().is_some_and(|(tag, _)| *tag == pool.tag()) {
+            increment(&slot.answers);
         } else {
             self.count_from(first, pool);
         }
     }
 
-    /// Finds or takes a place for the pool.
+    /// Counts an answer in the pool's slot, which is found or claimed by linear probing.
     #[inline(never)]
     fn count_from(&self, first: usize, pool: &EncodedPool) {
         if pool.name().is_empty() {
             return;
         }
-        let mut places = (first..first + TRIES).map(|at| &self.places[at % PLACES]);
-        let own = places.find(|place| place.pool.get_or_init(|| (pool.tag(), pool.name().clone())).0 == pool.tag());
-        step(own.map_or(&self.others, |place| &place.answers));
+        let mut slots = (first..first + MAX_PROBES).map(|at| &self.slots[at % SLOTS]);
+        let own = slots.find(|slot| slot.pool.get_or_init(|| (pool.tag(), pool.name().clone())).0 == pool.tag());
+        increment(own.map_or(&self.others, |slot| &slot.answers));
     }
 
     pub(super) fn add_to(&self, totals: &mut PoolTotals) {
         totals.others += self.others.load(Ordering::Relaxed);
-        for place in &self.places {
-            let Some((_, name)) = place.pool.get() else { continue };
-            let has_room = totals.by_pool.len() < PLACES || totals.by_pool.contains_key(name);
+        for slot in &self.slots {
+            let Some((_, name)) = slot.pool.get() else { continue };
+            let has_room = totals.by_pool.len() < SLOTS || totals.by_pool.contains_key(name);
             let sum = if has_room { totals.by_pool.entry(name.clone()).or_default() } else { &mut totals.others };
-            *sum += place.answers.load(Ordering::Relaxed);
+            *sum += slot.answers.load(Ordering::Relaxed);
         }
     }
 }

@@ -4,7 +4,7 @@ use mcdns_dns::RecordType;
 
 /// Number of cells.
 pub(super) const TYPES: usize = LISTED.len() + 2;
-/// Where no question could be read.
+/// The cell for requests without a readable question.
 const NONE: usize = LISTED.len();
 /// All types that are not listed.
 const OTHER: usize = LISTED.len() + 1;
@@ -64,6 +64,6 @@ mod tests {
         }
         assert_eq!(name(cell(RecordType(0))), "none");
         let cells: std::collections::BTreeSet<usize> = (0..=u16::MAX).map(|number| cell(RecordType(number))).collect();
-        assert_eq!(cells, (0..TYPES).collect(), "every cell is some type's");
+        assert_eq!(cells, (0..TYPES).collect(), "every cell is used");
     }
 }

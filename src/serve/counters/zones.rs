@@ -1,7 +1,7 @@
-//! Answers by zone: a table of fixed size in each thread, found by the tag of the zone.
+//! Counts answers by zone. Each thread has a fixed-size hash table, keyed by the zone's tag.
 //!
-//! A table never grows and forgets nothing: zones for which it has no room are counted together. Only the reader knows
-//! which name belongs to a tag, from the zones that are served when it reads.
+//! A table never grows or evicts; zones that do not fit share one set of counters. The reader maps tags to names, using
+//! the zones that are served at that time.
 
 use std::{
     array,
@@ -12,17 +12,17 @@ use std::{
     },
 };
 
-use super::step;
+use super::increment;
 use crate::{respond::Reply, wire::AA};
 
-/// Places in a thread's table, 64 octets each. More zones than this would be more series than metrics can sensibly
+/// Slots in a thread's table, 64 octets each. More zones than this would be more series than metrics can sensibly
 /// hold.
-const PLACES: usize = 1024;
-/// How many places are tried for a zone.
-const TRIES: usize = 16;
-/// Spreads tags over the places (2⁶⁴ divided by the golden ratio).
-const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
-/// Number of outcomes that are told apart.
+const SLOTS: usize = 1024;
+/// How many slots are tried for a zone.
+const MAX_PROBES: usize = 16;
+/// Spreads tags over the slots (2⁶⁴ divided by the golden ratio).
+const HASH_MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
+/// Number of [`ZoneOutcome`] variants.
 const OUTCOMES: usize = 7;
 
 /// The kind of answer that a zone gave.
@@ -36,7 +36,7 @@ pub enum ZoneOutcome {
     NxDomain,
     /// A referral: the name belongs to a delegated zone below.
     Referral,
-    /// TC was set, so that the client asks again over a stream.
+    /// TC was set, so that the client retries over a stream.
     Truncated,
     /// REFUSED.
     Refused,
@@ -48,7 +48,7 @@ pub enum ZoneOutcome {
 pub type ZoneTotals = [u64; OUTCOMES];
 
 impl ZoneOutcome {
-    /// All of them, in the order of their discriminants.
+    /// All outcomes, in the order of their discriminants.
     pub const ALL: [Self; OUTCOMES] =
         [Self::Answer, Self::NoData, Self::NxDomain, Self::Referral, Self::Truncated, Self::Refused, Self::Error];
 
@@ -92,15 +92,15 @@ impl ZoneOutcome {
 #[derive(Debug, Default)]
 pub(super) struct ZoneCells {
     /// Allocated at the first answer of a zone, so that idle threads pay nothing.
-    places: OnceLock<Box<[Place; PLACES]>>,
+    slots: OnceLock<Box<[Slot; SLOTS]>>,
     others: [AtomicU64; OUTCOMES],
 }
 
 /// One cache line.
 #[derive(Debug, Default)]
 #[repr(align(64))]
-struct Place {
-    /// The zone's tag; 0 while the place is free.
+struct Slot {
+    /// The zone's tag; 0 while the slot is free.
     tag: AtomicU64,
     outcomes: [AtomicU64; OUTCOMES],
 }
@@ -111,17 +111,17 @@ impl ZoneCells {
         if zone == 0 {
             return;
         }
-        if let Some(places) = self.places.get()
-            && let place = &places[first_place(zone)]
-            && place.tag.load(Ordering::Relaxed) == zone
+        if let Some(slots) = self.slots.get()
+            && let slot = &slots[first_slot(zone)]
+            && slot.tag.load(Ordering::Relaxed) == zone
         {
-            step(&place.outcomes[outcome as usize]);
+            increment(&slot.outcomes[outcome as usize]);
         } else {
-            self.count_elsewhere(zone, outcome);
+            self.probe_and_count(zone, outcome);
         }
     }
 
-    /// Adds the counts to the zones' totals, by tag, and those of zones without a place to `others`.
+    /// Adds the counts to the zones' totals, by tag, and those of zones without a slot to `others`.
     pub(super) fn add_to(&self, zones: &mut BTreeMap<u64, ZoneTotals>, others: &mut ZoneTotals) {
         let add = |sums: &mut ZoneTotals, cells: &[AtomicU64; OUTCOMES]| {
             for (sum, cell) in sums.iter_mut().zip(cells) {
@@ -129,38 +129,38 @@ impl ZoneCells {
             }
         };
         add(others, &self.others);
-        for place in self.places.get().into_iter().flat_map(|places| places.iter()) {
-            let tag = place.tag.load(Ordering::Relaxed);
+        for slot in self.slots.get().into_iter().flat_map(|slots| slots.iter()) {
+            let tag = slot.tag.load(Ordering::Relaxed);
             if tag != 0 {
-                add(zones.entry(tag).or_default(), &place.outcomes);
+                add(zones.entry(tag).or_default(), &slot.outcomes);
             }
         }
     }
 
-    /// Finds or takes a place other than the first choice; only the counting thread calls this.
+    /// Finds or claims a slot by linear probing. Only the counting thread calls this.
     #[inline(never)]
-    fn count_elsewhere(&self, tag: u64, outcome: ZoneOutcome) {
-        let places = self.places.get_or_init(|| Box::new(array::from_fn(|_| Place::default())));
-        let first = first_place(tag);
-        for at in first..first + TRIES {
-            let place = &places[at % PLACES];
-            let taken = place.tag.load(Ordering::Relaxed);
+    fn probe_and_count(&self, tag: u64, outcome: ZoneOutcome) {
+        let slots = self.slots.get_or_init(|| Box::new(array::from_fn(|_| Slot::default())));
+        let first = first_slot(tag);
+        for at in first..first + MAX_PROBES {
+            let slot = &slots[at % SLOTS];
+            let taken = slot.tag.load(Ordering::Relaxed);
             if taken == 0 {
-                place.tag.store(tag, Ordering::Relaxed);
+                slot.tag.store(tag, Ordering::Relaxed);
             }
             if taken == 0 || taken == tag {
-                step(&place.outcomes[outcome as usize]);
+                increment(&slot.outcomes[outcome as usize]);
                 return;
             }
         }
-        step(&self.others[outcome as usize]);
+        increment(&self.others[outcome as usize]);
     }
 }
 
 #[inline]
-#[allow(clippy::cast_possible_truncation, reason = "less than PLACES")]
-fn first_place(tag: u64) -> usize {
-    (tag.wrapping_mul(SPREAD) >> (u64::BITS - PLACES.trailing_zeros())) as usize
+#[allow(clippy::cast_possible_truncation, reason = "less than SLOTS")]
+fn first_slot(tag: u64) -> usize {
+    (tag.wrapping_mul(HASH_MULTIPLIER) >> (u64::BITS - SLOTS.trailing_zeros())) as usize
 }
 
 #[cfg(test)]
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_counts_for_its_zone_by_what_it_was() {
+    fn answers_are_counted_by_zone_and_outcome() {
         let cells = ZoneCells::default();
         let count = |flags: u8, answers: u8, rcode, zone| {
             let octets = [0, 1, 0x80 | flags, 0, 0, 1, 0, answers, 0, 0, 0, 0];
@@ -196,17 +196,17 @@ mod tests {
     }
 
     #[test]
-    fn more_zones_than_places_are_counted_together_and_none_is_lost() {
+    fn zones_that_do_not_fit_are_counted_together() {
         let cells = ZoneCells::default();
-        let tags = 2 * PLACES as u64;
+        let tags = 2 * SLOTS as u64;
         for round in 0..3 {
             for tag in 1..=tags {
                 let zone = tag.wrapping_mul(0xd134_2543_de82_ef95) | 1;
                 cells.count(zone, ZoneOutcome::Answer);
             }
             let (zones, others) = totals(&cells);
-            assert!(zones.len() <= PLACES && zones.len() > PLACES * 3 / 4, "{}", zones.len());
-            assert!(zones.values().all(|zone| zone[0] > round), "a zone that has a place keeps it");
+            assert!(zones.len() <= SLOTS && zones.len() > SLOTS * 3 / 4, "{}", zones.len());
+            assert!(zones.values().all(|zone| zone[0] > round), "a zone that has a slot keeps it");
             assert_eq!(zones.values().map(|zone| zone[0]).sum::<u64>() + others[0], (round + 1) * tags);
         }
     }

@@ -1,9 +1,8 @@
-//! Frame Streams: how dnstap messages follow each other in a file or over a socket
-//! (<https://farsightsec.github.io/fstrm/>).
+//! Frame Streams, the framing of dnstap messages in a file or on a socket (<https://farsightsec.github.io/fstrm/>).
 //!
 //! ```text
 //!   file     START, data …, STOP
-//!   socket   we: READY ──► they: ACCEPT ──► we: START, data …, STOP ──► they: FINISH
+//!   socket   sender: READY ──► receiver: ACCEPT ──► sender: START, data …, STOP ──► receiver: FINISH
 //! ```
 //!
 //! A data frame is its length and its octets. A control frame is a length of 0, then the length of the rest, its type,
@@ -17,7 +16,7 @@ use thiserror::Error;
 pub(super) const CONTENT_TYPE: &[u8] = b"protobuf:dnstap.Dnstap";
 
 /// Longest control frame that is accepted (`FSTRM_CONTROL_FRAME_LENGTH_MAX`).
-const LONGEST_CONTROL: usize = 512;
+const MAX_CONTROL_LENGTH: usize = 512;
 /// The only field that control frames have.
 const FIELD_CONTENT_TYPE: u32 = 1;
 
@@ -71,7 +70,7 @@ pub(super) fn open(mut stream: impl Read + Write) -> Result<(), HandshakeError> 
     let Some(fields) = body.strip_prefix(&(Control::Accept as u32).to_be_bytes()) else {
         return Err(HandshakeError::Unexpected);
     };
-    accepts_us(fields)?;
+    check_content_type(fields)?;
     Ok(stream.write_all(&control(Control::Start))?)
 }
 
@@ -88,7 +87,7 @@ fn read_control(stream: &mut impl Read) -> Result<Vec<u8>, HandshakeError> {
     stream.read_exact(&mut head)?;
     let [0, 0, 0, 0, length @ ..] = head else { return Err(HandshakeError::Unexpected) };
     let length = u32::from_be_bytes(length) as usize;
-    if length > LONGEST_CONTROL {
+    if length > MAX_CONTROL_LENGTH {
         return Err(HandshakeError::Unexpected);
     }
     let mut body = vec![0; length];
@@ -97,8 +96,8 @@ fn read_control(stream: &mut impl Read) -> Result<Vec<u8>, HandshakeError> {
 }
 
 /// Checks that our content type is among those offered; if none is named, all are accepted.
-fn accepts_us(mut fields: &[u8]) -> Result<(), HandshakeError> {
-    let mut names_some = false;
+fn check_content_type(mut fields: &[u8]) -> Result<(), HandshakeError> {
+    let mut has_content_type = false;
     while !fields.is_empty() {
         let (kind, rest) = number(fields)?;
         let (length, rest) = number(rest)?;
@@ -107,11 +106,11 @@ fn accepts_us(mut fields: &[u8]) -> Result<(), HandshakeError> {
             if value == CONTENT_TYPE {
                 return Ok(());
             }
-            names_some = true;
+            has_content_type = true;
         }
         fields = rest;
     }
-    if names_some { Err(HandshakeError::OtherContent) } else { Ok(()) }
+    if has_content_type { Err(HandshakeError::OtherContent) } else { Ok(()) }
 }
 
 fn number(octets: &[u8]) -> Result<(u32, &[u8]), HandshakeError> {
@@ -127,7 +126,7 @@ fn length_of(octets: &[u8]) -> [u8; 4] {
 mod tests {
     use super::*;
 
-    /// The other side's answers, and what was sent to it.
+    /// A mock receiver: its scripted replies, and the octets written to it.
     struct Scripted(io::Cursor<Vec<u8>>, Vec<u8>);
 
     impl Read for &mut Scripted {
@@ -146,8 +145,8 @@ mod tests {
         }
     }
 
-    fn opened(says: &[u8]) -> Result<Vec<u8>, HandshakeError> {
-        let mut stream = Scripted(io::Cursor::new(says.to_vec()), Vec::new());
+    fn opened(replies: &[u8]) -> Result<Vec<u8>, HandshakeError> {
+        let mut stream = Scripted(io::Cursor::new(replies.to_vec()), Vec::new());
         open(&mut stream)?;
         Ok(stream.1)
     }
@@ -163,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_is_opened_where_the_receiver_takes_dnstap() {
+    fn the_handshake_succeeds_if_the_receiver_accepts_dnstap() {
         let expected = [control(Control::Ready), control(Control::Start)].concat();
         assert_eq!(opened(&accept(&[b"other", CONTENT_TYPE])).expect("accepted"), expected);
         assert_eq!(opened(&accept(&[])).expect("anything is accepted"), expected);
@@ -171,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_such_receiver_is_left_alone() {
+    fn invalid_handshake_replies_are_rejected() {
         assert!(matches!(opened(&accept(&[b"other"])), Err(HandshakeError::OtherContent)));
         assert!(matches!(opened(b"HTTP/1.1 400 Bad Request"), Err(HandshakeError::Unexpected)));
         assert!(matches!(opened(&control(Control::Finish)), Err(HandshakeError::Unexpected)));
@@ -181,10 +180,10 @@ mod tests {
             cut.pop();
             assert!(matches!(opened(&cut), Err(HandshakeError::Io(_))), "{cut:?}");
         }
-        // A field that claims more than there is.
-        let mut liar = accept(&[CONTENT_TYPE]);
-        liar[19] += 1;
-        assert!(matches!(opened(&liar), Err(HandshakeError::Unexpected)));
+        // A field whose length exceeds the frame.
+        let mut overlong = accept(&[CONTENT_TYPE]);
+        overlong[19] += 1;
+        assert!(matches!(opened(&overlong), Err(HandshakeError::Unexpected)));
     }
 
     #[test]

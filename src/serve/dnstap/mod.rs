@@ -1,14 +1,14 @@
 //! dnstap: copies of queries and answers for other programs (<https://dnstap.info>).
 //!
 //! ```text
-//!   serving threads ──► feed ──► writer ──┬─► UNIX socket of a receiver, retried with back-off
+//!   serving threads ──► queue ─► writer ──┬─► UNIX socket of a receiver, retried with back-off
 //!                   (bounded)             └─► file, reopened if it was renamed
 //! ```
 //!
 //! Messages are copied as they were received and sent, the query as `AUTH_QUERY` and the answer as `AUTH_RESPONSE`. Of
 //! a zone transfer, only the query is copied. If rate limiting has changed or dropped the answer, the field `extra` of
 //! the copies says so. While nobody listens on the socket nothing is copied at all, and the samples are counted as
-//! dropped. A slow receiver costs copies, never answers.
+//! dropped. A slow receiver loses copies, but never delays answers.
 
 mod frames;
 mod wire;
@@ -30,32 +30,35 @@ use frames::{Control, HandshakeError, control, put_data};
 use mcdns_backoff::Backoff;
 use mcdns_model::check::causes;
 use prost::Message as _;
-use wire::{Envelope, EnvelopeKind, Exchanged, Kind, SocketProtocol};
+use wire::{Envelope, EnvelopeKind, Kind, SocketProtocol, TapMessage};
 
 use crate::{
     client::Client,
     respond::Answer,
-    taps::{Ended, Feed, FeedCounts, LOOK, Next, Outcome, Outlet, Pour, Sink, TapError, feed},
+    taps::{
+        BatchWriter, CHECK_INTERVAL, Next, Outcome, QueueCounts, SampleQueue, SampleReceiver, Sink, StopReason,
+        TapError, spawn_writer,
+    },
 };
 
 /// Time for a receiver to accept what is written, and to answer in a handshake.
-const PATIENCE: Duration = Duration::from_secs(5);
+const IO_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delays between connection attempts.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(250), max: Duration::from_secs(10) };
-/// File mode: which names clients ask for is private.
+/// File mode. Query names are private data, so the file is not world-readable.
 const MODE: u32 = 0o640;
 /// Approximate size of a copy without its messages, in octets.
 const OVERHEAD: usize = 128;
 const PURPOSE: &str = "dnstap";
-/// What `extra` says if rate limiting changed or dropped the answer.
+/// The value of `extra` if rate limiting changed or dropped the answer.
 const LIMITED: &[u8] = b"rate limited";
 
-/// Which messages are copied, and where to.
+/// Settings of dnstap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Dnstap {
     /// Where the copies go.
     pub output: DnstapOutput,
-    /// Copies one in this many queries, at random distances; 1 copies them all.
+    /// Copies one in this many queries, at random intervals; 1 copies them all.
     pub sample: NonZeroU32,
     /// How this server identifies itself to the receiver, usually as in NSID.
     pub identity: Option<Box<str>>,
@@ -76,7 +79,7 @@ pub enum DnstapOutput {
     File(PathBuf),
 }
 
-/// A query and its answer, until they are written.
+/// A query and its answer, queued for the writer.
 #[derive(Debug)]
 pub(crate) struct Exchange {
     received: SystemTime,
@@ -90,7 +93,7 @@ pub(crate) struct Exchange {
 
 impl Dnstap {
     /// True if the same writer can serve both settings.
-    pub(crate) fn writes_like(&self, other: &Self) -> bool {
+    pub(crate) fn has_same_output(&self, other: &Self) -> bool {
         (&self.output, &self.identity, &self.version) == (&other.output, &other.identity, &other.version)
     }
 }
@@ -123,65 +126,65 @@ fn response<'a>(dnstap: &Dnstap, answer: &Answer<'a>) -> Option<&'a [u8]> {
 }
 
 /// Starts the writer. A file is opened before this returns; a socket is connected later.
-pub(crate) fn start(dnstap: &Dnstap, counts: &Arc<FeedCounts>) -> Result<Feed<Exchange>, TapError> {
+pub(crate) fn start(dnstap: &Dnstap, counts: &Arc<QueueCounts>) -> Result<SampleQueue<Exchange>, TapError> {
     let encoder = Encoder::new(dnstap);
     match &dnstap.output {
         DnstapOutput::Socket(path) => {
             let path = path.clone();
-            feed("dnstap", PURPOSE, counts, false, move |outlet| write_to_socket(outlet, &path, &encoder))
+            spawn_writer("dnstap", PURPOSE, counts, false, move |samples| write_to_socket(samples, &path, &encoder))
         }
         DnstapOutput::File(path) => {
             let opened = TapFile::create(path);
             let file = opened.map_err(|source| TapError::File { path: path.clone(), purpose: PURPOSE, source })?;
-            feed("dnstap", PURPOSE, counts, true, move |outlet| write_to_file(outlet, file, &encoder))
+            spawn_writer("dnstap", PURPOSE, counts, true, move |samples| write_to_file(samples, file, &encoder))
         }
     }
 }
 
-fn write_to_socket(outlet: &Outlet<Exchange>, path: &Path, encoder: &Encoder) {
-    let mut pour = Pour::new(outlet);
+fn write_to_socket(samples: &SampleReceiver<Exchange>, path: &Path, encoder: &Encoder) {
+    let mut writer = BatchWriter::new(samples);
     let mut pause = BACKOFF.first;
-    let mut is_said = false;
+    let mut has_warned = false;
     loop {
         match connect(path) {
             Ok(mut receiver) => {
                 tracing::info!(socket = %path.display(), "dnstap is connected");
-                (pause, is_said) = (BACKOFF.first, false);
-                outlet.set_ready(true);
-                let ended = pour.run(&mut receiver, |exchange, frames| encoder.append(exchange, frames));
-                outlet.set_ready(false);
+                (pause, has_warned) = (BACKOFF.first, false);
+                samples.set_ready(true);
+                let ended = writer.run(&mut receiver, |exchange, frames| encoder.append(exchange, frames));
+                samples.set_ready(false);
                 match ended {
-                    Ended::Feed => {
+                    StopReason::QueueClosed => {
                         // The stream is over; whether the receiver confirms it in time does not matter.
                         let _ = frames::close(&receiver.0);
                         return;
                     }
-                    Ended::Sink(error) => {
+                    StopReason::SinkFailed(error) => {
                         tracing::warn!(socket = %path.display(), %error, "dnstap lost its receiver");
                     }
                 }
             }
             Err(error) => {
-                if !is_said {
+                if !has_warned {
                     let error = causes(&error);
                     tracing::warn!(socket = %path.display(), error, "dnstap has no receiver; it will be retried");
                 }
-                is_said = true;
+                has_warned = true;
             }
         }
-        if !throw_away(outlet, pause) {
+        if !discard_for(samples, pause) {
             return;
         }
         pause = BACKOFF.after(pause);
     }
 }
 
-/// Drops what arrives during `time`; false once there will be nothing more to write.
-fn throw_away(outlet: &Outlet<Exchange>, time: Duration) -> bool {
+/// Discards queued samples for `time`. Returns false if the queue is closed.
+fn discard_for(samples: &SampleReceiver<Exchange>, time: Duration) -> bool {
     let until = Instant::now() + time;
     loop {
-        match outlet.next(until.saturating_duration_since(Instant::now())) {
-            Next::Item(_) => outlet.count_dropped(1),
+        match samples.next(until.saturating_duration_since(Instant::now())) {
+            Next::Item(_) => samples.count_dropped(1),
             Next::Idle if Instant::now() < until => {}
             Next::Idle => return true,
             Next::End => return false,
@@ -191,13 +194,13 @@ fn throw_away(outlet: &Outlet<Exchange>, time: Duration) -> bool {
 
 fn connect(path: &Path) -> Result<Receiver, HandshakeError> {
     let stream = UnixStream::connect(path)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.set_write_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(IO_TIMEOUT))?;
+    stream.set_write_timeout(Some(IO_TIMEOUT))?;
     frames::open(&stream)?;
     Ok(Receiver(stream))
 }
 
-/// A program that takes frames over a socket.
+/// The connection to a dnstap receiver.
 struct Receiver(UnixStream);
 
 impl Sink for Receiver {
@@ -205,8 +208,8 @@ impl Sink for Receiver {
         self.0.write_all(frames)
     }
 
-    /// The receiver says nothing while frames are sent, so the only thing to read is the end.
-    fn look(&mut self, _: bool) -> io::Result<()> {
+    /// Detects a closed connection. The receiver sends nothing during a stream, so any data is an error too.
+    fn check(&mut self, _: bool) -> io::Result<()> {
         self.0.set_nonblocking(true)?;
         let read = self.0.read(&mut [0; 64]);
         self.0.set_nonblocking(false)?;
@@ -219,26 +222,26 @@ impl Sink for Receiver {
     }
 }
 
-fn write_to_file(outlet: &Outlet<Exchange>, mut file: TapFile, encoder: &Encoder) {
-    let mut pour = Pour::new(outlet);
-    let mut is_said = false;
+fn write_to_file(samples: &SampleReceiver<Exchange>, mut file: TapFile, encoder: &Encoder) {
+    let mut writer = BatchWriter::new(samples);
+    let mut has_warned = false;
     loop {
-        match pour.run(&mut file, |exchange, frames| encoder.append(exchange, frames)) {
-            Ended::Feed => {
+        match writer.run(&mut file, |exchange, frames| encoder.append(exchange, frames)) {
+            StopReason::QueueClosed => {
                 file.finish();
                 return;
             }
-            Ended::Sink(error) => {
-                if !is_said {
+            StopReason::SinkFailed(error) => {
+                if !has_warned {
                     tracing::warn!(file = %file.path.display(), %error, "dnstap cannot write its file");
                 }
-                is_said = true;
+                has_warned = true;
             }
         }
         // The file may end within a frame, so nothing more can be appended.
-        outlet.set_ready(false);
+        samples.set_ready(false);
         loop {
-            if !throw_away(outlet, LOOK) {
+            if !discard_for(samples, CHECK_INTERVAL) {
                 return;
             }
             if let Ok(next) = TapFile::create(&file.path) {
@@ -246,7 +249,7 @@ fn write_to_file(outlet: &Outlet<Exchange>, mut file: TapFile, encoder: &Encoder
                 break;
             }
         }
-        outlet.set_ready(true);
+        samples.set_ready(true);
     }
 }
 
@@ -281,10 +284,10 @@ impl Sink for TapFile {
     }
 
     /// Begins another file if this one was renamed, or if a reopening was requested.
-    fn look(&mut self, reopen: bool) -> io::Result<()> {
-        let ours = self.file.metadata().map(|file| (file.dev(), file.ino()))?;
-        let named = fs::metadata(&self.path).map(|file| (file.dev(), file.ino())).ok();
-        if reopen || named != Some(ours) {
+    fn check(&mut self, reopen: bool) -> io::Result<()> {
+        let open_inode = self.file.metadata().map(|file| (file.dev(), file.ino()))?;
+        let path_inode = fs::metadata(&self.path).map(|file| (file.dev(), file.ino())).ok();
+        if reopen || path_inode != Some(open_inode) {
             self.finish();
             *self = Self::create(&self.path)?;
         }
@@ -309,36 +312,36 @@ impl Encoder {
         let (query_sec, query_nsec) = since_epoch(exchange.received);
         let (response_sec, response_nsec) = since_epoch(exchange.received + exchange.took);
         let (family, address) = wire::address(exchange.client.address.ip());
-        let common = Exchanged {
+        let common = TapMessage {
             socket_family: Some(family.into()),
             socket_protocol: Some(SocketProtocol::from(exchange.client.transport).into()),
             query_address: Some(address),
             query_port: Some(exchange.client.address.port().into()),
             query_time_sec: Some(query_sec),
             query_time_nsec: Some(query_nsec),
-            ..Exchanged::default()
+            ..TapMessage::default()
         };
         if let Some(query) = &exchange.query {
             let query_message = Some(query.to_vec());
             self.put(
-                Exchanged { kind: Kind::AuthQuery.into(), query_message, ..common.clone() },
+                TapMessage { kind: Kind::AuthQuery.into(), query_message, ..common.clone() },
                 exchange.limited,
                 out,
             );
         }
         if let Some(response) = &exchange.response {
-            let exchanged = Exchanged {
+            let message = TapMessage {
                 kind: Kind::AuthResponse.into(),
                 response_time_sec: Some(response_sec),
                 response_time_nsec: Some(response_nsec),
                 response_message: Some(response.to_vec()),
                 ..common
             };
-            self.put(exchanged, exchange.limited, out);
+            self.put(message, exchange.limited, out);
         }
     }
 
-    fn put(&self, message: Exchanged, limited: bool, out: &mut Vec<u8>) {
+    fn put(&self, message: TapMessage, limited: bool, out: &mut Vec<u8>) {
         let envelope = Envelope {
             identity: self.identity.clone(),
             version: self.version.clone(),

@@ -1,5 +1,5 @@
 //! Messages of dnstap as protocol buffers: the fields of `dnstap.proto` that an authoritative server fills in
-//! (<https://github.com/dnstap/dnstap.pb>). Numbers are those of that file.
+//! (<https://github.com/dnstap/dnstap.pb>). Field numbers come from that file.
 
 use std::net::IpAddr;
 
@@ -17,14 +17,14 @@ pub(super) struct Envelope {
     #[prost(bytes = "vec", optional, tag = "3")]
     pub(super) extra: Option<Vec<u8>>,
     #[prost(message, optional, tag = "14")]
-    pub(super) message: Option<Exchanged>,
+    pub(super) message: Option<TapMessage>,
     #[prost(enumeration = "EnvelopeKind", required, tag = "15")]
     pub(super) kind: i32,
 }
 
-/// `Message`: a query or an answer with its circumstances.
+/// `Message`: a query or a response with its metadata.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Exchanged {
+pub(super) struct TapMessage {
     #[prost(enumeration = "Kind", required, tag = "1")]
     pub(super) kind: i32,
     #[prost(enumeration = "SocketFamily", optional, tag = "2")]

@@ -1,11 +1,11 @@
-//! EDNS options: what a request asks for, and what an answer says (RFC 6891 section 6.1.2).
+//! Parses the EDNS options of a request, and writes those of the response (RFC 6891 section 6.1.2).
 //!
 //! ```text
 //!   options of the request ──► RequestOptions ──┐
 //!   policy, listener, client ───────────────────┴──► ReplyOptions ──► options of the answer
 //! ```
 //!
-//! | option | in | what |
+//! | option | defined in | when it is sent |
 //! |---|---|---|
 //! | NSID (3) | RFC 5001 | only to clients that ask for it |
 //! | client subnet (8) | RFC 7871 | echoed, with the scope that the answer holds for |
@@ -49,7 +49,7 @@ pub(crate) const NOT_SUPPORTED: u16 = 21;
 pub(crate) struct RequestOptions<'r> {
     pub(crate) nsid: bool,
     pub(crate) subnet: Option<Subnet<'r>>,
-    /// 8 octets of the client's own and up to 32 of ours.
+    /// A client cookie of 8 octets, and a server cookie of up to 32.
     pub(crate) cookie: Option<&'r [u8]>,
     pub(crate) keepalive: bool,
     pub(crate) padding: bool,
@@ -60,21 +60,21 @@ pub(crate) struct RequestOptions<'r> {
 pub(crate) struct BadOption;
 
 impl<'r> RequestOptions<'r> {
-    /// Reads options that are well-formed according to [`are_options`]. If cookies are off, theirs is ignored (RFC 7873
-    /// section 5.2).
+    /// Reads options that are well-formed according to [`are_options`]. If cookies are off, the cookie option is
+    /// ignored (RFC 7873 section 5.2).
     pub(crate) fn read(mut options: &'r [u8], transport: Transport, cookies: bool) -> Result<Self, BadOption> {
         let mut read = Self::default();
         while options.len() >= HEAD {
-            let (head, behind) = options.split_at(HEAD);
-            let (data, rest) = behind.split_at(usize::from(number(head, 2)).min(behind.len()));
+            let (head, remainder) = options.split_at(HEAD);
+            let (data, rest) = remainder.split_at(usize::from(number(head, 2)).min(remainder.len()));
             match number(head, 0) {
-                // RFC 5001 section 2.3: queries have no data; what is there is ignored.
+                // RFC 5001 section 2.3: queries have no data; any data is ignored.
                 NSID => read.nsid = true,
                 SUBNET => read.subnet = Some(Subnet::read(data)?),
                 // RFC 7873 section 5.2: of several cookies the first counts; a wrong length is a FORMERR (section
                 // 5.2.2).
                 COOKIE if cookies && read.cookie.is_none() => {
-                    read.cookie = Some(data).filter(|data| cookie::is_length(data.len()));
+                    read.cookie = Some(data).filter(|data| cookie::is_valid_length(data.len()));
                     if read.cookie.is_none() {
                         return Err(BadOption);
                     }
@@ -91,10 +91,10 @@ impl<'r> RequestOptions<'r> {
     }
 }
 
-/// What the OPT record of an answer says.
+/// The options for the OPT record of a response.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct ReplyOptions<'a> {
-    pub(crate) cookie: Option<[u8; cookie::WHOLE]>,
+    pub(crate) cookie: Option<[u8; cookie::COOKIE_LENGTH]>,
     pub(crate) subnet: Option<Subnet<'a>>,
     /// How many leading bits of the client's address the answer depends on.
     pub(crate) scope: u8,
@@ -109,14 +109,14 @@ pub(crate) struct ReplyOptions<'a> {
 }
 
 impl ReplyOptions<'_> {
-    /// Octets that records must not take: the RFCs require cookie and subnet in every answer to a client that sent
-    /// them.
+    /// Octets to reserve for the cookie and the client subnet, which the RFCs require in every response to a client
+    /// that sent them.
     pub(crate) fn needed(&self) -> usize {
         let cookie = self.cookie.map_or(0, |cookie| HEAD + cookie.len());
         cookie + self.subnet.map_or(0, |subnet| HEAD + subnet.length())
     }
 
-    /// Writes the options into `out` from `start` on, the most needed first; what does not fit is left out. `reserve`
+    /// Writes the options into `out` from `start` on, in order of priority, omitting those that do not fit. `reserve`
     /// octets at the end of `out` stay free for the caller. Returns how many octets were written.
     pub(crate) fn write(&self, out: &mut [u8], start: usize, reserve: usize) -> u16 {
         let end = out.len().saturating_sub(reserve).min(start + usize::from(u16::MAX));
@@ -125,7 +125,7 @@ impl ReplyOptions<'_> {
             at = put(&mut out[..end], at, COOKIE, &cookie);
         }
         if let Some(subnet) = self.subnet {
-            at = put(&mut out[..end], at, SUBNET, subnet.echo(self.scope, &mut [0; subnet::LONGEST]));
+            at = put(&mut out[..end], at, SUBNET, subnet.echo(self.scope, &mut [0; subnet::MAX_LENGTH]));
         }
         if let Some(keepalive) = self.keepalive {
             at = put(&mut out[..end], at, KEEPALIVE, &keepalive.to_be_bytes());
@@ -137,9 +137,9 @@ impl ReplyOptions<'_> {
             at = put(&mut out[..end], at, NSID, nsid);
         }
         if self.padding && at + HEAD <= end {
-            let whole = (at + HEAD + reserve).next_multiple_of(BLOCK).min(end + reserve);
+            let padded_length = (at + HEAD + reserve).next_multiple_of(BLOCK).min(end + reserve);
             let data = at + HEAD;
-            let zeros = whole - reserve - data;
+            let zeros = padded_length - reserve - data;
             out[at..at + 2].copy_from_slice(&PADDING.to_be_bytes());
             out[at + 2..data].copy_from_slice(&u16::try_from(zeros).unwrap_or(0).to_be_bytes());
             out[data..data + zeros].fill(0);

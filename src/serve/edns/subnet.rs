@@ -7,7 +7,7 @@ use super::BadOption;
 /// Family, source prefix length, scope prefix length.
 const FIXED: usize = 4;
 /// The longest option: an IPv6 address in full.
-pub(super) const LONGEST: usize = FIXED + 16;
+pub(super) const MAX_LENGTH: usize = FIXED + 16;
 
 /// The option of a query, to be echoed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,7 +72,7 @@ impl<'r> Subnet<'r> {
 
     /// The option's data in the answer: "FAMILY, SOURCE PREFIX-LENGTH, and ADDRESS … MUST match" those of the query
     /// (section 7.2.1). `used` is as in [`Subnet::scope`].
-    pub(super) fn echo(self, used: u8, room: &mut [u8; LONGEST]) -> &[u8] {
+    pub(super) fn echo(self, used: u8, room: &mut [u8; MAX_LENGTH]) -> &[u8] {
         let room = &mut room[..self.data.len()];
         room.copy_from_slice(self.data);
         room[FIXED - 1] = self.scope(used);
@@ -85,10 +85,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn family_0_hides_an_address_that_has_no_family() {
+    fn family_0_is_valid_only_without_an_address() {
         let data = [0, 0, 0, 0];
         let subnet = Subnet::read(&data).expect("an option without an address");
-        assert_eq!(subnet.echo(24, &mut [9; LONGEST]), data);
+        assert_eq!(subnet.echo(24, &mut [9; MAX_LENGTH]), data);
         assert_eq!(Subnet::read(&[0, 0, 1, 0, 0]), Err(BadOption));
     }
 }

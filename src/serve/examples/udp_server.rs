@@ -24,12 +24,14 @@ use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
 
 fn main() -> io::Result<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    let [file, address] = &arguments[..] else { return Err(Error::other("which master file, and on which address?")) };
+    let [file, address] = &arguments[..] else {
+        return Err(Error::other("usage: udp_server MASTER-FILE ADDRESS:PORT"));
+    };
     let address: SocketAddr = address.parse().map_err(Error::other)?;
     let path: Arc<str> = file.as_str().into();
     let (records, _) = read(&fs::read_to_string(file)?, &path, &OwnerName::root(), &mut refuse_includes);
     let apex = apex_of(&records).ok_or_else(|| Error::other("the file has no SOA"))?;
-    let contents = assemble(&apex, records).0.ok_or_else(|| Error::other("the file is no zone"))?;
+    let contents = assemble(&apex, records).0.ok_or_else(|| Error::other("the file is not a valid zone"))?;
     let snapshot = Snapshot::default().with_zone(&contents).map_err(Error::other)?;
     drop(contents);
     let store = Arc::new(SnapshotStore::new(snapshot));

@@ -16,7 +16,7 @@ use super::{
 use crate::{listener::Listener, udp::Phase};
 
 /// How long the running server may take for each step; before it releases its state directory, it flushes it to disk.
-const PATIENCE: Duration = Duration::from_mins(1);
+const STEP_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Sockets of a running server, and the connection to it. The default is none.
 ///
@@ -25,8 +25,8 @@ const PATIENCE: Duration = Duration::from_mins(1);
 pub struct Inherited {
     sockets: Vec<(Description, OwnedFd)>,
     connection: Option<Connection>,
-    /// The phase of the server that was bound with them.
-    heir: Option<Arc<Phase>>,
+    /// The phase of the new server, once it uses these sockets.
+    new_phase: Option<Arc<Phase>>,
 }
 
 impl Inherited {
@@ -35,14 +35,14 @@ impl Inherited {
         let failed = |source| HandOverError::Socket { path: path.to_owned(), source };
         let Some(mut connection) = wire::connect(path).map_err(failed)? else { return Ok(None) };
         connection.check_peer(true)?;
-        connection.send(&Message::Ask, &[])?;
+        connection.send(&Message::RequestSockets, &[])?;
         let mut all = Vec::new();
         loop {
-            match connection.receive_within(PATIENCE)? {
+            match connection.receive_within(STEP_TIMEOUT)? {
                 (Message::Sockets { descriptions, more }, sockets) if descriptions.len() == sockets.len() => {
                     all.extend(descriptions.into_iter().zip(sockets));
                     if !more {
-                        return Ok(Some(Self { sockets: all, connection: Some(connection), heir: None }));
+                        return Ok(Some(Self { sockets: all, connection: Some(connection), new_phase: None }));
                     }
                 }
                 (message, _) => return Err(HandOverError::Unexpected(message.to_string())),
@@ -52,29 +52,29 @@ impl Inherited {
 
     /// Asks the running server to release its state directory; once this returns, the directory can be locked.
     pub fn take(&mut self) -> Result<(), HandOverError> {
-        self.ask(&Message::Take, &Message::Released)
+        self.request(&Message::Take, &Message::Released)
     }
 
     /// Tells the running server to stop, because this process answers now. Sockets that nobody took over are closed. On
     /// an error the running server continues, and this process must end.
     pub fn ready(mut self) -> Result<(), HandOverError> {
-        self.ask(&Message::Ready, &Message::Done)?;
-        if let Some(heir) = &self.heir {
-            heir.own();
+        self.request(&Message::Ready, &Message::Done)?;
+        if let Some(new_phase) = &self.new_phase {
+            new_phase.own();
         }
         Ok(())
     }
 
     /// True if there is no running server.
-    pub(crate) fn is_nothing(&self) -> bool {
+    pub(crate) fn has_no_predecessor(&self) -> bool {
         self.connection.is_none()
     }
 
-    /// Notes that a server is about to read the sockets; they are its own only after [`Inherited::ready`].
-    pub(crate) fn share_with(&mut self, heir: &Arc<Phase>) {
+    /// Marks the new server's sockets as shared with the running server until [`Inherited::ready`].
+    pub(crate) fn share_with(&mut self, new_phase: &Arc<Phase>) {
         if self.connection.is_some() {
-            heir.share();
-            self.heir = Some(Arc::clone(heir));
+            new_phase.share();
+            self.new_phase = Some(Arc::clone(new_phase));
         }
     }
 
@@ -89,19 +89,19 @@ impl Inherited {
     }
 
     fn remove(&mut self, transport: &str, listener: &Listener) -> impl Iterator<Item = OwnedFd> {
-        let wanted = describe(transport, listener, listener.address);
-        let taken: Vec<_> = self.sockets.extract_if(.., |(description, _)| *description == wanted).collect();
+        let expected = describe(transport, listener, listener.address);
+        let taken: Vec<_> = self.sockets.extract_if(.., |(description, _)| *description == expected).collect();
         taken.into_iter().map(|(_, socket)| socket)
     }
 
-    fn ask(&mut self, question: &Message, wanted: &Message) -> Result<(), HandOverError> {
+    fn request(&mut self, request_message: &Message, expected: &Message) -> Result<(), HandOverError> {
         let Some(connection) = &mut self.connection else { return Ok(()) };
-        // If this cannot be sent, the other side gave its reason before it left; it is read below.
-        let _ = connection.send(question, &[]);
-        match connection.receive_within(PATIENCE) {
-            Ok((message, _)) if message == *wanted => Ok(()),
+        // If sending fails, the old process may have sent a refusal before it disconnected; that is read below.
+        let _ = connection.send(request_message, &[]);
+        match connection.receive_within(STEP_TIMEOUT) {
+            Ok((message, _)) if message == *expected => Ok(()),
             Ok((message, _)) => Err(HandOverError::Unexpected(message.to_string())),
-            // A server that continues says "refused"; if it has ended, its lock and its sockets are ours alone.
+            // A server that keeps running sends "refused". If it has exited, this process owns its lock and sockets.
             Err(HandOverError::Gone(error)) => {
                 tracing::warn!(%error, "the server to be taken over has ended");
                 self.connection = None;

@@ -16,9 +16,9 @@
 //! which answers it. At least one process always has each socket open, so nothing that the kernel has delivered is
 //! lost. Connections belong to the process that accepted them, which finishes them.
 //!
-//! If the new process dies, sends an unexpected message, or is slower than the old one's patience before it says
-//! "ready", the old one takes its state directory back ([`Predecessor::resume`]) and continues as if nothing had
-//! happened; the new one, if alive, is told "refused" and must end. If the old one dies, the new one continues.
+//! If the new process dies, sends an unexpected message or times out before it sends "ready", the old process
+//! reacquires its state directory ([`Predecessor::resume`]) and keeps serving. The new process, if alive, receives
+//! "refused" and must exit. If the old process dies, the new process continues.
 //!
 //! The socket has mode 0600, and each side accepts only its own user or root as a peer (`SO_PEERCRED`, unix(7)). QUIC
 //! sockets are not handed over: the state of a connection cannot be, so each process has its own (`SO_REUSEPORT`).
@@ -51,11 +51,11 @@ use wire::{Connection, Message, wait_readable};
 
 use crate::{server::Server, udp::Phase};
 
-/// Default for how long the old process waits for each step of the new one. Between "take" and "ready" the new one
-/// reads its state and zones, which takes a minute for the largest.
+/// The default timeout for each step of the new process. Between "take" and "ready" it loads its state and zones, which
+/// can take a minute.
 pub const PATIENCE: Duration = Duration::from_mins(2);
 /// How long the first message may take: it is sent right after connecting.
-const GREETING: Duration = Duration::from_secs(5);
+const FIRST_MESSAGE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why sockets could not be handed over or taken over.
 #[derive(Debug, Error)]
@@ -91,8 +91,7 @@ pub enum HandOverError {
     Refused(String),
 }
 
-/// What the old process does during a hand-over besides answering. All methods are called by a thread of the
-/// [`HandOver`].
+/// Callbacks with which the old process releases and reacquires its state. The [`HandOver`] thread calls them.
 pub trait Predecessor: Send + 'static {
     /// Flushes the state directory to disk and releases it, and stops observing. Answering continues. On an error the
     /// new process is refused and [`Predecessor::resume`] is called.
@@ -111,7 +110,7 @@ impl Predecessor for () {
     fn resume(&mut self) {}
 }
 
-/// A running server that waits for its successor. Dropping it ends the waiting; do so before stopping the server.
+/// Listens for a successor process until it is dropped. Drop it before stopping the server.
 #[derive(Debug)]
 pub struct HandOver {
     taken: watch::Receiver<bool>,
@@ -120,29 +119,29 @@ pub struct HandOver {
     end: Option<UnixStream>,
 }
 
-/// State of the waiting thread.
-struct Waiting<P> {
+/// State of the hand-over thread.
+struct HandOverThread<P> {
     /// `None` once a successor has taken over.
     listener: Option<UnixListener>,
-    /// Device and inode identify our socket, so that a successor's at the same path is not taken for it.
+    /// The socket's path. Its device and inode, in `identity`, distinguish it from a successor's socket.
     path: PathBuf,
     identity: (u64, u64),
     end: UnixStream,
     offer: Weak<Offer>,
     phase: Arc<Phase>,
     predecessor: P,
-    patience: Duration,
+    timeout: Duration,
     taken: watch::Sender<bool>,
 }
 
 impl HandOver {
-    /// Waits at `path` for a successor, in a thread of its own, with `patience` for each of its steps. A socket left
+    /// Waits at `path` for a successor, in a thread of its own, with `timeout` for each of its steps. A socket left
     /// there by a dead server is replaced; that of a predecessor is gone after [`Inherited::ready`].
     pub fn listen(
         path: &Path,
         server: &Server,
         predecessor: impl Predecessor,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Self, HandOverError> {
         let failed = |source| HandOverError::Socket { path: path.to_owned(), source };
         if wire::connect(path).map_err(failed)?.is_some() {
@@ -151,7 +150,7 @@ impl HandOver {
         let (listener, identity) = open(path).map_err(failed)?;
         let (end, wake) = UnixStream::pair().map_err(failed)?;
         let (taken, when_taken) = watch::channel(false);
-        let waiting = Waiting {
+        let waiting = HandOverThread {
             listener: Some(listener),
             path: path.to_owned(),
             identity,
@@ -159,7 +158,7 @@ impl HandOver {
             offer: server.offer(),
             phase: server.phase(),
             predecessor,
-            patience,
+            timeout,
             taken,
         };
         let thread = thread::Builder::new().name("hand-over".to_owned()).spawn(move || waiting.run());
@@ -183,7 +182,7 @@ impl Drop for HandOver {
     }
 }
 
-impl<P: Predecessor> Waiting<P> {
+impl<P: Predecessor> HandOverThread<P> {
     fn run(mut self) {
         while let Some(listener) = &self.listener
             && let Ok(true) = wait_readable(listener.as_fd(), Some(self.end.as_fd()), None)
@@ -208,10 +207,10 @@ impl<P: Predecessor> Waiting<P> {
         }
     }
 
-    /// The whole conversation with one new process.
+    /// Runs the hand-over protocol with one new process.
     fn serve(&mut self, connection: &mut Connection) -> Result<(), HandOverError> {
         connection.check_peer(false)?;
-        expect(&self.receive(connection, GREETING)?, &Message::Ask)?;
+        expect(&self.receive(connection, FIRST_MESSAGE_TIMEOUT)?, &Message::RequestSockets)?;
         self.phase.share();
         // A process that failed must end, and no longer has the sockets.
         self.hand_over(connection).inspect_err(|_| self.phase.own())
@@ -221,15 +220,15 @@ impl<P: Predecessor> Waiting<P> {
         let offer = self.offer.upgrade().ok_or_else(|| refusal("the server is stopping"))?;
         offer.send(connection)?;
         drop(offer);
-        expect(&self.receive(connection, self.patience)?, &Message::Take)?;
+        expect(&self.receive(connection, self.timeout)?, &Message::Take)?;
         let released = self.predecessor.release().map_err(|error| refusal(&error.to_string()));
-        released.and_then(|()| self.give_way(connection)).inspect_err(|_| self.predecessor.resume())
+        released.and_then(|()| self.await_successor(connection)).inspect_err(|_| self.predecessor.resume())
     }
 
-    /// Waits until the successor answers.
-    fn give_way(&mut self, connection: &mut Connection) -> Result<(), HandOverError> {
+    /// Confirms the release, and waits until the successor is serving.
+    fn await_successor(&mut self, connection: &mut Connection) -> Result<(), HandOverError> {
         connection.send(&Message::Released, &[])?;
-        expect(&self.receive(connection, self.patience)?, &Message::Ready)?;
+        expect(&self.receive(connection, self.timeout)?, &Message::Ready)?;
         tracing::info!("a successor has taken over; this process exits");
         // Closed first, so that the successor finds the path free.
         self.close();
@@ -239,26 +238,26 @@ impl<P: Predecessor> Waiting<P> {
         Ok(())
     }
 
-    fn receive(&self, connection: &mut Connection, patience: Duration) -> Result<Message, HandOverError> {
-        let deadline = Instant::now() + patience;
+    fn receive(&self, connection: &mut Connection, timeout: Duration) -> Result<Message, HandOverError> {
+        let deadline = Instant::now() + timeout;
         match wait_readable(connection.as_fd(), Some(self.end.as_fd()), Some(deadline)) {
             Ok(true) => connection.receive().map(|(message, _)| message),
-            Ok(false) if Instant::now() >= deadline => Err(HandOverError::Late(patience)),
+            Ok(false) if Instant::now() >= deadline => Err(HandOverError::Late(timeout)),
             Ok(false) => Err(refusal("the server is stopping")),
             Err(error) => Err(HandOverError::Gone(error)),
         }
     }
 }
 
-fn expect(message: &Message, wanted: &Message) -> Result<(), HandOverError> {
-    if message == wanted { Ok(()) } else { Err(HandOverError::Unexpected(message.to_string())) }
+fn expect(message: &Message, expected: &Message) -> Result<(), HandOverError> {
+    if message == expected { Ok(()) } else { Err(HandOverError::Unexpected(message.to_string())) }
 }
 
 fn refusal(reason: &str) -> HandOverError {
     HandOverError::Refused(reason.to_owned())
 }
 
-/// A listening UNIX socket, which appears at `path` only once nobody else can use it, and replaces any other there.
+/// Binds a UNIX socket, restricts its mode, and then renames it to `path`, replacing any existing socket.
 fn open(path: &Path) -> io::Result<(UnixListener, (u64, u64))> {
     let mut name = path.as_os_str().to_owned();
     name.push(format!(".{}", std::process::id()));
@@ -289,19 +288,19 @@ mod tests {
     use crate::{Listener, PolicyStore, SnapshotStore};
 
     #[test]
-    fn after_a_hand_over_that_failed_the_sockets_are_the_servers_own_and_the_next_one_works() {
+    fn a_failed_hand_over_restores_socket_ownership_and_can_be_retried() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("hand-over.sock");
         let (store, policy) = (Arc::new(SnapshotStore::default()), PolicyStore::default());
         let listener = Listener::plain((Ipv4Addr::LOCALHOST, 0).into());
         let old = Server::bind(&[listener], 1, &store, &policy).expect("a free port");
         let address = old.addresses()[0];
-        let receive = || Inherited::receive(&path).expect("no error").expect("somebody waits");
-        // Before and after the state directory was released, and once it already answers.
+        let receive = || Inherited::receive(&path).expect("no error").expect("a running server");
+        // The successor fails before the release of the state directory, after it, and after it has begun to serve.
         for step in 0..3 {
             let hand_over = HandOver::listen(&path, &old, (), PATIENCE).expect("the path is free");
             let mut inherited = receive();
-            assert!(old.phase().leaves_sockets(), "somebody has them");
+            assert!(old.phase().shares_sockets(), "the sockets are shared");
             if step > 0 {
                 inherited.take().expect("released");
             }
@@ -310,20 +309,20 @@ mod tests {
                 new.expect("the same port")
             });
             drop((new, inherited));
-            // This one gets its turn once the one before has failed; it ends the thread.
+            // A second connection is served only after the failure of the first has been handled.
             drop(receive());
             drop(hand_over);
-            assert!(!old.phase().leaves_sockets(), "failed at step {step}");
+            assert!(!old.phase().shares_sockets(), "failed at step {step}");
         }
         let hand_over = HandOver::listen(&path, &old, (), PATIENCE).expect("the path is free");
         let mut inherited = receive();
         inherited.take().expect("released");
         let new = Server::bind_inheriting(&[Listener::plain(address)], 1, &store, &policy, &mut inherited);
         let new = new.expect("the same port");
-        assert!(new.phase().leaves_sockets(), "not its own yet");
+        assert!(new.phase().shares_sockets(), "the sockets are still shared");
         inherited.ready().expect("the old server stops");
         drop(hand_over);
-        assert!(old.phase().leaves_sockets() && !new.phase().leaves_sockets());
+        assert!(old.phase().shares_sockets() && !new.phase().shares_sockets());
         old.retire();
         new.stop();
     }

@@ -8,11 +8,11 @@ use std::{
 
 use super::{
     HandOverError,
-    wire::{Connection, Description, MOST_SOCKETS, Message},
+    wire::{Connection, Description, MAX_SOCKETS, Message},
 };
 use crate::{
     listener::{Listener, Service},
-    sockets::Opened,
+    sockets::BoundSockets,
 };
 
 /// All listening sockets of a server.
@@ -23,7 +23,7 @@ pub(crate) struct Offer {
 
 impl Offer {
     /// Adds the sockets of one listener.
-    pub(crate) fn add(&mut self, listener: &Listener, opened: &Opened) -> io::Result<()> {
+    pub(crate) fn add(&mut self, listener: &Listener, opened: &BoundSockets) -> io::Result<()> {
         let describe = |transport| describe(transport, listener, opened.address);
         for socket in &opened.udp[..opened.udp_sockets] {
             self.sockets.push((describe("udp"), socket.try_clone()?.into()));
@@ -37,7 +37,7 @@ impl Offer {
     pub(super) fn send(&self, connection: &mut Connection) -> Result<(), HandOverError> {
         let mut left = &self.sockets[..];
         loop {
-            let (now, later) = left.split_at(left.len().min(MOST_SOCKETS));
+            let (now, later) = left.split_at(left.len().min(MAX_SOCKETS));
             let (descriptions, sockets): (Vec<_>, Vec<_>) =
                 now.iter().map(|(description, socket)| (description.clone(), socket.as_fd())).unzip();
             connection.send(&Message::Sockets { descriptions, more: !later.is_empty() }, &sockets)?;
@@ -49,7 +49,7 @@ impl Offer {
     }
 }
 
-/// What a listener's socket is for.
+/// Describes a socket, so that a successor can match it to a listener.
 pub(super) fn describe(transport: &str, listener: &Listener, address: SocketAddr) -> Description {
     let service = match listener.service {
         Service::Plain => "plain",

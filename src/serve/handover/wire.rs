@@ -1,4 +1,4 @@
-//! The messages between the two processes.
+//! The wire format of the socket hand-over between the old and the new process.
 //!
 //! Messages are text preceded by their length in four octets; the first line begins with the name and version of the
 //! protocol. Descriptors are sent with the first octet of their message. The socket is a stream rather than
@@ -32,13 +32,13 @@ use rustix::{
 use super::HandOverError;
 
 /// Protocol and version.
-const HEAD: &str = "mcdns-handover/1";
+const PROTOCOL: &str = "mcdns-handover/1";
 /// Descriptors that one message carries; the kernel takes 253 (`SCM_MAX_FD`, unix(7)).
-pub(super) const MOST_SOCKETS: usize = 64;
+pub(super) const MAX_SOCKETS: usize = 64;
 /// Longest message in octets: twice the size of 64 descriptions of at most 70 octets.
-const LONGEST: usize = 16 * 1024;
+const MAX_MESSAGE: usize = 16 * 1024;
 /// Time limit for receiving the rest of a message, and for sending one.
-const WHOLE_WITHIN: Duration = Duration::from_secs(10);
+const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// Where `MSG_NOSIGNAL` is missing, it is enough that Rust programs ignore `SIGPIPE`.
 const SEND_FLAGS: SendFlags = cfg_select! {
     linux => SendFlags::NOSIGNAL,
@@ -53,23 +53,23 @@ const RECEIVE_FLAGS: RecvFlags = cfg_select! {
 /// One message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Message {
-    /// New: which sockets are there?
-    Ask,
-    /// Old: these, one for each descriptor of the message; `more` if another such message follows.
+    /// The new process requests the sockets.
+    RequestSockets,
+    /// The old process describes each attached descriptor; `more` is set if another such message follows.
     Sockets { descriptions: Vec<Description>, more: bool },
-    /// New: release the state directory.
+    /// The new process requests the state directory.
     Take,
-    /// Old: it is released.
+    /// The old process has released the state directory.
     Released,
-    /// New: I am answering.
+    /// The new process is serving.
     Ready,
-    /// Old: I have stopped answering.
+    /// The old process stops serving.
     Done,
-    /// Old: I continue; you must end.
+    /// The old process keeps serving, and the new process must exit.
     Refused(String),
 }
 
-/// What a socket is for.
+/// Identifies the listener that a socket belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Description {
     /// `udp` or `tcp`.
@@ -79,15 +79,15 @@ pub(super) struct Description {
     pub(super) address: SocketAddr,
 }
 
-/// The UNIX socket between the two.
+/// The UNIX socket between the two processes.
 #[derive(Debug)]
 pub(super) struct Connection(UnixStream);
 
 impl Connection {
     /// Sets time limits, so that neither side waits forever for the rest of a message.
     pub(super) fn new(stream: UnixStream) -> io::Result<Self> {
-        stream.set_read_timeout(Some(WHOLE_WITHIN))?;
-        stream.set_write_timeout(Some(WHOLE_WITHIN))?;
+        stream.set_read_timeout(Some(IO_TIMEOUT))?;
+        stream.set_write_timeout(Some(IO_TIMEOUT))?;
         Ok(Self(stream))
     }
 
@@ -104,10 +104,10 @@ impl Connection {
     pub(super) fn send(&mut self, message: &Message, sockets: &[BorrowedFd<'_>]) -> Result<(), HandOverError> {
         let text = message.to_string();
         let length = u32::try_from(text.len()).unwrap_or(u32::MAX).to_be_bytes();
-        let mut room = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MOST_SOCKETS))];
-        let mut control = SendAncillaryBuffer::new(&mut room);
+        let mut buffer = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MAX_SOCKETS))];
+        let mut control = SendAncillaryBuffer::new(&mut buffer);
         let fits = sockets.is_empty() || control.push(SendAncillaryMessage::ScmRights(sockets));
-        debug_assert!(fits && text.len() <= LONGEST, "the caller divides what is long");
+        debug_assert!(fits && text.len() <= MAX_MESSAGE, "the caller must split long messages");
         let sent = sendmsg(&self.0, &[IoSlice::new(&length)], &mut control, SEND_FLAGS);
         sent.map_err(io::Error::from).and_then(|_| self.0.write_all(text.as_bytes())).map_err(HandOverError::Gone)
     }
@@ -119,8 +119,8 @@ impl Connection {
 
     fn receive_with(&mut self, flags: RecvFlags) -> Result<(Message, Vec<OwnedFd>), HandOverError> {
         let mut length = [0; 4];
-        let mut room = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MOST_SOCKETS))];
-        let mut control = RecvAncillaryBuffer::new(&mut room);
+        let mut buffer = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MAX_SOCKETS))];
+        let mut control = RecvAncillaryBuffer::new(&mut buffer);
         let received = recvmsg(&self.0, &mut [IoSliceMut::new(&mut length)], &mut control, flags)
             .map_err(|error| HandOverError::Gone(error.into()))?;
         let mut sockets = Vec::new();
@@ -136,7 +136,7 @@ impl Connection {
             return Err(HandOverError::Gone(io::ErrorKind::UnexpectedEof.into()));
         }
         let length = u32::from_be_bytes(length) as usize;
-        if received.bytes < 4 || length > LONGEST || received.flags.contains(ReturnFlags::CTRUNC) {
+        if received.bytes < 4 || length > MAX_MESSAGE || received.flags.contains(ReturnFlags::CTRUNC) {
             return Err(HandOverError::Unexpected("something without a length".to_owned()));
         }
         let mut octets = vec![0; length];
@@ -150,10 +150,10 @@ impl Connection {
     }
 
     /// Receives the next message, within this time.
-    pub(super) fn receive_within(&mut self, patience: Duration) -> Result<(Message, Vec<OwnedFd>), HandOverError> {
-        match wait_readable(self.as_fd(), None, Some(Instant::now() + patience)) {
+    pub(super) fn receive_within(&mut self, limit: Duration) -> Result<(Message, Vec<OwnedFd>), HandOverError> {
+        match wait_readable(self.as_fd(), None, Some(Instant::now() + limit)) {
             Ok(true) => self.receive(),
-            Ok(false) => Err(HandOverError::Late(patience)),
+            Ok(false) => Err(HandOverError::Late(limit)),
             Err(error) => Err(HandOverError::Gone(error)),
         }
     }
@@ -168,9 +168,9 @@ impl AsFd for Connection {
 impl Message {
     fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
-        let word = lines.next()?.strip_prefix(HEAD)?.strip_prefix(' ')?;
+        let word = lines.next()?.strip_prefix(PROTOCOL)?.strip_prefix(' ')?;
         Some(match word.split_once(' ').unwrap_or((word, "")) {
-            ("ask", "") => Self::Ask,
+            ("ask", "") => Self::RequestSockets,
             ("sockets", more @ ("more" | "all")) => {
                 let descriptions = lines.map(Description::parse).collect::<Option<Vec<_>>>()?;
                 Self::Sockets { descriptions, more: more == "more" }
@@ -187,9 +187,9 @@ impl Message {
 
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{HEAD} ")?;
+        write!(f, "{PROTOCOL} ")?;
         match self {
-            Self::Ask => f.write_str("ask"),
+            Self::RequestSockets => f.write_str("ask"),
             Self::Sockets { descriptions, more } => {
                 f.write_str(if *more { "sockets more" } else { "sockets all" })?;
                 descriptions.iter().try_for_each(|Description { transport, service, address }| {

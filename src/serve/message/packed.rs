@@ -1,9 +1,9 @@
 //! Compressed names in RDATA (RFC 1035 section 4.1.4), for referrals and for answers that do not fit otherwise.
 //!
-//! An answer is copied as it is stored, because nothing is cheaper and most answers fit. One that does not is written again
-//! from the start, and names in the data of NS, MX, PTR and SOA records then end in a pointer to an earlier copy of the same
-//! labels. Only types of RFC 1035 allow that (RFC 3597 section 4). CNAME is left out: its target is read from the message as
-//! the next name of the chain.
+//! An answer is copied as it is stored, because nothing is cheaper and most answers fit. One that does not is written
+//! again from the start, and names in the data of NS, MX, PTR and SOA records then end in a pointer to an earlier copy
+//! of the same labels. Only types of RFC 1035 allow that (RFC 3597 section 4). CNAME is left out: its target is read
+//! from the message as the next name of the chain.
 
 use mcdns_answer::EncodedRrset;
 use mcdns_dns::RecordType;
@@ -11,11 +11,11 @@ use mcdns_dns::RecordType;
 use super::{Message, Owner, Section, pointer_to};
 use crate::{
     request::HEADER,
-    wire::{FARTHEST, RECORD_HEAD},
+    wire::{MAX_POINTER_OFFSET, RECORD_HEAD},
 };
 
-/// How many places a name is compared with, at most, so that the cost does not grow with the square of an RRset.
-const PLACES: usize = 32;
+/// The most pointer targets that a name is compared with, so that the cost is not quadratic in the RRset size.
+const MAX_TARGETS: usize = 32;
 /// The two highest bits of an octet that begins a pointer.
 const POINTER: u8 = 0xc0;
 
@@ -35,14 +35,14 @@ impl Message<'_> {
         rrset: EncodedRrset<'_>,
         owner: Owner<'_>,
     ) -> Option<usize> {
-        if owner.at > FARTHEST {
+        if owner.at > MAX_POINTER_OFFSET {
             return self.put_far(section, rrset, owner);
         }
         self.compress_up_to(self.limit(), section, rrset, owner.at)
     }
 
-    /// Appends a whole RRset whose owner is at `owner`; `None`, with nothing written, if it does not fit or the message is
-    /// not packed.
+    /// Appends a whole RRset whose owner is at `owner`; `None`, with nothing written, if it does not fit or the message
+    /// is not packed.
     #[cold]
     #[inline(never)]
     pub(super) fn put_packed(&mut self, section: Section, rrset: EncodedRrset<'_>, owner: usize) -> Option<usize> {
@@ -57,7 +57,7 @@ impl Message<'_> {
         owner: usize,
     ) -> Option<usize> {
         let start = self.at;
-        let mut packer = Packer { out: self.out.get_mut(..limit)?, at: start, places: [0; PLACES], known: 0 };
+        let mut packer = Packer { out: self.out.get_mut(..limit)?, at: start, offsets: [0; MAX_TARGETS], known: 0 };
         // After an alias, the owner is not part of the question.
         if packer.note_name(HEADER) < owner {
             packer.note_name(owner);
@@ -68,9 +68,9 @@ impl Message<'_> {
             RecordType::SOA => (0, 2),
             _ => (0, 0),
         };
-        for (place, data) in rrset.data() {
+        for (offset, data) in rrset.data() {
             packer.put(&pointer_to(owner))?;
-            packer.put(&rrset.octets()[place - RECORD_HEAD..place])?;
+            packer.put(&rrset.octets()[offset - RECORD_HEAD..offset])?;
             let data_at = packer.at;
             let (fixed, mut rest) = data.split_at_checked(front)?;
             packer.put(fixed)?;
@@ -102,8 +102,8 @@ impl Message<'_> {
 struct Packer<'o> {
     out: &'o mut [u8],
     at: usize,
-    places: [u16; PLACES],
-    /// How many places there are.
+    offsets: [u16; MAX_TARGETS],
+    /// The number of valid entries in `offsets`.
     known: usize,
 }
 
@@ -123,9 +123,9 @@ impl Packer<'_> {
         let (name, rest) = data.split_at(end + 1);
         let mut label = 0;
         while label < end {
-            let known = self.places[..self.known].iter().find(|&&place| self.has(place.into(), &name[label..]));
-            if let Some(&place) = known {
-                self.put(&pointer_to(place.into()))?;
+            let known = self.offsets[..self.known].iter().find(|&&offset| self.has(offset.into(), &name[label..]));
+            if let Some(&offset) = known {
+                self.put(&pointer_to(offset.into()))?;
                 return Some(rest);
             }
             self.note(self.at);
@@ -147,19 +147,21 @@ impl Packer<'_> {
     }
 
     fn note(&mut self, at: usize) {
-        if let (true, Some(place), Ok(at)) = (at <= FARTHEST, self.places.get_mut(self.known), u16::try_from(at)) {
-            *place = at;
+        if let (true, Some(offset), Ok(at)) =
+            (at <= MAX_POINTER_OFFSET, self.offsets.get_mut(self.known), u16::try_from(at))
+        {
+            *offset = at;
             self.known += 1;
         }
     }
 
-    /// True if this name is at this offset, in the same case: names in RDATA keep theirs.
+    /// True if `name` is at offset `at`. The comparison is case-sensitive, because names in RDATA keep their case.
     fn has(&self, mut at: usize, mut name: &[u8]) -> bool {
-        // A place may be in the name that is being written, and beyond that lies an earlier message.
+        // A target may be in the name that is being written. The buffer beyond it holds stale data.
         let written = &self.out[..self.at];
         while let Some(&length) = written.get(at) {
             if length >= POINTER {
-                // We wrote it, so it leads to an earlier place.
+                // This server wrote the pointer, so it points backwards.
                 at = usize::from(u16::from_be_bytes([length & !POINTER, written[at + 1]]));
                 continue;
             }

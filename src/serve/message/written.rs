@@ -7,7 +7,7 @@ use mcdns_dns::{RecordType, Ttl};
 use super::{Message, ONE_QUESTION, Section, pointer_to};
 use crate::{
     request::{CLASS_IN, number},
-    wire::{FARTHEST, RECORD_HEAD},
+    wire::{MAX_POINTER_OFFSET, RECORD_HEAD},
 };
 
 /// A record in a message.
@@ -50,7 +50,7 @@ impl Message<'_> {
         self.at = end;
     }
 
-    /// Appends additional records that were cut off. Their pointers must lead to what stayed in place.
+    /// Restores additional records that [`Message::cut`] removed. Their compression pointers must still be valid.
     pub(crate) fn put_back(&mut self, records: &[u8], count: u16) -> bool {
         let end = self.at + records.len();
         if end > self.limit() {
@@ -69,7 +69,7 @@ impl Message<'_> {
     /// Appends an RRSIG with the owner of `covered`; false, with nothing written, if it does not fit.
     pub(crate) fn put_signature(&mut self, section: Section, covered: Written, ttl: Ttl, data: &[u8]) -> bool {
         let owner = covered.owner();
-        let takes_pointer = owner.len() > 2 && owner.start <= FARTHEST;
+        let takes_pointer = owner.len() > 2 && owner.start <= MAX_POINTER_OFFSET;
         let head = self.at + if takes_pointer { 2 } else { owner.len() };
         let end = head + RECORD_HEAD + data.len();
         let (true, Ok(length)) = (end <= self.limit(), u16::try_from(data.len())) else { return false };
@@ -100,7 +100,7 @@ impl Message<'_> {
         // We wrote the pointers, so each leads to an earlier label.
         let resolve = |mut at: usize| {
             while octets[at] >= 0xc0 {
-                at = usize::from(number(octets, at)) & FARTHEST;
+                at = usize::from(number(octets, at)) & MAX_POINTER_OFFSET;
             }
             &octets[at..]
         };

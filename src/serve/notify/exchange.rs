@@ -1,4 +1,4 @@
-//! One notification: the message, its retries, and the answer.
+//! Sends one NOTIFY message with retries, and checks the response.
 
 use std::{
     hash::{BuildHasher as _, Hasher as _, RandomState},
@@ -27,18 +27,18 @@ use crate::{
 /// Opcode NOTIFY, in the third octet of the header (RFC 1996 section 3.7).
 const NOTIFY: u8 = 4 << 3;
 /// Largest answer that is read in full; answers consist of a question and a signature.
-const ANSWER: usize = 4096;
+const MAX_RESPONSE: usize = 4096;
 
 /// The secondary has answered with NOERROR.
 #[derive(Debug)]
-pub(super) struct Told;
+pub(super) struct Acknowledged;
 
 /// Why a secondary could not be notified.
 #[derive(Debug, Error)]
 pub(super) enum Failure {
     /// No valid answer came back.
     #[error("no answer to {0} messages")]
-    Silent(usize),
+    Unresponsive(usize),
     /// It answered with an error.
     #[error("it answers with RCODE {0}")]
     Refused(u16),
@@ -63,20 +63,19 @@ impl Failure {
     }
 }
 
-/// Notifies a secondary of the newest serial, once for each element of `tries`, which says how long to wait for the
-/// answer.
-pub(super) async fn tell(
+/// Notifies a secondary of the newest serial. `tries` has the timeout of each attempt.
+pub(super) async fn send_notify(
     apex: &OwnerName,
     secondary: &Secondary,
     soas: &mut watch::Receiver<Soa>,
     tries: &[Duration],
     shared: &Shared,
-    gate: &Semaphore,
-) -> Result<Told, Failure> {
-    let mut last = Failure::Silent(tries.len());
-    for &patience in tries {
+    semaphore: &Semaphore,
+) -> Result<Acknowledged, Failure> {
+    let mut last = Failure::Unresponsive(tries.len());
+    for &timeout in tries {
         // The semaphore is never closed.
-        let permit = gate.acquire().await;
+        let permit = semaphore.acquire().await;
         let policy = shared.policies.load();
         let key = match &secondary.key {
             Some(name) => Some(policy.keys.find(name).ok_or_else(|| Failure::UnknownKey(name.clone()))?),
@@ -85,16 +84,16 @@ pub(super) async fn tell(
         let mut message = encode(apex, &soas.borrow_and_update());
         let question_end = HEADER + apex.as_wire().len() + 4;
         let check = key.map(|key| AnswerCheck::sign(key, &mut message, Clock::default().now()));
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + timeout;
         match exchange(secondary, &message, question_end, check.as_ref(), deadline, shared).await {
-            Ok(Some(0)) => return Ok(Told),
+            Ok(Some(0)) => return Ok(Acknowledged),
             Ok(Some(rcode)) => return Err(Failure::Refused(rcode)),
-            Ok(None) => last = Failure::Silent(tries.len()),
+            Ok(None) => last = Failure::Unresponsive(tries.len()),
             Err(failure @ Failure::Signature(_)) => return Err(failure),
             Err(failure) => last = failure,
         }
         drop(permit);
-        // If the other side turns out to be unreachable at once, asking faster gains nothing.
+        // After an immediate failure, wait out the timeout before retrying.
         sleep_until(deadline).await;
     }
     Err(last)
@@ -120,9 +119,9 @@ async fn exchange(
     socket.connect(address).await.map_err(Failure::Socket)?;
     socket.send(message).await.map_err(Failure::Socket)?;
     shared.counts.sent.fetch_add(1, Ordering::Relaxed);
-    let mut answer = vec![0; ANSWER];
+    let mut answer = vec![0; MAX_RESPONSE];
     loop {
-        // Otherwise nobody is listening there now, or time is up.
+        // An error means that the port is closed or the timeout has expired.
         let Ok(Ok(length)) = timeout_at(deadline, socket.recv(&mut answer)).await else { return Ok(None) };
         let answer = &answer[..length];
         if !is_answer(answer, message, question_end) {
@@ -131,7 +130,7 @@ async fn exchange(
         match check.map(|check| check.check(answer, Clock::default().now())) {
             None | Some(Ok(())) => return Ok(Some(u16::from(answer[3] & 15))),
             Some(Err(error @ AnswerError::Refused(_))) => return Err(Failure::Signature(error)),
-            // Anyone could have sent it; the right one may still arrive.
+            // The response may be forged, and a valid response may still arrive.
             Some(Err(_)) => {}
         }
     }
@@ -167,7 +166,7 @@ fn is_answer(answer: &[u8], message: &[u8], question_end: usize) -> bool {
         }
 }
 
-/// A number that no outsider can guess: a keyed hash with a new key.
+/// An unpredictable message ID, from a hash with a random key.
 #[expect(clippy::cast_possible_truncation, reason = "any 16 bits will do")]
 fn random_id() -> u16 {
     RandomState::new().build_hasher().finish() as u16

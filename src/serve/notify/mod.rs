@@ -11,7 +11,7 @@
 //! ```
 //!
 //! All of it happens in one thread of its own, so that serving waits for nothing. A secondary that misses a NOTIFY
-//! still asks once the refresh time of the SOA has passed; a NOTIFY only makes that happen earlier. RFC 1996 section
+//! still polls once the refresh time of the SOA has passed; a NOTIFY only makes that happen earlier. RFC 1996 section
 //! 3.6 suggests five tries 60 s apart, but then a lost datagram would cost a minute; so the intervals begin at one
 //! second and double, with five tries, as many as NSD and BIND make. A secondary that is away for longer, for example
 //! because it restarts, would then have to wait for its refresh time, which may be hours; one datagram a minute is a
@@ -33,7 +33,7 @@ use std::{
     time::Duration,
 };
 
-use exchange::{Failure, Told, tell};
+use exchange::{Acknowledged, Failure, send_notify};
 use mcdns_answer::Zone;
 use mcdns_dns::{OwnerName, Soa};
 use tokio::{
@@ -48,10 +48,10 @@ use crate::{
     store::SnapshotStore,
 };
 
-/// How often the serials in force are checked.
-const LOOK: Duration = Duration::from_millis(200);
+/// How often the current serials are checked.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Timing of the notifications of one zone to one secondary.
-const RHYTHM: Rhythm = Rhythm {
+const TIMING: Timing = Timing {
     tries: [
         Duration::from_secs(1),
         Duration::from_secs(2),
@@ -59,12 +59,12 @@ const RHYTHM: Rhythm = Rhythm {
         Duration::from_secs(8),
         Duration::from_secs(16),
     ],
-    later_try: Duration::from_secs(4),
-    pause: Duration::from_secs(1),
-    down: Duration::from_mins(1),
+    probe_timeout: Duration::from_secs(4),
+    min_interval: Duration::from_secs(1),
+    retry_interval: Duration::from_mins(1),
 };
 /// Number of notifications that may wait for an answer at a time; each has a socket.
-const AT_A_TIME: usize = 64;
+const MAX_IN_FLIGHT: usize = 64;
 
 /// A server that is notified of changes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -104,43 +104,43 @@ pub(crate) struct Notifier {
     thread: Option<JoinHandle<()>>,
 }
 
-/// What the tasks share.
+/// State that all notification tasks share.
 struct Shared {
     policies: PolicyStore,
     counts: Arc<Notifications>,
-    rhythm: Rhythm,
+    timing: Timing,
 }
 
 /// Timing of notifications of one zone to one secondary.
-struct Rhythm {
+struct Timing {
     /// How long each try waits for an answer.
     tries: [Duration; 5],
     /// How long the single try to a secondary that is down waits for an answer.
-    later_try: Duration,
+    probe_timeout: Duration,
     /// Minimum interval between two notifications, however often the zone changes.
-    pause: Duration,
+    min_interval: Duration,
     /// Interval between two tries to a secondary that is down.
-    down: Duration,
+    retry_interval: Duration,
 }
 
 /// The state of a secondary.
 ///
 /// ```text
-///   Up ──► Silent ──► Up     it is asked until it answers
-///   Up ──► Refuses ──► Up    it is told of the next serial
+///   Up ──► Unresponsive ──► Up    NOTIFY is retried until the secondary answers
+///   Up ──► Refusing ──► Up        NOTIFY is sent again for the next serial
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Standing {
+enum SecondaryState {
     Up,
-    Silent,
-    Refuses,
+    Unresponsive,
+    Refusing,
 }
 
 /// The running tasks, by zone and secondary.
 #[derive(Default)]
-struct Book {
+struct NotifyTasks {
     tasks: BTreeMap<(OwnerName, Secondary), watch::Sender<Soa>>,
-    gates: BTreeMap<SocketAddr, Rc<Semaphore>>,
+    semaphores: BTreeMap<SocketAddr, Rc<Semaphore>>,
 }
 
 impl Notifications {
@@ -162,9 +162,9 @@ impl Notifier {
         let (stop, stopped) = watch::channel(false);
         let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
         let store = Arc::clone(store);
-        let shared = Shared { policies: policies.clone(), counts, rhythm: RHYTHM };
+        let shared = Shared { policies: policies.clone(), counts, timing: TIMING };
         let thread = thread::Builder::new().name("notify".to_owned()).spawn(move || {
-            runtime.block_on(follow(&store, shared, stopped));
+            runtime.block_on(watch_serials(&store, shared, stopped));
         })?;
         Ok(Self { stop, thread: Some(thread) })
     }
@@ -180,23 +180,23 @@ impl Drop for Notifier {
 }
 
 /// Checks the serials until `stop` changes.
-async fn follow(store: &SnapshotStore, shared: Shared, mut stop: watch::Receiver<bool>) {
+async fn watch_serials(store: &SnapshotStore, shared: Shared, mut stop: watch::Receiver<bool>) {
     let shared = Rc::new(shared);
     let local = LocalSet::new();
-    let look = async {
-        let mut book = Book::default();
+    let poll = async {
+        let mut notify_tasks = NotifyTasks::default();
         let mut seen = None;
         loop {
             let policy = shared.policies.load();
             let generation = store.generation();
             let same = |(before, old): &(_, Arc<Policy>)| *before == generation && Arc::ptr_eq(old, &policy);
             if !seen.as_ref().is_some_and(same) {
-                book.update(store, &policy, &shared);
+                notify_tasks.update(store, &policy, &shared);
                 seen = Some((generation, policy));
             }
             // This thread wakes up anyway, so it also frees old snapshots.
             store.sweep();
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
     local
@@ -204,17 +204,18 @@ async fn follow(store: &SnapshotStore, shared: Shared, mut stop: watch::Receiver
             tokio::select! {
                 // An error means that the server is gone, which also means stop.
                 _ = stop.wait_for(|stop| *stop) => {}
-                () = look => {}
+                () = poll => {}
             }
         })
         .await;
 }
 
-impl Book {
+impl NotifyTasks {
     /// Starts new tasks, passes changed serials on, and ends tasks that are no longer needed.
     fn update(&mut self, store: &SnapshotStore, policy: &Policy, shared: &Rc<Shared>) {
-        let nobody = policy.other_zones.notify.is_empty() && policy.zones.values().all(|zone| zone.notify.is_empty());
-        if nobody {
+        let no_secondaries =
+            policy.other_zones.notify.is_empty() && policy.zones.values().all(|zone| zone.notify.is_empty());
+        if no_secondaries {
             self.tasks.clear();
             return;
         }
@@ -242,59 +243,60 @@ impl Book {
         shared: &Rc<Shared>,
     ) -> watch::Sender<Soa> {
         let (sender, soas) = watch::channel(soa.clone());
-        let gate = self.gates.entry(secondary.address).or_insert_with(|| Rc::new(Semaphore::new(AT_A_TIME)));
+        let semaphore =
+            self.semaphores.entry(secondary.address).or_insert_with(|| Rc::new(Semaphore::new(MAX_IN_FLIGHT)));
         let (apex, secondary) = (apex.clone(), secondary.clone());
         // The task ends when its channel is closed.
-        drop(spawn_local(keep_told(apex, secondary, soas, Rc::clone(shared), Rc::clone(gate))));
+        drop(spawn_local(notify_secondary(apex, secondary, soas, Rc::clone(shared), Rc::clone(semaphore))));
         sender
     }
 }
 
 /// Notifies one secondary of one zone whenever its serial has changed, and until it answers.
-async fn keep_told(
+async fn notify_secondary(
     apex: OwnerName,
     secondary: Secondary,
     mut soas: watch::Receiver<Soa>,
     shared: Rc<Shared>,
-    gate: Rc<Semaphore>,
+    semaphore: Rc<Semaphore>,
 ) {
-    let Rhythm { tries, later_try, pause, down } = &shared.rhythm;
-    let mut standing = Standing::Up;
+    let Timing { tries, probe_timeout, min_interval, retry_interval } = &shared.timing;
+    let mut state = SecondaryState::Up;
     let mut failed = None;
     loop {
         let start = Instant::now();
-        let tries = if standing == Standing::Silent { slice::from_ref(later_try) } else { &tries[..] };
-        match tell(&apex, &secondary, &mut soas, tries, &shared, &gate).await {
-            Ok(Told) => {
+        let tries = if state == SecondaryState::Unresponsive { slice::from_ref(probe_timeout) } else { &tries[..] };
+        match send_notify(&apex, &secondary, &mut soas, tries, &shared, &semaphore).await {
+            Ok(Acknowledged) => {
                 shared.counts.acknowledged.fetch_add(1, Ordering::Relaxed);
-                if standing != Standing::Up {
+                if state != SecondaryState::Up {
                     tracing::info!(zone = %apex, secondary = %secondary.address, "a secondary accepts NOTIFY again");
                 }
-                standing = Standing::Up;
-                sleep(*pause).await;
+                state = SecondaryState::Up;
+                sleep(*min_interval).await;
             }
             Err(failure) => {
                 if failed.replace(soas.borrow().serial) != Some(soas.borrow().serial) {
                     shared.counts.failed.fetch_add(1, Ordering::Relaxed);
                 }
-                if standing == Standing::Up {
-                    say_failure(&apex, &secondary, &failure);
+                if state == SecondaryState::Up {
+                    log_failure(&apex, &secondary, &failure);
                 }
-                standing = if failure.is_refusal() { Standing::Refuses } else { Standing::Silent };
-                sleep_until(start + *down).await;
+                state = if failure.is_refusal() { SecondaryState::Refusing } else { SecondaryState::Unresponsive };
+                sleep_until(start + *retry_interval).await;
             }
         }
-        let goes_on = match standing {
-            Standing::Silent => soas.has_changed().map(drop),
-            Standing::Up | Standing::Refuses => soas.changed().await,
+        let channel_open = match state {
+            SecondaryState::Unresponsive => soas.has_changed().map(drop),
+            SecondaryState::Up | SecondaryState::Refusing => soas.changed().await,
         };
-        if goes_on.is_err() {
+        if channel_open.is_err() {
             return;
         }
     }
 }
 
-fn say_failure(apex: &OwnerName, secondary: &Secondary, failure: &Failure) {
+fn log_failure(apex: &OwnerName, secondary: &Secondary, failure: &Failure) {
     tracing::warn!(
         zone = %apex,
         secondary = %secondary.address,

@@ -6,37 +6,37 @@ use tokio::{net::UdpSocket, time::timeout};
 use super::*;
 use crate::wire::QR;
 
-/// Longer than anything takes on a busy machine.
+/// A timeout that is long enough for a busy machine.
 const WAIT: Duration = Duration::from_secs(30);
-const FAST: Rhythm = Rhythm {
+const FAST: Timing = Timing {
     tries: [Duration::from_millis(10); 5],
-    later_try: Duration::from_millis(100),
-    pause: Duration::from_millis(1),
-    down: Duration::from_millis(100),
+    probe_timeout: Duration::from_millis(100),
+    min_interval: Duration::from_millis(1),
+    retry_interval: Duration::from_millis(100),
 };
 
-struct Pair {
+struct Fixture {
     secondary: UdpSocket,
     soas: watch::Sender<Soa>,
     counts: Arc<Notifications>,
 }
 
-impl Pair {
+impl Fixture {
     /// A task that notifies a secondary.
-    async fn begin(rhythm: Rhythm) -> Self {
+    async fn begin(timing: Timing) -> Self {
         let secondary = UdpSocket::bind("127.0.0.1:0").await.expect("a socket");
         let address = secondary.local_addr().expect("an address");
         let (soas, receiver) = watch::channel(soa(1));
         let counts = Arc::<Notifications>::default();
         let policies = PolicyStore::default();
-        let shared = Rc::new(Shared { policies, counts: Arc::clone(&counts), rhythm });
-        let gate = Rc::new(Semaphore::new(1));
-        spawn_local(keep_told(
+        let shared = Rc::new(Shared { policies, counts: Arc::clone(&counts), timing });
+        let semaphore = Rc::new(Semaphore::new(1));
+        spawn_local(notify_secondary(
             name("example.com"),
             Secondary { address, key: None, source: None },
             receiver,
             shared,
-            gate,
+            semaphore,
         ));
         Self { secondary, soas, counts }
     }
@@ -81,33 +81,33 @@ fn run(future: impl Future<Output = ()>) {
 }
 
 #[test]
-fn a_secondary_that_is_silent_is_told_until_it_answers() {
+fn an_unresponsive_secondary_is_retried_until_it_answers() {
     run(async {
-        let pair = Pair::begin(FAST).await;
-        // For as long as it is down and the serial does not change.
+        let fixture = Fixture::begin(FAST).await;
+        // Retries continue while the secondary is down, although the serial does not change.
         for _ in 0..3 * FAST.tries.len() {
-            let _ = pair.receive().await;
+            let _ = fixture.receive().await;
         }
-        assert_eq!(pair.counts.totals().failed, 1, "one serial");
-        pair.answer_until(0, |totals| totals.acknowledged == 1).await;
-        let sent = pair.counts.totals().sent;
-        pair.soas.send_replace(soa(2));
-        pair.answer_until(0, |totals| totals.acknowledged == 2).await;
-        assert!(pair.counts.totals().sent > sent);
-        assert_eq!(pair.counts.totals().failed, 1);
+        assert_eq!(fixture.counts.totals().failed, 1, "one serial");
+        fixture.answer_until(0, |totals| totals.acknowledged == 1).await;
+        let sent = fixture.counts.totals().sent;
+        fixture.soas.send_replace(soa(2));
+        fixture.answer_until(0, |totals| totals.acknowledged == 2).await;
+        assert!(fixture.counts.totals().sent > sent);
+        assert_eq!(fixture.counts.totals().failed, 1);
     });
 }
 
 #[test]
-fn a_secondary_that_refuses_is_told_of_the_next_serial_alone() {
+fn a_refusing_secondary_is_notified_only_of_the_next_serial() {
     run(async {
-        let pair = Pair::begin(Rhythm { tries: [WAIT; 5], ..FAST }).await;
-        pair.answer_until(5, |totals| totals.failed == 1).await;
-        let sent = pair.counts.totals().sent;
+        let fixture = Fixture::begin(Timing { tries: [WAIT; 5], ..FAST }).await;
+        fixture.answer_until(5, |totals| totals.failed == 1).await;
+        let sent = fixture.counts.totals().sent;
         // Several times the interval between tries to a silent secondary.
-        sleep(5 * FAST.down).await;
-        assert_eq!(pair.counts.totals().sent, sent);
-        pair.soas.send_replace(soa(2));
-        pair.answer_until(0, |totals| totals.acknowledged == 1).await;
+        sleep(5 * FAST.retry_interval).await;
+        assert_eq!(fixture.counts.totals().sent, sent);
+        fixture.soas.send_replace(soa(2));
+        fixture.answer_until(0, |totals| totals.acknowledged == 1).await;
     });
 }

@@ -1,14 +1,14 @@
-//! A query as a line of text.
+//! Formats a query log entry as text or JSON.
 
 use std::{fmt::Write as _, io::Write as _};
 
 use jiff::Timestamp;
 use mcdns_dns::RecordType;
 
-use super::{Answered, Entry, LineFormat};
+use super::{Answered, LineFormat, LogEntry};
 use crate::{rcode::rcode_name, request::HEADER};
 
-/// Bits of the flags of a message with their names (RFC 1035 section 4.1.1, RFC 4035 section 3), QR and Z apart.
+/// Bits of the flags of a message with their names (RFC 1035 section 4.1.1, RFC 4035 section 3), except QR and Z.
 const FLAGS: [(u16, &str); 6] =
     [(0x0400, "aa"), (0x0200, "tc"), (0x0100, "rd"), (0x0080, "ra"), (0x0020, "ad"), (0x0010, "cd")];
 
@@ -30,8 +30,8 @@ struct Line {
     microseconds: u128,
 }
 
-/// Appends the line of a query, including the line feed.
-pub(super) fn append(entry: &Entry, format: LineFormat, out: &mut Vec<u8>) {
+/// Appends the line of a query, including the line queue.
+pub(super) fn append(entry: &LogEntry, format: LineFormat, out: &mut Vec<u8>) {
     let Line { time, client, transport, name, class, record_type, rcode, flags, size, microseconds } = Line::of(entry);
     let written = match format {
         LineFormat::Text => writeln!(
@@ -56,7 +56,7 @@ pub(super) fn append(entry: &Entry, format: LineFormat, out: &mut Vec<u8>) {
 }
 
 /// Writes the line to the program's own log.
-pub(super) fn trace(entry: &Entry) {
+pub(super) fn trace(entry: &LogEntry) {
     let Line { client, transport, name, class, record_type, rcode, flags, size, microseconds, .. } = Line::of(entry);
     let microseconds = u64::try_from(microseconds).unwrap_or(u64::MAX);
     tracing::info!(
@@ -67,7 +67,7 @@ pub(super) fn trace(entry: &Entry) {
 }
 
 impl Line {
-    fn of(entry: &Entry) -> Self {
+    fn of(entry: &LogEntry) -> Self {
         let time = Timestamp::try_from(entry.received);
         let time = time.map_or_else(|_| "-".to_owned(), |time| format!("{time:.6}"));
         let nothing = || "-".to_owned();
@@ -105,7 +105,7 @@ fn question(request: &[u8]) -> Option<[String; 3]> {
         if length == 0 {
             break;
         }
-        // Anything longer is no label: before the first name there is nothing that a pointer could refer to.
+        // A larger value is invalid: the first name of a message cannot contain a compression pointer.
         if length > 63 {
             return None;
         }

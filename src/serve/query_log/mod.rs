@@ -6,7 +6,7 @@
 //! the disk, and lines that the thread cannot keep up with are counted as dropped.
 //!
 //! Lines are appended to the file. It is reopened if it was renamed or removed, which is checked every second, or on
-//! request, so `logrotate` needs no special configuration. A full disk costs lines, not answers.
+//! request, so `logrotate` needs no special configuration. A full disk loses lines, but does not affect answers.
 
 mod line;
 
@@ -24,19 +24,22 @@ use crate::{
     client::Client,
     request::HEADER,
     respond::Answer,
-    taps::{Ended, Feed, FeedCounts, LOOK, Next, Outcome, Outlet, Pour, Sink, TapError, feed},
+    taps::{
+        BatchWriter, CHECK_INTERVAL, Next, Outcome, QueueCounts, SampleQueue, SampleReceiver, Sink, StopReason,
+        TapError, spawn_writer,
+    },
     wire::MAX_NAME,
 };
 
 /// Longest header and question, in octets.
 const QUESTION_END: usize = HEADER + MAX_NAME + 4;
-/// File mode: which names clients ask for is private.
+/// File mode. Query names are private data, so the file is not world-readable.
 const MODE: u32 = 0o640;
 
 /// Which queries are logged, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueryLog {
-    /// Logs one in this many queries, at random distances; 1 logs them all.
+    /// Logs one in this many queries, at random intervals; 1 logs them all.
     pub sample: NonZeroU32,
     /// The file that lines are appended to; it is reopened if it was renamed. If `None`, they go to the program's own
     /// log, in its format, as messages `query` of level INFO and target `mcdns::queries`.
@@ -55,9 +58,9 @@ pub enum LineFormat {
     Json,
 }
 
-/// A query, until it is written.
+/// A query that is queued for the writer.
 #[derive(Debug)]
-pub(crate) struct Entry {
+pub(crate) struct LogEntry {
     received: SystemTime,
     took: Duration,
     client: Client,
@@ -83,12 +86,12 @@ enum Answered {
 
 impl QueryLog {
     /// True if the same writer can serve both settings.
-    pub(crate) fn writes_like(&self, other: &Self) -> bool {
+    pub(crate) fn has_same_output(&self, other: &Self) -> bool {
         (&self.file, self.format) == (&other.file, other.format)
     }
 }
 
-impl Entry {
+impl LogEntry {
     /// Approximate memory that a waiting entry takes, in octets.
     pub(crate) const OCTETS: usize = 256;
 
@@ -113,23 +116,23 @@ impl Entry {
 }
 
 /// Starts the writer; the file is opened before this returns.
-pub(crate) fn start(log: &QueryLog, counts: &Arc<FeedCounts>) -> Result<Feed<Entry>, TapError> {
+pub(crate) fn start(log: &QueryLog, counts: &Arc<QueueCounts>) -> Result<SampleQueue<LogEntry>, TapError> {
     const PURPOSE: &str = "the query log";
     let Some(path) = &log.file else {
-        return feed("query-log", PURPOSE, counts, true, write_to_log);
+        return spawn_writer("query-log", PURPOSE, counts, true, write_to_log);
     };
     let opened = LogFile::open(path);
     let mut file = opened.map_err(|source| TapError::File { path: path.clone(), purpose: PURPOSE, source })?;
     let format = log.format;
-    feed("query-log", PURPOSE, counts, true, move |outlet| write_to_file(outlet, &mut file, format))
+    spawn_writer("query-log", PURPOSE, counts, true, move |samples| write_to_file(samples, &mut file, format))
 }
 
-fn write_to_log(outlet: &Outlet<Entry>) {
+fn write_to_log(samples: &SampleReceiver<LogEntry>) {
     loop {
-        match outlet.next(LOOK) {
+        match samples.next(CHECK_INTERVAL) {
             Next::Item(entry) => {
                 line::trace(&entry);
-                outlet.count_taken(1);
+                samples.count_written(1);
             }
             Next::Idle => {}
             Next::End => return,
@@ -137,10 +140,10 @@ fn write_to_log(outlet: &Outlet<Entry>) {
     }
 }
 
-fn write_to_file(outlet: &Outlet<Entry>, file: &mut LogFile, format: LineFormat) {
-    let mut pour = Pour::new(outlet);
-    // Write errors have already been logged; the file may accept what comes next.
-    while let Ended::Sink(_) = pour.run(file, |entry, lines| line::append(entry, format, lines)) {}
+fn write_to_file(samples: &SampleReceiver<LogEntry>, file: &mut LogFile, format: LineFormat) {
+    let mut writer = BatchWriter::new(samples);
+    // Write errors have already been logged, and later writes may succeed.
+    while let StopReason::SinkFailed(_) = writer.run(file, |entry, lines| line::append(entry, format, lines)) {}
 }
 
 /// The file that lines are appended to.
@@ -149,32 +152,32 @@ struct LogFile {
     file: File,
     /// True if the last line may be incomplete.
     is_torn: bool,
-    /// True if the file no longer has this name, and that was logged.
-    is_astray: bool,
+    /// True if reopening the rotated file has failed, which is logged only once.
+    reopen_failed: bool,
 }
 
 impl LogFile {
     fn open(path: &Path) -> io::Result<Self> {
-        Ok(Self { path: path.to_owned(), file: append_to(path)?, is_torn: false, is_astray: false })
+        Ok(Self { path: path.to_owned(), file: append_to(path)?, is_torn: false, reopen_failed: false })
     }
 
     /// Reopens the file if its name now belongs to another file or to none. If that fails, lines continue to go to the
     /// old file.
-    fn follow(&mut self) {
-        let ours = self.file.metadata().map(|file| (file.dev(), file.ino()));
-        let named = fs::metadata(&self.path).map(|file| (file.dev(), file.ino()));
-        if let (Ok(ours), Ok(named)) = (ours, named)
-            && ours == named
+    fn reopen_if_rotated(&mut self) {
+        let open_inode = self.file.metadata().map(|file| (file.dev(), file.ino()));
+        let path_inode = fs::metadata(&self.path).map(|file| (file.dev(), file.ino()));
+        if let (Ok(open_inode), Ok(path_inode)) = (open_inode, path_inode)
+            && open_inode == path_inode
         {
             return;
         }
         match append_to(&self.path) {
             Ok(file) => {
                 tracing::info!(file = %self.path.display(), "the query log was reopened");
-                (self.file, self.is_torn, self.is_astray) = (file, false, false);
+                (self.file, self.is_torn, self.reopen_failed) = (file, false, false);
             }
-            Err(error) if !self.is_astray => {
-                self.is_astray = true;
+            Err(error) if !self.reopen_failed => {
+                self.reopen_failed = true;
                 tracing::warn!(file = %self.path.display(), %error, "the query log cannot be reopened");
             }
             Err(_) => {}
@@ -195,8 +198,8 @@ impl Sink for LogFile {
         written
     }
 
-    fn look(&mut self, _: bool) -> io::Result<()> {
-        self.follow();
+    fn check(&mut self, _: bool) -> io::Result<()> {
+        self.reopen_if_rotated();
         Ok(())
     }
 }

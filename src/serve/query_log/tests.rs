@@ -7,11 +7,11 @@ use mcdns_core::dns::RecordType;
 use super::*;
 use crate::{client::Transport, respond::Reply};
 
-fn entry(name: &[u8], answer: &Answer<'_>) -> Entry {
+fn entry(name: &[u8], answer: &Answer<'_>) -> LogEntry {
     let request = [&[0, 7, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0], name, &[0, 28, 0, 1]].concat();
     let client = Client { address: "[2001:db8::7]:4242".parse().expect("an address"), transport: Transport::Tls };
     let received = SystemTime::UNIX_EPOCH + Duration::from_micros(1_795_266_237_162_657);
-    Entry::new(received, Duration::from_nanos(3_900), &client, &request, Outcome { answer, limited: false })
+    LogEntry::new(received, Duration::from_nanos(3_900), &client, &request, Outcome { answer, limited: false })
 }
 
 fn reply(rcode: u16) -> Answer<'static> {
@@ -19,14 +19,14 @@ fn reply(rcode: u16) -> Answer<'static> {
     Answer::Message(Reply { record_type: RecordType::AAAA, zone: 1, ..Reply::new(octets, rcode) })
 }
 
-fn line(entry: &Entry, format: LineFormat) -> String {
+fn line(entry: &LogEntry, format: LineFormat) -> String {
     let mut out = Vec::new();
     line::append(entry, format, &mut out);
     String::from_utf8(out).expect("UTF-8")
 }
 
 #[test]
-fn a_line_says_who_asked_what_and_what_came_of_it() {
+fn a_line_has_the_client_the_question_and_the_result() {
     let entry = entry(b"\x03wWw\x07example\x00", &reply(3));
     assert_eq!(
         line(&entry, LineFormat::Text),
@@ -57,7 +57,7 @@ fn no_name_gets_a_control_character_a_space_or_a_quotation_mark_into_a_line() {
 }
 
 #[test]
-fn what_is_no_question_or_has_no_answer_is_logged_as_such() {
+fn a_missing_question_or_answer_is_logged_as_a_dash() {
     let silent = line(&entry(b"\x3fshort", &Answer::Silence), LineFormat::Text);
     assert!(silent.contains(" name=- class=- type=- rcode=- flags=- size=0 "), "{silent}");
     let root = line(&entry(b"\x00", &reply(3_000)), LineFormat::Text);
@@ -65,41 +65,41 @@ fn what_is_no_question_or_has_no_answer_is_logged_as_such() {
 }
 
 #[test]
-fn what_rate_limiting_did_stands_among_the_flags() {
-    let limited = |answer: &Answer<'_>| Entry { limited: true, ..entry(b"\x00", answer) };
+fn rate_limited_queries_have_the_limited_flag() {
+    let limited = |answer: &Answer<'_>| LogEntry { limited: true, ..entry(b"\x00", answer) };
     let slipped = line(&limited(&reply(0)), LineFormat::Text);
     assert!(slipped.contains(" rcode=NOERROR flags=aa,rd,ra,limited size=12 "), "{slipped}");
     let dropped = line(&limited(&Answer::Silence), LineFormat::Text);
     assert!(dropped.contains(" rcode=- flags=limited size=0 "), "{dropped}");
 }
 
-/// Writes one line for each name and waits until it is in the file.
-fn write_and_wait(feed: &Feed<Entry>, counts: &FeedCounts, name: &[u8]) {
-    let before = counts.taken();
-    feed.offer(Entry::OCTETS, || entry(name, &reply(0)));
+/// Logs a query for `name`, and waits until the line is written.
+fn write_and_wait(queue: &SampleQueue<LogEntry>, counts: &QueueCounts, name: &[u8]) {
+    let before = counts.written();
+    queue.offer(LogEntry::OCTETS, || entry(name, &reply(0)));
     let deadline = Instant::now() + Duration::from_secs(30);
-    while counts.taken() == before {
+    while counts.written() == before {
         assert!(Instant::now() < deadline && counts.dropped() == 0, "{counts:?}");
         std::thread::yield_now();
     }
 }
 
 #[test]
-fn a_file_that_was_renamed_is_begun_anew() {
+fn a_rotated_file_is_reopened() {
     let folder = tempfile::tempdir().expect("a folder");
     let (path, renamed) = (folder.path().join("queries"), folder.path().join("queries.1"));
     fs::write(&path, "before\n").expect("written");
     let log = QueryLog { sample: NonZeroU32::MIN, file: Some(path.clone()), format: LineFormat::Text };
     let counts = Arc::default();
-    let feed = start(&log, &counts).expect("the file is opened");
+    let queue = start(&log, &counts).expect("the file is opened");
 
-    write_and_wait(&feed, &counts, b"\x03one\x00");
+    write_and_wait(&queue, &counts, b"\x03one\x00");
     fs::rename(&path, &renamed).expect("renamed");
-    feed.reopen();
-    write_and_wait(&feed, &counts, b"\x03two\x00");
+    queue.reopen();
+    write_and_wait(&queue, &counts, b"\x03two\x00");
     fs::remove_file(&path).expect("removed");
-    feed.reopen();
-    write_and_wait(&feed, &counts, b"\x05three\x00");
+    queue.reopen();
+    write_and_wait(&queue, &counts, b"\x05three\x00");
 
     let old = fs::read_to_string(&renamed).expect("the old file");
     assert!(old.starts_with("before\n") && old.contains("name=one.") && !old.contains("name=two."), "{old}");
@@ -108,19 +108,19 @@ fn a_file_that_was_renamed_is_begun_anew() {
 }
 
 #[test]
-fn a_file_that_cannot_be_opened_is_refused_and_a_full_disk_costs_lines() {
+fn an_unopenable_file_is_an_error_and_a_full_disk_drops_lines() {
     let folder = tempfile::tempdir().expect("a folder");
     let log = |file: PathBuf| QueryLog { sample: NonZeroU32::MIN, file: Some(file), format: LineFormat::Text };
     let counts = Arc::default();
     let refused = start(&log(folder.path().join("missing/queries")), &counts).expect_err("no such folder");
     assert!(refused.to_string().ends_with("queries cannot be opened for the query log"), "{refused}");
 
-    let feed = start(&log("/dev/full".into()), &counts).expect("it opens");
-    let end = feed.end();
+    let queue = start(&log("/dev/full".into()), &counts).expect("it opens");
+    let end = queue.end();
     for _ in 0..3 {
-        feed.offer(Entry::OCTETS, || entry(b"\x00", &reply(0)));
+        queue.offer(LogEntry::OCTETS, || entry(b"\x00", &reply(0)));
     }
-    drop(feed);
+    drop(queue);
     end.wait_until(Instant::now() + Duration::from_secs(30));
-    assert_eq!((counts.taken(), counts.dropped()), (0, 3));
+    assert_eq!((counts.written(), counts.dropped()), (0, 3));
 }

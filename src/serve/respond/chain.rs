@@ -1,4 +1,4 @@
-//! Follows one answer from name to name (RFC 1034 section 4.3.2).
+//! Looks up a query name and follows its CNAME and DNAME chain (RFC 1034 section 4.3.2).
 //!
 //! ```text
 //!   name ──► zone ──► outcome ──┬─► RRset, referral or negative: done
@@ -7,8 +7,8 @@
 //! ```
 //!
 //! A chain of aliases is answered in full, across all zones of the snapshot, with the RCODE of its end (RFC 6604
-//! section 3). The target of an alias is always in the message in full, so that it can be read from there and be the owner
-//! of what follows.
+//! section 3). The target of an alias is always in the message in full, so that it can be read from there and be the
+//! owner of what follows.
 
 use mcdns_answer::{AuthoritativeZone, EncodedRrset, Negative, Outcome, QueryName, Requester, Snapshot, Zone};
 use mcdns_dns::RecordType;
@@ -24,7 +24,7 @@ use crate::{
 /// Octets of a compression pointer.
 const POINTER: usize = 2;
 /// Number of preceding records that are searched for the same name.
-const REPEATED: usize = 16;
+const DUPLICATE_WINDOW: usize = 16;
 /// Aliases that one answer follows. Resolvers give up after about as many.
 pub(super) const MAX_CHAIN: usize = 16;
 
@@ -42,7 +42,7 @@ pub(super) struct Chain<'c, 'm> {
     pub(super) source: usize,
 }
 
-/// What a name of the chain leads to.
+/// The result of looking up one name of the chain.
 pub(super) enum Step {
     /// The answer is complete.
     Done(u16),
@@ -53,17 +53,17 @@ pub(super) enum Step {
 }
 
 impl Chain<'_, '_> {
-    /// Looks up the name and what it leads to; returns the RCODE. REFUSED, with nothing written, if no zone has the
-    /// name.
+    /// Looks up the name, follows its aliases and returns the RCODE. Returns REFUSED, with nothing written, if no zone
+    /// has the name.
     #[inline]
     pub(super) fn follow(&mut self, record_type: RecordType) -> u16 {
         // Offset of each name of the chain in the message; a message has fewer than 65,536 octets.
-        let mut places = [0_u16; MAX_CHAIN];
-        let mut place = HEADER;
+        let mut offsets = [0_u16; MAX_CHAIN];
+        let mut offset = HEADER;
         for link in 0..MAX_CHAIN {
             let step = match self.snapshot.find_zone(self.name, record_type) {
-                Some((Zone::Authoritative(zone), apex)) => self.step(zone, apex, place, record_type),
-                Some((Zone::Other(zone), apex)) => self.step_other(&**zone, apex, place, record_type),
+                Some((Zone::Authoritative(zone), apex)) => self.step(zone, apex, offset, record_type),
+                Some((Zone::Other(zone), apex)) => self.step_computed(&**zone, apex, offset, record_type),
                 // The chain leads to a zone of another server; the client continues from there.
                 None => return if link == 0 { REFUSED } else { NOERROR },
             };
@@ -74,11 +74,11 @@ impl Chain<'_, '_> {
                     return NOERROR;
                 }
                 Step::Next(next) => {
-                    places[link] = u16::try_from(place).unwrap_or(u16::MAX);
-                    if link + 1 == MAX_CHAIN || !self.read_next(next) || self.is_among(&places[..=link]) {
+                    offsets[link] = u16::try_from(offset).unwrap_or(u16::MAX);
+                    if link + 1 == MAX_CHAIN || !self.read_next(next) || self.is_visited(&offsets[..=link]) {
                         return NOERROR;
                     }
-                    place = next;
+                    offset = next;
                 }
             }
         }
@@ -93,64 +93,64 @@ impl Chain<'_, '_> {
         self.follow(record_type)
     }
 
-    /// Writes the answer of `zone` for the name, which is in the message at `place`.
+    /// Writes the answer of `zone` for the name, which is in the message at `offset`.
     #[inline]
-    fn step(&mut self, zone: &AuthoritativeZone, apex: usize, place: usize, record_type: RecordType) -> Step {
+    fn step(&mut self, zone: &AuthoritativeZone, apex: usize, offset: usize, record_type: RecordType) -> Step {
         if self.snapshot.steering().may_have(self.name)
-            && let Some(step) = self.step_steered(zone, apex, place, record_type)
+            && let Some(step) = self.step_steered(zone, apex, offset, record_type)
         {
             return step;
         }
         match zone.find_answer(self.name, apex, record_type) {
             Ok(rrset) => {
-                if place == HEADER {
+                if offset == HEADER {
                     self.zone = zone.tag();
                     self.message.authoritative = true;
                 }
                 if zone.rotates(rrset, self.name) && self.snapshot.rotates_addresses() {
-                    return self.answer_rotated(rrset, place);
+                    return self.answer_rotated(rrset, offset);
                 }
-                self.answer(rrset, place)
+                self.answer(rrset, offset)
             }
-            Err(miss) if miss.needs_view() => self.step_viewed(zone, apex, place, record_type),
+            Err(miss) if miss.needs_view() => self.step_cluster_view(zone, apex, offset, record_type),
             Err(miss) => {
                 if self.snapshot.steering().has_wildcards()
-                    && let Some(step) = self.step_steered(zone, apex, place, record_type)
+                    && let Some(step) = self.step_steered(zone, apex, offset, record_type)
                 {
                     return step;
                 }
                 let outcome = zone.lookup_behind(self.name, apex, record_type, miss);
-                self.step_by(&outcome, zone, apex, place, record_type)
+                self.step_by(&outcome, zone, apex, offset, record_type)
             }
         }
     }
 
     /// Writes the RRset that was asked for.
     #[inline(always)]
-    #[expect(clippy::inline_always, reason = "what nearly every step is; the other caller is apart from it")]
-    fn answer(&mut self, rrset: EncodedRrset<'_>, place: usize) -> Step {
+    #[expect(clippy::inline_always, reason = "nearly every query takes this path; the other caller is not inlined")]
+    fn answer(&mut self, rrset: EncodedRrset<'_>, offset: usize) -> Step {
         self.note_source(rrset);
-        let start = if place == HEADER {
+        let start = if offset == HEADER {
             self.message.put_direct(Section::Answer, rrset)
         } else {
-            self.message.put(Section::Answer, rrset, Owner::within(place, self.name, 0))
+            self.message.put(Section::Answer, rrset, Owner::within(offset, self.name, 0))
         };
-        let Some(start) = start else { return self.answer_packed(rrset, place) };
+        let Some(start) = start else { return self.answer_packed(rrset, offset) };
         if let Some(skip) = name_offset(rrset.record_type()) {
-            self.add(rrset, start, skip, place);
+            self.add_additional(rrset, start, skip, offset);
         }
         Step::Done(NOERROR)
     }
 
-    /// Writes an answer that does not fit as it is stored, if the message is packed. A call at the end, so that plain
+    /// Writes an answer that does not fit as it is stored, if the message is packed. This is a tail call, so that plain
     /// answers need not save registers for it.
     #[cold]
     #[inline(never)]
-    fn answer_packed(&mut self, rrset: EncodedRrset<'_>, place: usize) -> Step {
-        let start = self.message.put(Section::Answer, rrset, Owner::within(place, self.name, 0));
+    fn answer_packed(&mut self, rrset: EncodedRrset<'_>, offset: usize) -> Step {
+        let start = self.message.put(Section::Answer, rrset, Owner::within(offset, self.name, 0));
         let Some(start) = start else { return Step::Full };
         if let Some(skip) = name_offset(rrset.record_type()) {
-            self.add(rrset, start, skip, place);
+            self.add_additional(rrset, start, skip, offset);
         }
         Step::Done(NOERROR)
     }
@@ -162,10 +162,10 @@ impl Chain<'_, '_> {
         outcome: &Outcome<'_>,
         zone: &AuthoritativeZone,
         apex: usize,
-        place: usize,
+        offset: usize,
         record_type: RecordType,
     ) -> Step {
-        if place == HEADER {
+        if offset == HEADER {
             self.zone = zone.tag();
             // AA refers to the first name (RFC 1034 section 6.2.7, RFC 2181 section 10.1.1).
             self.message.authoritative = !matches!(outcome, Outcome::Referral { .. });
@@ -174,26 +174,26 @@ impl Chain<'_, '_> {
             Outcome::Answer(rrset)
                 if self.snapshot.rotates_addresses() && zone.rotates_answer(rrset, self.name, apex) =>
             {
-                self.answer_rotated(rrset, place)
+                self.answer_rotated(rrset, offset)
             }
-            Outcome::Answer(rrset) => self.answer(rrset, place),
+            Outcome::Answer(rrset) => self.answer(rrset, offset),
             Outcome::Alias(rrset) => {
                 self.note_source(rrset);
-                put_stored_alias(self.message, rrset, Owner::within(place, self.name, 0))
+                put_stored_alias(self.message, rrset, Owner::within(offset, self.name, 0))
             }
             Outcome::Climb(ref climb) => {
                 let Self { name, message, .. } = self;
-                let owner = Owner::within(place, name, 0);
+                let owner = Owner::within(offset, name, 0);
                 let target = message.put_alias(climb.ttl, owner, |out| climb.write_target(name, out));
                 after_alias(target, record_type)
             }
             Outcome::Redirect { owner, dname } => {
                 self.note_source(dname);
-                self.redirect(place, owner, dname, record_type)
+                self.redirect(offset, owner, dname, record_type)
             }
             Outcome::Referral { cut, servers } => {
                 self.note_source(servers);
-                self.refer(zone, apex, place, cut, servers)
+                self.refer(zone, apex, offset, cut, servers)
             }
             Outcome::Negative(negative) => {
                 let other = self.snapshot.other_zone(zone.apex());
@@ -204,14 +204,14 @@ impl Chain<'_, '_> {
                     },
                     Negative::NxDomain => {
                         if let Some(other) = other
-                            && let Some(step) = self.step_behind(&**other, zone, apex, place, record_type)
+                            && let Some(step) = self.step_fallback(&**other, zone, apex, offset, record_type)
                         {
                             return step;
                         }
                         NXDOMAIN
                     }
                 };
-                let owner = Owner::within(place, self.name, apex);
+                let owner = Owner::within(offset, self.name, apex);
                 let put = self.message.put(Section::Authority, zone.negative_soa_record(), owner);
                 put.map_or(Step::Full, |_| Step::Done(rcode))
             }
@@ -226,12 +226,12 @@ impl Chain<'_, '_> {
 
     /// Writes a DNAME and the CNAME that follows from it (RFC 6672 section 3.1).
     #[cold]
-    fn redirect(&mut self, place: usize, label: usize, dname: EncodedRrset<'_>, record_type: RecordType) -> Step {
+    fn redirect(&mut self, offset: usize, label: usize, dname: EncodedRrset<'_>, record_type: RecordType) -> Step {
         let Self { name, message, .. } = self;
         let start = name.start(label);
-        let owner = Owner::within(place, name, label);
+        let owner = Owner::within(offset, name, label);
         // A chain may meet the same DNAME more than once, but no message contains a record twice (RFC 2181 section 5).
-        let is_repeated = place != HEADER && has_redirection(message.octets(), &name.as_wire()[start..], dname);
+        let is_repeated = offset != HEADER && has_dname(message.octets(), &name.as_wire()[start..], dname);
         if !is_repeated && message.put(Section::Answer, dname, owner).is_none() {
             return Step::Full;
         }
@@ -244,7 +244,7 @@ impl Chain<'_, '_> {
         if front.len() + target.len() > MAX_NAME {
             return Step::Done(YXDOMAIN);
         }
-        let owner = Owner::within(place, name, 0);
+        let owner = Owner::within(offset, name, 0);
         let target = message.put_alias(dname.ttl(), owner, |out| {
             out.get_mut(..front.len())?.copy_from_slice(front);
             out.get_mut(front.len()..front.len() + target.len())?.copy_from_slice(target);
@@ -259,12 +259,12 @@ impl Chain<'_, '_> {
         &mut self,
         zone: &AuthoritativeZone,
         apex: usize,
-        place: usize,
+        offset: usize,
         cut: usize,
         servers: EncodedRrset<'_>,
     ) -> Step {
         let Self { name, scratch: Scratch { extra, .. }, message, .. } = self;
-        let owner = Owner::within(place, name, cut);
+        let owner = Owner::within(offset, name, cut);
         let Some(start) = message.put_compressed(Section::Authority, servers, owner) else { return Step::Full };
         // RFC 4035 section 3.1.4: to clients that understand it, "the name server MUST return … the DS RRset".
         if message.wants_dnssec()
@@ -279,15 +279,15 @@ impl Chain<'_, '_> {
         for in_domain in [true, false] {
             let mut next = start;
             for (_, server) in servers.data() {
-                let (place, behind) = message.record_at(next);
-                next = behind;
+                let (offset, record_end) = message.record_at(next);
+                next = record_end;
                 let below = |ancestor: &[u8]| is_at_or_below(server, ancestor);
                 if !below(name.suffix(apex)) || below(name.suffix(cut)) != in_domain || extra.read(server).is_none() {
                     continue;
                 }
                 let server_apex = extra.labels() - (name.labels() - apex);
                 for addresses in zone.addresses(extra, server_apex) {
-                    let owner = Owner::within(place, extra, 0);
+                    let owner = Owner::within(offset, extra, 0);
                     if message.put(Section::Additional, addresses, owner).is_none() && in_domain {
                         return Step::Full;
                     }
@@ -297,12 +297,13 @@ impl Chain<'_, '_> {
         Step::Done(NOERROR)
     }
 
-    /// Adds what belongs to the names in an answer, if we have it and it fits: addresses (RFC 1034 section 4.3.2 step
-    /// 6) and service bindings (RFC 9460 section 4.1). The RRset starts at `start`, and its owner is at `place`.
+    /// Fills the additional section for the targets in an RRset, as far as space allows: addresses (RFC 1034 section
+    /// 4.3.2 step 6) and service bindings (RFC 9460 section 4.1). The RRset starts at `start`, and its owner is at
+    /// `offset`.
     #[cold]
-    fn add(&mut self, rrset: EncodedRrset<'_>, start: usize, skip: usize, place: usize) {
+    fn add_additional(&mut self, rrset: EncodedRrset<'_>, start: usize, skip: usize, offset: usize) {
         match rrset.record_type() {
-            RecordType::SVCB | RecordType::HTTPS => self.add_bindings(rrset, start, place),
+            RecordType::SVCB | RecordType::HTTPS => self.add_bindings(rrset, start, offset),
             _ => self.add_all_addresses(rrset, start, skip),
         }
     }
@@ -310,28 +311,28 @@ impl Chain<'_, '_> {
     /// Adds addresses of the names that follow `skip` octets of RDATA, in the records that start at `next`.
     fn add_all_addresses(&mut self, rrset: EncodedRrset<'_>, mut next: usize, skip: usize) {
         for (index, (_, data)) in rrset.data().enumerate() {
-            let (place, behind) = self.message.record_at(next);
-            next = behind;
+            let (offset, record_end) = self.message.record_at(next);
+            next = record_end;
             let Some(target) = data.get(skip..) else { continue };
             if self.scratch.extra.read(target).is_some() && !is_repeated(rrset, index, skip, target) {
-                self.add_addresses(place + skip);
+                self.add_addresses(offset + skip);
             }
         }
     }
 
     /// RFC 9460 section 4.1: servers "SHOULD return A, AAAA, and SVCB records in the Additional section for any
     /// `TargetNames` that are in the zone". A target of `.` is the owner itself in `ServiceMode` (section 2.5.2) and
-    /// nobody in `AliasMode` (section 2.5.1). One alias is followed.
-    fn add_bindings(&mut self, rrset: EncodedRrset<'_>, mut next: usize, place: usize) {
+    /// means no service in `AliasMode` (section 2.5.1). One alias is followed.
+    fn add_bindings(&mut self, rrset: EncodedRrset<'_>, mut next: usize, offset: usize) {
         for (index, (_, data)) in rrset.data().enumerate() {
-            let (data_at, behind) = self.message.record_at(next);
-            next = behind;
+            let (data_at, record_end) = self.message.record_at(next);
+            next = record_end;
             let Some((priority, target)) = data.split_at_checked(2) else { continue };
             let is_alias = priority == [0, 0];
             if target.first() == Some(&0) {
                 if !is_alias && !is_repeated(rrset, index, 2, &target[..1]) {
                     self.scratch.extra.clone_from(self.name);
-                    self.add_addresses(place);
+                    self.add_addresses(offset);
                 }
                 continue;
             }
@@ -348,21 +349,21 @@ impl Chain<'_, '_> {
         }
     }
 
-    /// Adds the service bindings of the name in `extra`, which is at `place`, and the addresses that belong to them.
-    fn add_alias_target(&mut self, record_type: RecordType, place: usize) {
+    /// Adds the service bindings of the name in `extra`, which is at `offset`, and the addresses that belong to them.
+    fn add_alias_target(&mut self, record_type: RecordType, offset: usize) {
         let snapshot = self.snapshot;
         let Some((Zone::Authoritative(zone), apex)) = snapshot.find_zone(&self.scratch.extra, record_type) else {
             return;
         };
         let outcome = zone.lookup(&self.scratch.extra, apex, record_type);
         let bindings = if let Outcome::Answer(bindings) = outcome { Some(bindings) } else { None };
-        let owner = Owner::within(place, &self.scratch.extra, 0);
+        let owner = Owner::within(offset, &self.scratch.extra, 0);
         let start = bindings.and_then(|bindings| self.message.put(Section::Additional, bindings, owner));
-        self.add_addresses(place);
+        self.add_addresses(offset);
         let (Some(bindings), Some(mut next)) = (bindings, start) else { return };
         for (index, (_, data)) in bindings.data().enumerate() {
-            let (data_at, behind) = self.message.record_at(next);
-            next = behind;
+            let (data_at, record_end) = self.message.record_at(next);
+            next = record_end;
             let Some(target) = data.get(2..).filter(|target| target.first() != Some(&0)) else { continue };
             if let Some(length) = self.scratch.extra.read(target)
                 && !is_repeated(bindings, index, 2, &target[..length])
@@ -372,31 +373,31 @@ impl Chain<'_, '_> {
         }
     }
 
-    /// Adds the addresses of the name in `extra`, which is in the message at `place`.
-    fn add_addresses(&mut self, place: usize) {
+    /// Adds the addresses of the name in `extra`, which is in the message at `offset`.
+    fn add_addresses(&mut self, offset: usize) {
         let Some((Zone::Authoritative(zone), apex)) = self.snapshot.find_zone(&self.scratch.extra, RecordType::A)
         else {
             return;
         };
-        if self.add_steered(zone, apex, place) {
+        if self.add_steered(zone, apex, offset) {
             return;
         }
         let Some(zone) = zone.seen_from(self.snapshot.clients(), self.source_address(), &self.scratch.extra, apex)
         else {
             return;
         };
-        let owner = Owner::within(place, &self.scratch.extra, 0);
+        let owner = Owner::within(offset, &self.scratch.extra, 0);
         let mut is_known = false;
         for addresses in zone.addresses(&self.scratch.extra, apex) {
             is_known = true;
-            // What does not fit is left out: the client can ask for it.
+            // Addresses that do not fit are omitted: the client can query them.
             let _ = self.message.put(Section::Additional, addresses, owner);
         }
         if is_known {
             return;
         }
         for record_type in [RecordType::A, RecordType::AAAA] {
-            // Those of a wildcard.
+            // The name has no addresses of its own, but may match a wildcard.
             if let Outcome::Answer(addresses) = zone.lookup(&self.scratch.extra, apex, record_type) {
                 let _ = self.message.put(Section::Additional, addresses, owner);
             }
@@ -404,27 +405,27 @@ impl Chain<'_, '_> {
     }
 
     /// Makes the name at this offset of the message the next of the chain.
-    fn read_next(&mut self, place: usize) -> bool {
-        self.name.read(&self.message.octets()[place..]).is_some()
+    fn read_next(&mut self, offset: usize) -> bool {
+        self.name.read(&self.message.octets()[offset..]).is_some()
     }
 
     /// True if the name already occurred in the chain.
-    fn is_among(&self, places: &[u16]) -> bool {
+    fn is_visited(&self, offsets: &[u16]) -> bool {
         let wire = self.name.as_wire();
-        let at = |&place: &u16| self.message.octets().get(usize::from(place)..usize::from(place) + wire.len());
-        places.iter().filter_map(at).any(|earlier| earlier.eq_ignore_ascii_case(wire))
+        let at = |&offset: &u16| self.message.octets().get(usize::from(offset)..usize::from(offset) + wire.len());
+        offsets.iter().filter_map(at).any(|earlier| earlier.eq_ignore_ascii_case(wire))
     }
 }
 
 /// True if this DNAME of `owner` is in the answer written so far. Its record has a pointer to a name of the chain,
 /// which is in the message in full; one beyond the reach of pointers is not found.
 #[cold]
-fn has_redirection(octets: &[u8], owner: &[u8], dname: EncodedRrset<'_>) -> bool {
+fn has_dname(octets: &[u8], owner: &[u8], dname: EncodedRrset<'_>) -> bool {
     let Some(record) = dname.octets().get(POINTER..) else { return false };
     octets.windows(record.len()).enumerate().filter(|&(_, window)| window == record).any(|(at, _)| {
         let pointer = at.checked_sub(POINTER).and_then(|start| octets[start..at].try_into().ok());
-        let place = usize::from(pointer.map_or(0, u16::from_be_bytes) & 0x3fff);
-        octets.get(place..place + owner.len()).is_some_and(|name| name.eq_ignore_ascii_case(owner))
+        let offset = usize::from(pointer.map_or(0, u16::from_be_bytes) & 0x3fff);
+        octets.get(offset..offset + owner.len()).is_some_and(|name| name.eq_ignore_ascii_case(owner))
     })
 }
 
@@ -437,7 +438,7 @@ pub(super) fn put_stored_alias(message: &mut Message<'_>, rrset: EncodedRrset<'_
     start.map_or(Step::Full, |_| Step::Next(message.octets().len() - data))
 }
 
-/// An alias ends the chain if it is what was asked for.
+/// An alias ends the chain if the query type is CNAME or ANY.
 fn after_alias(target: Option<usize>, record_type: RecordType) -> Step {
     match target {
         None => Step::Full,
@@ -460,7 +461,7 @@ fn name_offset(record_type: RecordType) -> Option<usize> {
 /// True if one of the preceding records names `target` too. Only a few are checked, to avoid quadratic cost for large
 /// RRsets.
 fn is_repeated(rrset: EncodedRrset<'_>, index: usize, skip: usize, target: &[u8]) -> bool {
-    let first = index.saturating_sub(REPEATED);
+    let first = index.saturating_sub(DUPLICATE_WINDOW);
     rrset.data().skip(first).take(index - first).any(|(_, data)| {
         data.get(skip..skip + target.len()).is_some_and(|earlier| earlier.eq_ignore_ascii_case(target))
     })

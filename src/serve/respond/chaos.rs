@@ -5,7 +5,7 @@
 
 use mcdns_dns::RecordType;
 
-use super::{Answer, Reply, Responder, unusual::Request};
+use super::{Answer, Reply, Responder, slow_path::Request};
 use crate::{
     edns::{self, ReplyOptions},
     message::Message,
@@ -27,22 +27,22 @@ impl Responder {
             b"\x02id\x06server\x00" | b"\x08hostname\x04bind\x00" => policy.identity.as_deref(),
             _ => None,
         };
-        let (Some(text), Some(question @ (RecordType::TXT | RecordType::ANY))) =
+        let (Some(text), Some(query_type @ (RecordType::TXT | RecordType::ANY))) =
             (text, parts.question.map(|question| question.record_type))
         else {
             options.error = Some(edns::PROHIBITED);
-            return self.say(request, parts, REFUSED, &options);
+            return self.respond_empty(request, parts, REFUSED, &options);
         };
         let limit = self.limit_of(request, parts);
         let needed = options.needed();
-        let asked = parts.question.as_ref();
-        let mut message = Message::start_with(&mut self.out, request.octets, asked, limit, parts.edns, needed);
+        let question = parts.question.as_ref();
+        let mut message = Message::start_with(&mut self.out, request.octets, question, limit, parts.edns, needed);
         message.authoritative = true;
         message.truncated = !message.put_chaos_text(text);
         let truncated = message.truncated;
         let length = message.finish_with(request.octets, NOERROR, self.options.udp_payload, limit, &options);
         let octets = &self.out[..length];
         let trusted = request.is_trusted(&options);
-        Answer::Message(Reply { truncated, trusted, record_type: question, ..Reply::new(octets, NOERROR) })
+        Answer::Message(Reply { truncated, trusted, record_type: query_type, ..Reply::new(octets, NOERROR) })
     }
 }

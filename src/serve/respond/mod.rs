@@ -4,32 +4,32 @@
 //!   request ──► plain? ──yes──► Chain ──► answer                      (UDP or stream: no lock, no allocation)
 //!                 │ no            ▲ └─ no zone has the name ─┐
 //!                 ▼               │                          ▼
-//!             unusual.rs ── TSIG? ── signed.rs ──► opcode, EDNS, class, type ──► transfer.rs, update.rs, chaos.rs
+//!            slow_path.rs ─ TSIG? ── tsig.rs ────► opcode, EDNS, class, type ──► transfer.rs, update.rs, chaos.rs
 //! ```
 //!
 //! A plain query has one question of class IN for a type that zones hold, and no OPT record or one of version 0 without
 //! options. A client subnet alone has a short path too ([`subnet`]). All other requests are handled behind a cold call
-//! ([`unusual`]), which costs plain queries nothing. [`dnssec`] signs the answers of all three paths.
+//! ([`slow_path`]), which costs plain queries nothing. [`dnssec`] signs the answers of all three paths.
 
 mod chain;
 mod chaos;
+mod cluster_views;
+mod computed;
 mod dnssec;
-mod other;
-mod signed;
+mod slow_path;
 mod steered;
 mod subnet;
 mod transfer;
-mod unusual;
+mod tsig;
 mod update;
-mod viewed;
 
 use std::{net::IpAddr, sync::Arc};
 
 use chain::Chain;
 use mcdns_answer::{QueryName, Records, Requester, Snapshot};
 use mcdns_dns::RecordType;
+use slow_path::Request;
 use steered::Steering;
-use unusual::Request;
 
 use crate::{
     client::{Client, Transport},
@@ -99,7 +99,7 @@ impl<'a> Reply<'a> {
 struct Scratch {
     /// For names in additional sections.
     extra: QueryName,
-    /// For answers of zones of other kinds.
+    /// For answers of computed zones, such as SkyDNS.
     records: Records,
     clock: Clock,
     steering: Steering,
@@ -119,7 +119,7 @@ pub struct Responder {
     transfers_permitted: bool,
     /// Where updates go; `None` if no zone accepts any.
     updates: Option<UpdateQueue>,
-    /// The update that the last request was.
+    /// Set if the last request was an update that is still to be answered.
     pending: Option<Box<PendingUpdate>>,
     name: QueryName,
     scratch: Scratch,
@@ -170,8 +170,8 @@ impl Responder {
         }
         let snapshot = if snapshot.is_split() {
             let Some(view) = snapshot.for_client(client.address.ip()) else {
-                // It is refused there, after its signature and options have been read.
-                return self.respond_unusual(&Request {
+                // No view matches. The slow path verifies the signature, reads the options and refuses the request.
+                return self.respond_slow(&Request {
                     snapshot,
                     policy,
                     octets: request,
@@ -184,12 +184,12 @@ impl Responder {
         } else {
             snapshot
         };
-        let whole = || Request { snapshot, policy, octets: request, client, signer: None, reserve: 0 };
+        let full_request = || Request { snapshot, policy, octets: request, client, signer: None, reserve: 0 };
         if let Some(question) = self.read_plain(request)
             && policy.condition == Condition::Ready
         {
             let Ok(edns) = read_plain_edns(request, question.end) else {
-                return self.respond_with_options(&whole(), question);
+                return self.respond_with_options(&full_request(), question);
             };
             let limit = self.limit(edns, client.transport);
             let Self { name, scratch, out, .. } = self;
@@ -199,7 +199,7 @@ impl Responder {
             let rcode = chain.follow(question.record_type);
             let rcode = chain.secure(rcode, &question, client.transport, false);
             let (zone, source) = (chain.zone, chain.source);
-            // A client that uses EDNS is told why it is refused, and an answer that does not fit is tried again packed.
+            // The slow path adds an extended error to a refusal, and retries a truncated answer with more compression.
             if rcode != REFUSED && !message.truncated {
                 let length = message.finish(request, rcode, self.options.udp_payload);
                 let record_type = question.record_type;
@@ -208,10 +208,10 @@ impl Responder {
                 return Answer::Message(reply);
             }
         }
-        self.respond_unusual(&whole())
+        self.respond_slow(&full_request())
     }
 
-    /// Loads what these requests will read into the processor's cache.
+    /// Loads the data that these requests will read into the processor's cache.
     pub(crate) fn prefetch<'r>(&mut self, snapshot: &Snapshot, requests: impl Iterator<Item = &'r [u8]>) {
         if !snapshot.is_split() {
             snapshot.prefetch(&mut requests.filter_map(|request| request.get(HEADER..)), &mut self.name);
@@ -226,7 +226,7 @@ impl Responder {
             return None;
         }
         let question = read_question(request, &mut self.name)?;
-        (question.class == CLASS_IN && !is_for_itself(question.record_type)).then_some(question)
+        (question.class == CLASS_IN && !is_meta_type(question.record_type)).then_some(question)
     }
 
     /// Largest answer, in octets.
@@ -249,6 +249,6 @@ impl Default for Responder {
 
 /// True for types that no zone holds: OPT, and TKEY to MAILA, which includes transfers (RFC 6895 section 3.1).
 #[inline]
-fn is_for_itself(record_type: RecordType) -> bool {
+fn is_meta_type(record_type: RecordType) -> bool {
     matches!(record_type.0, 41 | 249..=254)
 }

@@ -60,38 +60,38 @@ impl Chain<'_, '_> {
         &mut self,
         zone: &AuthoritativeZone,
         apex: usize,
-        place: usize,
+        offset: usize,
         record_type: RecordType,
     ) -> Option<Step> {
         let steered = self.snapshot.steering().lookup(zone, self.name, apex, record_type)?;
-        if place == HEADER {
+        if offset == HEADER {
             self.zone = zone.tag();
             self.message.authoritative = true;
         }
-        let owner = Owner::within(place, self.name, 0);
+        let owner = Owner::within(offset, self.name, 0);
         let step = match self.scratch.steering.answer(self.snapshot, steered, record_type, self.requester) {
-            Chosen::Addresses(window) if place == HEADER && self.message.put_window_direct(window) => done(true),
+            Chosen::Addresses(window) if offset == HEADER && self.message.put_window_direct(window) => done(true),
             Chosen::Addresses(window) => done(self.message.put_window(Section::Answer, window, owner)),
             Chosen::Alias(rrset) if matches!(record_type, RecordType::CNAME | RecordType::ANY) => {
                 done(self.message.put(Section::Answer, rrset, owner).is_some())
             }
             Chosen::Alias(rrset) => put_stored_alias(self.message, rrset, owner),
             Chosen::NoData => {
-                return Some(self.step_by(&Outcome::Negative(Negative::NoData), zone, apex, place, record_type));
+                return Some(self.step_by(&Outcome::Negative(Negative::NoData), zone, apex, offset, record_type));
             }
         };
         self.source = steered.identity(record_type);
         Some(step)
     }
 
-    /// Adds the addresses of the name in `extra`, which is in the message at `place`. False if it is not steered.
-    pub(super) fn add_steered(&mut self, zone: &AuthoritativeZone, apex: usize, place: usize) -> bool {
+    /// Adds the addresses of the name in `extra`, which is in the message at `offset`. False if it is not steered.
+    pub(super) fn add_steered(&mut self, zone: &AuthoritativeZone, apex: usize, offset: usize) -> bool {
         let Scratch { extra, steering, .. } = self.scratch;
         let Some(steered) = self.snapshot.steering().lookup(zone, extra, apex, RecordType::A) else { return false };
         for record_type in [RecordType::A, RecordType::AAAA] {
             if let Chosen::Addresses(window) = steering.additional(self.snapshot, steered, record_type, self.requester)
             {
-                self.message.put_window(Section::Additional, window, Owner::within(place, extra, 0));
+                self.message.put_window(Section::Additional, window, Owner::within(offset, extra, 0));
             }
         }
         true
@@ -100,19 +100,19 @@ impl Chain<'_, '_> {
     /// Writes an address RRset of a zone in its next order.
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "most answers take this path, and a call would add a third to its cost")]
-    pub(super) fn answer_rotated(&mut self, rrset: EncodedRrset<'_>, place: usize) -> Step {
+    pub(super) fn answer_rotated(&mut self, rrset: EncodedRrset<'_>, offset: usize) -> Step {
         self.note_source(rrset);
-        if place == HEADER && self.message.put_window_direct(self.scratch.steering.chooser.rotate(rrset)) {
+        if offset == HEADER && self.message.put_window_direct(self.scratch.steering.chooser.rotate(rrset)) {
             return Step::Done(NOERROR);
         }
-        self.answer_rotated_anywhere(rrset, place)
+        self.answer_rotated_anywhere(rrset, offset)
     }
 
-    /// Handles any owner, and a packed message.
+    /// The slow path of [`Chain::answer_rotated`], for an alias target or a message with compressed RDATA.
     #[inline(never)]
-    fn answer_rotated_anywhere(&mut self, rrset: EncodedRrset<'_>, place: usize) -> Step {
+    fn answer_rotated_anywhere(&mut self, rrset: EncodedRrset<'_>, offset: usize) -> Step {
         let rotated = self.scratch.steering.chooser.rotate(rrset);
-        done(self.message.put_window(Section::Answer, rotated, Owner::within(place, self.name, 0)))
+        done(self.message.put_window(Section::Answer, rotated, Owner::within(offset, self.name, 0)))
     }
 }
 

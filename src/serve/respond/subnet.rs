@@ -1,4 +1,4 @@
-//! Queries that are plain except for a client subnet option, as resolvers send them to steered names.
+//! The fast path for queries whose only EDNS option is a client subnet, which resolvers send for steered names.
 
 use mcdns_answer::{Chosen, Requester, Zone};
 
@@ -19,11 +19,11 @@ const OPTION_HEAD: usize = 4;
 const SCOPE: usize = OPTION_HEAD + 3;
 
 impl Responder {
-    /// Answers a request whose question is plain and has been read, but whose remainder is not plain.
+    /// Answers a request whose question has been read, and is followed by more than an empty OPT record.
     #[inline(never)]
     pub(super) fn respond_with_options(&mut self, request: &Request<'_>, question: Question) -> Answer<'_> {
         let Request { snapshot, octets, client, .. } = *request;
-        let Some((edns, subnet)) = read_subnet_only(octets, question.end) else { return self.respond_unusual(request) };
+        let Some((edns, subnet)) = read_subnet_only(octets, question.end) else { return self.respond_slow(request) };
         // RDLENGTH and the option, which the answer repeats.
         let (echoed, address) = (&octets[question.end + OPT - LENGTH..], subnet.address());
         let limit = self.limit(Some(edns), client.transport) + LENGTH - echoed.len();
@@ -42,7 +42,7 @@ impl Responder {
             let mut message = Message::start(out, octets, question.end, limit, Some(edns));
             message.authoritative = true;
             if !matches!(chosen, Chosen::Addresses(window) if message.put_window_direct(window)) {
-                return self.respond_unusual(request);
+                return self.respond_slow(request);
             }
             (NOERROR, zone.tag(), steered.identity(record_type), message.finish(octets, NOERROR, payload))
         } else {
@@ -53,7 +53,7 @@ impl Responder {
             let (rcode, zone, source) =
                 (chain.secure(rcode, &question, client.transport, false), chain.zone, chain.source);
             if rcode == REFUSED || message.truncated {
-                return self.respond_unusual(request);
+                return self.respond_slow(request);
             }
             (rcode, zone, source, message.finish(octets, rcode, payload))
         };

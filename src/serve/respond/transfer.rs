@@ -5,7 +5,7 @@ use std::sync::Arc;
 use mcdns_answer::{AuthoritativeZone, Zone, ZoneDifference};
 use mcdns_dns::{RecordType, Serial};
 
-use super::{Answer, Reply, Responder, unusual::Request};
+use super::{Answer, Reply, Responder, slow_path::Request};
 use crate::{
     client::Transport,
     edns::{self, ReplyOptions},
@@ -13,7 +13,7 @@ use crate::{
     policy::Condition,
     rcode::{FORMERR, NOERROR, NOTAUTH, REFUSED, SERVFAIL},
     request::{HEADER, Parts, number, read_record},
-    transfer::{Given, Increment, Transfer, encode_differences, increment},
+    transfer::{IxfrResponse, Transfer, TransferOutcome, encode_differences, ixfr_response},
 };
 
 /// Serial, refresh, retry, expire and minimum, at the end of an SOA (RFC 1035 section 3.3.13).
@@ -35,7 +35,7 @@ impl Responder {
                 Err((REFUSED, Some(edns::NOT_SUPPORTED)))
             }
             Some((Zone::Authoritative(zone), 0)) => Ok(zone),
-            // CoreDNS does not offer such transfers either: nobody knows which changes such a zone went through.
+            // A computed zone has no change history. CoreDNS does not transfer such zones either.
             Some((Zone::Other(_), 0)) => Err((REFUSED, Some(edns::NOT_SUPPORTED))),
             // RFC 5936 section 2.2.1: "If a server is not authoritative for the queried zone, the server SHOULD set the
             // value to NotAuth(9)."
@@ -55,7 +55,7 @@ impl Responder {
                 _ if !self.transfers_permitted => Err((REFUSED, Some(edns::NOT_SUPPORTED))),
                 // RFC 5936 section 4.2: "AXFR sessions over UDP transport are not defined."
                 (Transport::Udp, RecordType::AXFR) => Err((FORMERR, None)),
-                // The zone is already answered but not yet published; secondaries try again.
+                // The zone is served, but not yet published for transfers; secondaries try again.
                 _ => self
                     .transfers
                     .published()
@@ -67,41 +67,41 @@ impl Responder {
             Ok(zone) => zone,
             Err((rcode, error)) => {
                 options.error = error;
-                self.transfers.count(Given::Refused);
-                // Logged at debug level, so that strangers cannot fill a disk.
+                self.transfers.count(TransferOutcome::Refused);
+                // Logged at debug level, so that unauthorized clients cannot fill a disk.
                 tracing::debug!(
-                    zone = %self.name_shown(),
+                    zone = %self.query_name_text(),
                     client = %client.address,
                     key = request.signer.map(|signer| signer.key().name().to_string()),
                     rcode,
                     "a zone transfer was refused"
                 );
-                return self.say(request, parts, rcode, &options);
+                return self.respond_empty(request, parts, rcode, &options);
             }
         };
         if question.record_type == RecordType::AXFR {
-            return self.stream(request, parts, options, &zone, None, Given::Whole);
+            return self.stream(request, parts, options, &zone, None, TransferOutcome::Full);
         }
         let Some(serial) = client_serial(request.octets, question.end) else {
-            return self.say(request, parts, FORMERR, &options);
+            return self.respond_empty(request, parts, FORMERR, &options);
         };
         let room = match client.transport {
             Transport::Udp => self.limit_of(request, parts).octets,
             _ => usize::MAX,
         };
-        match increment(&zone, &self.transfers, serial, room) {
-            Increment::UpToDate => self.one_message(request, parts, &options, &zone, Vec::new()),
-            Increment::Differences(differences) if client.transport == Transport::Udp => {
+        match ixfr_response(&zone, &self.transfers, serial, room) {
+            IxfrResponse::UpToDate => self.one_message(request, parts, &options, &zone, Vec::new()),
+            IxfrResponse::Differences(differences) if client.transport == Transport::Udp => {
                 self.one_message(request, parts, &options, &zone, differences)
             }
-            Increment::Differences(differences) => {
-                self.stream(request, parts, options, &zone, Some(differences), Given::Incremental)
+            IxfrResponse::Differences(differences) => {
+                self.stream(request, parts, options, &zone, Some(differences), TransferOutcome::Incremental)
             }
-            // RFC 1995 section 2: only "the server's current version", so that the client asks again over TCP.
-            Increment::Whole if client.transport == Transport::Udp => {
+            // RFC 1995 section 2: only "the server's current version", so that the client retries over TCP.
+            IxfrResponse::Full if client.transport == Transport::Udp => {
                 self.one_message(request, parts, &options, &zone, Vec::new())
             }
-            Increment::Whole => self.stream(request, parts, options, &zone, None, Given::IncrementalAsWhole),
+            IxfrResponse::Full => self.stream(request, parts, options, &zone, None, TransferOutcome::IncrementalAsFull),
         }
     }
 
@@ -113,12 +113,14 @@ impl Responder {
         mut options: ReplyOptions<'_>,
         zone: &Arc<AuthoritativeZone>,
         differences: Option<Vec<Arc<ZoneDifference>>>,
-        given: Given,
+        outcome: TransferOutcome,
     ) -> Answer<'_> {
         let Some(question) = parts.question else { return Answer::Silence };
         // Transfer messages are not padded.
         options.padding = false;
-        let Answer::Message(reply) = self.say(request, parts, NOERROR, &options) else { return Answer::Silence };
+        let Answer::Message(reply) = self.respond_empty(request, parts, NOERROR, &options) else {
+            return Answer::Silence;
+        };
         let length = reply.octets.len();
         let (message, clock) = (&self.out[..length], self.clock.clone());
         let (zone, history) = (Arc::clone(zone), &*self.transfers);
@@ -126,13 +128,13 @@ impl Responder {
             if let Some(signer) = request.signer {
                 transfer.sign_with(signer.clone());
             }
-            self.transfers.count(given);
+            self.transfers.count(outcome);
             return Answer::Transfer(Box::new(transfer));
         }
-        self.transfers.count(Given::Refused);
+        self.transfers.count(TransferOutcome::Refused);
         tracing::warn!(client = %request.client.address, "too many zone transfers at once; another one was refused");
         // The same answer as BIND's; secondaries try again later.
-        self.say(request, parts, SERVFAIL, &options)
+        self.respond_empty(request, parts, SERVFAIL, &options)
     }
 
     /// Answers with the differences in one message, or else with the SOA alone.
@@ -154,16 +156,16 @@ impl Responder {
         let encoded = Some(differences)
             .filter(|differences| !differences.is_empty())
             .and_then(|differences| encode_differences(zone, differences, question.end, message.room()));
-        let given = if let Some((records, count)) = encoded {
+        let outcome = if let Some((records, count)) = encoded {
             message.put_encoded(&records, count);
-            Given::Incremental
+            TransferOutcome::Incremental
         } else {
             // If not even the SOA fits, the client has to use a stream.
             message.truncated =
                 message.put(Section::Answer, zone.soa_record(), Owner::within(HEADER, name, 0)).is_none();
-            Given::UpToDate
+            TransferOutcome::UpToDate
         };
-        self.transfers.count(given);
+        self.transfers.count(outcome);
         let truncated = message.truncated;
         let length = message.finish_with(request.octets, NOERROR, payload, limit, options);
         let (record_type, trusted) = (question.record_type, request.is_trusted(options));
@@ -172,7 +174,7 @@ impl Responder {
     }
 
     /// The name in the question, for log lines.
-    fn name_shown(&self) -> String {
+    fn query_name_text(&self) -> String {
         mcdns_dns::OwnerName::from_wire(self.name.as_wire()).map_or_else(|_| String::new(), |name| name.fqdn())
     }
 }

@@ -1,8 +1,8 @@
-//! Admits dynamic updates (RFC 2136), and hands them on. Their answer comes later.
+//! Checks dynamic updates (RFC 2136) and queues them. They are answered after they have been applied.
 
 use mcdns_dns::{OwnerName, RecordType};
 
-use super::{Answer, Responder, unusual::Request};
+use super::{Answer, Responder, slow_path::Request};
 use crate::{
     edns::{self, ReplyOptions},
     rcode::{FORMERR, NOERROR, NOTAUTH, REFUSED, SERVFAIL},
@@ -11,13 +11,13 @@ use crate::{
 };
 
 impl Responder {
-    /// Hands signed updates to `queue`. [`Responder::respond`] then returns silence.
+    /// Sends signed updates to this queue. [`Responder::respond`] returns [`Answer::Silence`] for them.
     #[must_use]
     pub(crate) fn with_updates(self, updates: Option<UpdateQueue>) -> Self {
         Self { updates, ..self }
     }
 
-    /// Takes the update that the last request was, if it was one.
+    /// Takes the pending update, if the last request was an update.
     pub(crate) fn take_update(&mut self) -> Option<Box<PendingUpdate>> {
         self.pending.take()
     }
@@ -30,15 +30,15 @@ impl Responder {
     ) -> Answer<'_> {
         let (Some(question), Some(queue)) = (parts.question, self.updates.clone()) else { return Answer::Silence };
         let zone = OwnerName::from_wire(self.name.as_wire()).ok().filter(|_| question.class == CLASS_IN);
-        let is_ours = |apex: &OwnerName| queue.accepts(apex) || request.snapshot.zone(apex).is_some();
+        let is_served = |apex: &OwnerName| queue.accepts(apex) || request.snapshot.zone(apex).is_some();
         // RFC 2136 section 3.1.
-        let (rcode, error) = match (zone.filter(is_ours), request.signer) {
+        let (rcode, error) = match (zone.filter(is_served), request.signer) {
             _ if question.record_type != RecordType::SOA => (FORMERR, None),
             (None, _) => (NOTAUTH, Some(edns::NOT_AUTHORITATIVE)),
             (Some(zone), Some(signer)) if queue.accepts(&zone) => {
                 match queue.submit(&zone, signer.key().name(), request.octets, request.client) {
                     Some(rcode) => {
-                        let Answer::Message(reply) = self.say(request, parts, NOERROR, &options) else {
+                        let Answer::Message(reply) = self.respond_empty(request, parts, NOERROR, &options) else {
                             return Answer::Silence;
                         };
                         let (reply, signer, clock) = (reply.octets.to_vec(), signer.clone(), self.clock.clone());
@@ -51,6 +51,6 @@ impl Responder {
             _ => (REFUSED, Some(edns::PROHIBITED)),
         };
         options.error = error;
-        self.say(request, parts, rcode, &options)
+        self.respond_empty(request, parts, rcode, &options)
     }
 }

@@ -176,7 +176,7 @@ fn read(files: &CertificateFiles) -> Result<CertifiedKey, CertificateError> {
     let Some(first) = chain.first() else {
         return Err(CertificateError::NoCertificate { file: certificate.clone() });
     };
-    let lifetime = Lifetime::of(first);
+    let lifetime = Validity::of(first);
     let private = PrivateKeyDer::from_pem_slice(&self::octets(key)?).map_err(|source| match source {
         pem::Error::NoItemsFound => CertificateError::NoKey { file: key.clone() },
         source => CertificateError::Pem { file: key.clone(), source },
@@ -215,12 +215,12 @@ fn stamps(files: &CertificateFiles) -> [Option<Stamp>; 2] {
 
 /// Period of validity: `YYYYMMDDHHMMSS` in UTC, which sort chronologically.
 #[derive(Debug, PartialEq, Eq)]
-struct Lifetime {
+struct Validity {
     start: String,
     end: String,
 }
 
-impl Lifetime {
+impl Validity {
     /// Reads `validity` of an X.509 certificate (RFC 5280 section 4.1); `None` if it is not found.
     fn of(certificate: &[u8]) -> Option<Self> {
         const SEQUENCE: u8 = 0x30;
@@ -287,18 +287,18 @@ mod tests {
 
     use super::*;
 
-    struct Made {
+    struct TestCertificate {
         certificate: String,
         key: String,
         der: Vec<u8>,
     }
 
-    fn make() -> Made {
+    fn make() -> TestCertificate {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::new(vec!["ns1.example.com".into()]).expect("a name");
         (params.not_before, params.not_after) = (date_time_ymd(2001, 2, 3), date_time_ymd(2051, 4, 5));
         let certificate = params.self_signed(&key).expect("signed");
-        Made { certificate: certificate.pem(), key: key.serialize_pem(), der: certificate.der().to_vec() }
+        TestCertificate { certificate: certificate.pem(), key: key.serialize_pem(), der: certificate.der().to_vec() }
     }
 
     fn write(folder: &Path, certificate: &str, key: &str) -> CertificateFiles {
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn each_fault_of_the_files_is_named_with_its_file() {
+    fn each_certificate_error_names_its_file() {
         let folder = tempfile::tempdir().expect("a folder");
         let (one, two) = (make(), make());
         let cases = [
@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_new_certificate_leaves_the_old_one_and_a_good_one_takes_its_place() {
+    fn reloading_replaces_the_certificate_only_if_the_new_files_are_valid() {
         let folder = tempfile::tempdir().expect("a folder");
         let (one, two) = (make(), make());
         let files = write(folder.path(), &one.certificate, &one.key);
@@ -357,7 +357,7 @@ mod tests {
         write(folder.path(), &two.certificate, &one.key);
         assert!(live.is_changed());
         live.reload().expect_err("the key is the old one");
-        assert!(!live.is_changed(), "the same fault is not told twice");
+        assert!(!live.is_changed(), "the error is reported once");
         assert_eq!(served(), one.der);
 
         fs::remove_file(&files.key).expect("removed");
@@ -368,12 +368,12 @@ mod tests {
     }
 
     #[test]
-    fn the_time_that_a_certificate_holds_is_read_in_both_forms() {
-        let lifetime = Lifetime::of(&make().der);
-        let expected = Lifetime { start: "20010203000000".into(), end: "20510405000000".into() };
+    fn validity_is_parsed_from_utc_time_and_generalized_time() {
+        let lifetime = Validity::of(&make().der);
+        let expected = Validity { start: "20010203000000".into(), end: "20510405000000".into() };
         assert_eq!(lifetime, Some(expected));
         for end in 0..40 {
-            assert_eq!(Lifetime::of(&make().der[..end]), None, "{end} octets are no certificate");
+            assert_eq!(Validity::of(&make().der[..end]), None, "{end} octets are not a certificate");
         }
     }
 }

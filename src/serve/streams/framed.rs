@@ -1,21 +1,22 @@
-//! Serves a stream of messages preceded by their lengths (RFC 1035 section 4.2.2, RFC 7766): over TCP and over TLS.
+//! Serves length-prefixed messages over TCP and TLS (RFC 1035 section 4.2.2, RFC 7766).
 //!
 //! ```text
-//!   stream ──► shared buffer ──► whole messages ──► answers ──► shared buffer ──► stream
+//!   stream ──► shared buffer ──► full messages ───► answers ──► shared buffer ──► stream
 //!                   │                    │                           │
-//!                   └─► `input`:         └─► `transfers`: one        └─► `output`: what the client does
-//!                       a message in         message at a time,          not take yet; nothing is read
-//!                       pieces               when all else is sent       while there is some
+//!                   └─► `input`:         └─► `transfers`: one        └─► `output`: answers that the client
+//!                       an incomplete        message at a time,          has not read; reading pauses
+//!                       message              when all else is sent       until they are sent
 //! ```
 //!
 //! All messages that came in are answered before anything is written, in order and in one write. Queries that arrive
 //! while a transfer is running are answered between its messages (RFC 7766 sections 6.2.1.1 and 7). An update is
-//! answered before the next message is looked at, so that message sees its effect. A connection with nothing in progress keeps no buffer.
+//! answered before the next message is looked at, so that message sees its effect. A connection with nothing in
+//! progress keeps no buffer.
 //!
-//! Limits: a connection may be silent for `idle`, and receiving a message or sending an answer may take as long; only
-//! whole messages count as activity, not single octets. After `lifetime`, a connection only finishes what is in
-//! progress. At most [`GATHER`] octets and one answer wait for a client, and at most one message more than is read at a
-//! time waits from it; both are counted (see [`account`](super::account)).
+//! Limits: a connection may be inactive for `idle`, and receiving a message or sending an answer may take as long; only
+//! complete messages count as activity. After `lifetime`, a connection only finishes the requests in progress. It
+//! buffers at most [`WRITE_BATCH`] octets plus one answer of output, and one read plus one message of input; both count
+//! against the [memory budget](super::memory).
 
 use std::{
     collections::VecDeque,
@@ -32,70 +33,70 @@ use tokio::{
 };
 
 use super::{
-    account::{Full, Part, Share},
-    desk::{Desk, Messages, Outcome, frame},
-    places::{Dismissal, Place},
+    dispatcher::{Dispatcher, Messages, Outcome, frame},
+    memory::{ConnectionBudget, OverBudget, Reservation},
+    slots::{CloseReason, Slot},
 };
 use crate::{client::Client, udp::Handler, update::PendingUpdate};
 
-/// Octets that are read at a time: some 400 queries, whose answers still fit [`GATHER`].
-pub(crate) const READ: usize = 16 * 1024;
-/// Octets of answers that are gathered before they are written.
-const GATHER: usize = 64 * 1024;
+/// Octets that are read at a time: some 400 queries, whose answers still fit [`WRITE_BATCH`].
+pub(crate) const READ_SIZE: usize = 16 * 1024;
+/// Octets of answers that are buffered before they are written.
+const WRITE_BATCH: usize = 64 * 1024;
 /// Room before the data that is read, for the start of a message that arrived earlier; enough for nearly every query.
-pub(crate) const FRONT: usize = 512;
+pub(crate) const HEADROOM: usize = 512;
 /// Transfers that one connection may have in progress; while there are this many, nothing more is read.
 const TRANSFERS: usize = 8;
 /// Writes and reads of one connection before others get their turn.
 const TURNS: u32 = 16;
-/// Reads after which a connection that has to end does so, even if there is more to read.
-const LAST_READS: u32 = 8;
+/// The most reads that a draining connection makes before it closes.
+const DRAIN_READS: u32 = 8;
 
-/// Answers the messages of one connection until its client closes its side or is too slow, or until the place is taken
-/// away. `transfers` says whether zone transfers are allowed. Errors concern the client only.
-pub(crate) async fn converse<S, H>(
+/// Serves one connection until the client closes its side or times out, or the connection is evicted. `transfers` says
+/// whether zone transfers are allowed. Errors affect only this connection.
+pub(crate) async fn serve<S, H>(
     stream: S,
     client: Client,
     transfers: bool,
-    desk: &Desk<H>,
-    share: &Rc<Share>,
-    place: &Place,
+    dispatcher: &Dispatcher<H>,
+    budget: &Rc<ConnectionBudget>,
+    slot: &Slot,
 ) -> io::Result<()>
 where
     S: AsyncRead + AsyncWrite + Unpin,
     H: Handler,
 {
-    Conversation::new(stream, client, transfers, desk, share, place).run().await
+    FramedConnection::new(stream, client, transfers, dispatcher, budget, slot).run().await
 }
 
-/// The phase of a conversation.
+/// The phase of a connection.
 ///
 /// ```text
-///   Open ──► Last ──► Over
-///     └─────────────────▲   the client closed its side
+///   Open ──► Draining ──► Closing
+///     └─────────────────────▲   the client closed its side
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Open,
-    /// It has to end: what has already arrived is still answered, in this many reads at most. If the server stops, so is
-    /// a message that is still on its way. `why` is none after the life time of the connection.
-    Last {
+    /// Queries that have arrived are still answered, for at most `reads` reads. At shutdown, so is a message that is
+    /// still in transit. `reason` is `None` if the connection's lifetime has expired.
+    Draining {
         reads: u32,
-        why: Option<Dismissal>,
+        reason: Option<CloseReason>,
     },
-    /// Nothing more is read; what is in progress is finished.
-    Over,
+    /// Reading has stopped; pending answers are still sent.
+    Closing,
 }
 
-struct Conversation<'a, S, H> {
+struct FramedConnection<'a, S, H> {
     stream: S,
     client: Client,
-    desk: &'a Desk<H>,
-    place: &'a Place,
-    /// What came in and is not answered yet: the start of a message, or more if answers had to wait.
+    dispatcher: &'a Dispatcher<H>,
+    slot: &'a Slot,
+    /// Unanswered input: the start of a message, or more if answers had to wait.
     input: Vec<u8>,
-    input_kept: Part,
-    output: Waiting,
+    input_reservation: Reservation,
+    output: PendingOutput,
     /// True if the stream may be holding back something that was written.
     unflushed: bool,
     transfers_allowed: bool,
@@ -103,41 +104,41 @@ struct Conversation<'a, S, H> {
     update: Option<Box<PendingUpdate>>,
     phase: Phase,
     /// True once a message has been answered.
-    asked: bool,
-    /// Whether the place was last told that the connection is busy; `None` if something has happened since.
-    told: Option<bool>,
-    /// When a whole message last arrived, or the client last read something.
-    last: Instant,
+    has_answered: bool,
+    /// The busy state last reported to the slot; `None` if there has been activity since.
+    reported_busy: Option<bool>,
+    /// When a complete message last arrived, or the client last read something.
+    last_activity: Instant,
     end: Instant,
 }
 
-impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
+impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> FramedConnection<'a, S, H> {
     fn new(
         stream: S,
         client: Client,
         transfers_allowed: bool,
-        desk: &'a Desk<H>,
-        share: &Rc<Share>,
-        place: &'a Place,
+        dispatcher: &'a Dispatcher<H>,
+        budget: &Rc<ConnectionBudget>,
+        slot: &'a Slot,
     ) -> Self {
         let now = Instant::now();
         Self {
             stream,
             client,
-            desk,
-            place,
+            dispatcher,
+            slot,
             input: Vec::new(),
-            input_kept: share.part(),
-            output: Waiting { octets: Vec::new(), taken: 0, kept: share.part() },
+            input_reservation: budget.reservation(),
+            output: PendingOutput { octets: Vec::new(), taken: 0, reserved: budget.reservation() },
             unflushed: false,
             transfers_allowed,
             transfers: VecDeque::new(),
             update: None,
             phase: Phase::Open,
-            asked: false,
-            told: None,
-            last: now,
-            end: now + desk.options.lifetime,
+            has_answered: false,
+            reported_busy: None,
+            last_activity: now,
+            end: now + dispatcher.options.lifetime,
         }
     }
 
@@ -147,15 +148,15 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
     }
 
     fn poll(&mut self, context: &mut Context<'_>, mut timer: Pin<&mut Sleep>) -> Poll<io::Result<()>> {
-        if !matches!(self.phase, Phase::Last { why: Some(_), .. })
-            && let Poll::Ready(dismissal) = self.place.poll_dismissed(context)
+        if !matches!(self.phase, Phase::Draining { reason: Some(_), .. })
+            && let Poll::Ready(reason) = self.slot.poll_close_request(context)
         {
-            if dismissal == Dismissal::ForAnother && (self.is_busy() || self.phase == Phase::Over) {
+            if reason == CloseReason::Evicted && (self.is_busy() || self.phase == Phase::Closing) {
                 // The connection was not idle, so it is waiting for a client that does not read.
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
             }
             if self.phase == Phase::Open {
-                self.phase = Phase::Last { reads: LAST_READS, why: Some(dismissal) };
+                self.phase = Phase::Draining { reads: DRAIN_READS, reason: Some(reason) };
             }
         }
         loop {
@@ -163,13 +164,13 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
                 return Poll::Ready(result);
             }
             let busy = self.is_busy();
-            if self.told != Some(busy) {
-                self.told = Some(busy);
-                self.place.touch(busy);
+            if self.reported_busy != Some(busy) {
+                self.reported_busy = Some(busy);
+                self.slot.touch(busy);
             }
-            // The timer is only moved when it fires, so that messages cost it nothing.
+            // The timer is reset only when it fires, which avoids a reset per message.
             ready!(timer.as_mut().poll(context));
-            self.look_at_clock()?;
+            self.check_timeouts()?;
             timer.as_mut().reset(self.deadline());
         }
     }
@@ -182,20 +183,20 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
                 ready!(self.poll_update(context))?;
                 continue;
             }
-            let had_backlog = self.answer_kept(context)?;
-            let mut moved = had_backlog;
-            if !moved && self.may_read() {
-                moved = self.poll_take(context)?.is_ready();
+            let had_backlog = self.answer_buffered(context)?;
+            let mut progressed = had_backlog;
+            if !progressed && self.may_read() {
+                progressed = self.poll_receive(context)?.is_ready();
             }
             if self.output.octets.is_empty() {
-                moved |= self.continue_transfer(context)?;
+                progressed |= self.continue_transfer(context)?;
             }
             // The answers to one read did not fit into one write. They may each have needed a new signature.
             if had_backlog {
                 break;
             }
-            if !moved {
-                if self.phase != Phase::Over || !self.transfers.is_empty() {
+            if !progressed {
+                if self.phase != Phase::Closing || !self.transfers.is_empty() {
                     return Poll::Pending;
                 }
                 // The rest of the input is an incomplete message.
@@ -213,7 +214,7 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
             let taken = ready!(Pin::new(&mut self.stream).poll_write(context, self.output.left()))?;
             self.output.take(taken)?;
             self.unflushed = true;
-            self.note();
+            self.record_activity();
         }
         if self.unflushed {
             ready!(Pin::new(&mut self.stream).poll_flush(context))?;
@@ -226,10 +227,10 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
     fn poll_update(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut output = Vec::new();
         if let Some(update) = &mut self.update {
-            frame(ready!(update.poll_answer(context, &self.desk.cells)), &mut output);
+            frame(ready!(update.poll_answer(context, &self.dispatcher.cells)), &mut output);
         }
         self.update = None;
-        self.note();
+        self.record_activity();
         Poll::Ready(self.write(&output, context))
     }
 
@@ -239,64 +240,65 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
         }
         match &mut self.phase {
             Phase::Open => true,
-            Phase::Last { reads: 0, .. } => {
-                self.phase = Phase::Over;
+            Phase::Draining { reads: 0, .. } => {
+                self.phase = Phase::Closing;
                 false
             }
-            Phase::Last { reads, .. } => {
+            Phase::Draining { reads, .. } => {
                 *reads -= 1;
                 true
             }
-            Phase::Over => false,
+            Phase::Closing => false,
         }
     }
 
     /// Reads once and answers the complete messages.
-    fn poll_take(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let mut buffer = self.desk.input.borrow_mut();
-        let (front, room) = buffer.split_at_mut(FRONT);
-        let mut room = ReadBuf::new(room);
-        let Poll::Ready(read) = Pin::new(&mut self.stream).poll_read(context, &mut room) else {
-            if let Phase::Last { why, .. } = self.phase {
+    fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let mut buffer = self.dispatcher.input.borrow_mut();
+        let (front, unfilled) = buffer.split_at_mut(HEADROOM);
+        let mut unfilled = ReadBuf::new(unfilled);
+        let Poll::Ready(read) = Pin::new(&mut self.stream).poll_read(context, &mut unfilled) else {
+            if let Phase::Draining { reason, .. } = self.phase {
                 // A query of a new connection may still be on its way when the server stops.
-                let may_come = why == Some(Dismissal::Stop) && (!self.asked || !self.input.is_empty());
-                if !may_come {
-                    self.phase = Phase::Over;
+                let expects_query =
+                    reason == Some(CloseReason::Shutdown) && (!self.has_answered || !self.input.is_empty());
+                if !expects_query {
+                    self.phase = Phase::Closing;
                 }
             }
             return Poll::Pending;
         };
         read?;
-        let length = room.filled().len();
+        let length = unfilled.filled().len();
         if length == 0 {
-            self.phase = Phase::Over;
+            self.phase = Phase::Closing;
             return Poll::Ready(Ok(()));
         }
-        let kept = self.input.len();
-        if kept > front.len() {
-            self.input_kept.hold(kept + length)?;
-            self.input.extend_from_slice(room.filled());
+        let buffered = self.input.len();
+        if buffered > front.len() {
+            self.input_reservation.resize_input(buffered + length)?;
+            self.input.extend_from_slice(unfilled.filled());
             drop(buffer);
-            self.answer_kept(context)?;
+            self.answer_buffered(context)?;
             return Poll::Ready(Ok(()));
         }
-        let start = FRONT - kept;
-        buffer[start..FRONT].copy_from_slice(&self.input);
-        let came = &buffer[start..FRONT + length];
-        let done = self.answer(came, context)?;
-        if done == came.len() {
+        let start = HEADROOM - buffered;
+        buffer[start..HEADROOM].copy_from_slice(&self.input);
+        let received = &buffer[start..HEADROOM + length];
+        let done = self.answer(received, context)?;
+        if done == received.len() {
             // Idle connections keep no buffer.
             self.input = Vec::new();
         } else {
             self.input.clear();
-            self.input.extend_from_slice(&came[done..]);
+            self.input.extend_from_slice(&received[done..]);
         }
-        self.input_kept.hold(self.input.len())?;
+        self.input_reservation.resize_input(self.input.len())?;
         Poll::Ready(Ok(()))
     }
 
     /// Answers the complete messages of the kept input; true if there were any.
-    fn answer_kept(&mut self, context: &mut Context<'_>) -> io::Result<bool> {
+    fn answer_buffered(&mut self, context: &mut Context<'_>) -> io::Result<bool> {
         if self.transfers.len() >= TRANSFERS || first_message(&self.input).is_none() {
             return Ok(false);
         }
@@ -304,46 +306,46 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
         let done = self.answer(&input, context)?;
         if done < input.len() {
             input.drain(..done);
-            input.shrink_to(FRONT.max(input.len()));
+            input.shrink_to(HEADROOM.max(input.len()));
             self.input = input;
         }
-        self.input_kept.hold(self.input.len())?;
+        self.input_reservation.resize_input(self.input.len())?;
         Ok(true)
     }
 
     /// Answers the complete messages at the start of `input` and writes the answers; returns how many octets are done.
     fn answer(&mut self, input: &[u8], context: &mut Context<'_>) -> io::Result<usize> {
-        let mut output = self.desk.output.borrow_mut();
+        let mut output = self.dispatcher.output.borrow_mut();
         output.clear();
         let mut done = 0;
         while let Some(message) = first_message(&input[done..]) {
-            if output.len() >= GATHER || self.transfers.len() >= TRANSFERS {
+            if output.len() >= WRITE_BATCH || self.transfers.len() >= TRANSFERS {
                 break;
             }
             done += 2 + message.len();
-            match self.desk.answer(&self.client, message, self.transfers_allowed, &mut output) {
+            match self.dispatcher.answer(&self.client, message, self.transfers_allowed, &mut output) {
                 Outcome::Answered => {}
                 Outcome::Transfer(transfer) => self.transfers.push_back(transfer),
                 Outcome::Update(update) => {
                     self.update = Some(update);
                     break;
                 }
-                Outcome::Silence | Outcome::Lost => {
-                    // A client that sends something other than queries is no longer listened to.
-                    self.phase = Phase::Over;
+                Outcome::Silence | Outcome::Panicked => {
+                    // Stop reading from a client that sends something other than queries.
+                    self.phase = Phase::Closing;
                     done = input.len();
                     break;
                 }
             }
         }
         if done > 0 {
-            self.note();
-            self.asked = true;
+            self.record_activity();
+            self.has_answered = true;
         }
         self.write(&output, context)?;
-        if output.capacity() > 2 * GATHER {
+        if output.capacity() > 2 * WRITE_BATCH {
             output.clear();
-            output.shrink_to(GATHER);
+            output.shrink_to(WRITE_BATCH);
         }
         Ok(done)
     }
@@ -351,22 +353,22 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
     /// Gathers messages of the first transfer and writes them; false if there is no transfer.
     fn continue_transfer(&mut self, context: &mut Context<'_>) -> io::Result<bool> {
         let Some(transfer) = self.transfers.front_mut() else { return Ok(false) };
-        let mut output = self.desk.output.borrow_mut();
+        let mut output = self.dispatcher.output.borrow_mut();
         output.clear();
         let mut message = Vec::new();
-        while output.len() < GATHER {
-            let next = self.desk.next_message(&self.client, &mut **transfer, &mut message, &mut output);
+        while output.len() < WRITE_BATCH {
+            let next = self.dispatcher.next_message(&self.client, &mut **transfer, &mut message, &mut output);
             match next {
                 Ok(true) => {}
                 Ok(false) => {
                     self.transfers.pop_front();
                     break;
                 }
-                // The connection ends, so that nobody takes what was sent for the whole zone.
+                // Close the connection, so that the client does not treat the partial transfer as complete.
                 Err(_) => return Err(io::ErrorKind::Other.into()),
             }
         }
-        self.note();
+        self.record_activity();
         self.write(&output, context)?;
         Ok(true)
     }
@@ -386,21 +388,21 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
         Ok(())
     }
 
-    /// Checks the time limits: silent for too long, or open for too long.
-    fn look_at_clock(&mut self) -> io::Result<()> {
+    /// Enforces the idle timeout and the maximum lifetime.
+    fn check_timeouts(&mut self) -> io::Result<()> {
         let now = Instant::now();
         if now >= self.end && self.phase == Phase::Open {
-            self.phase = Phase::Last { reads: LAST_READS, why: None };
+            self.phase = Phase::Draining { reads: DRAIN_READS, reason: None };
         }
-        if now < self.last + self.desk.options.idle {
+        if now < self.last_activity + self.dispatcher.options.idle {
             return Ok(());
         }
-        // A connection that had begun to end has had its time for it.
-        if self.phase == Phase::Over || self.is_busy() || self.unflushed {
+        // A connection that is already closing, or is blocked on its client, gets no more time.
+        if self.phase == Phase::Closing || self.is_busy() || self.unflushed {
             return Err(io::ErrorKind::TimedOut.into());
         }
-        self.phase = Phase::Over;
-        self.last = now;
+        self.phase = Phase::Closing;
+        self.last_activity = now;
         Ok(())
     }
 
@@ -409,31 +411,31 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> Conversation<'a, S, H> {
     }
 
     /// Notes activity.
-    fn note(&mut self) {
-        self.last = Instant::now();
-        self.told = None;
+    fn record_activity(&mut self) {
+        self.last_activity = Instant::now();
+        self.reported_busy = None;
     }
 
     fn deadline(&self) -> Instant {
-        let idle = self.last + self.desk.options.idle;
+        let idle = self.last_activity + self.dispatcher.options.idle;
         if self.phase == Phase::Open { idle.min(self.end) } else { idle }
     }
 }
 
 /// Octets that the client has not read yet.
-struct Waiting {
+struct PendingOutput {
     octets: Vec<u8>,
     taken: usize,
-    kept: Part,
+    reserved: Reservation,
 }
 
-impl Waiting {
+impl PendingOutput {
     fn left(&self) -> &[u8] {
         &self.octets[self.taken..]
     }
 
     fn keep(&mut self, octets: &[u8]) -> io::Result<()> {
-        self.kept.owe(self.octets.len() + octets.len())?;
+        self.reserved.resize_output(self.octets.len() + octets.len())?;
         self.octets.extend_from_slice(octets);
         Ok(())
     }
@@ -445,15 +447,15 @@ impl Waiting {
         self.taken += taken;
         if self.taken == self.octets.len() {
             (self.octets, self.taken) = (Vec::new(), 0);
-            self.kept.owe(0)?;
+            self.reserved.resize_output(0)?;
         }
         Ok(())
     }
 }
 
-impl From<Full> for io::Error {
-    fn from(full: Full) -> Self {
-        Self::new(io::ErrorKind::QuotaExceeded, full)
+impl From<OverBudget> for io::Error {
+    fn from(error: OverBudget) -> Self {
+        Self::new(io::ErrorKind::QuotaExceeded, error)
     }
 }
 
@@ -465,5 +467,4 @@ pub(crate) fn first_message(input: &[u8]) -> Option<&[u8]> {
 }
 
 #[cfg(test)]
-#[path = "framed_tests.rs"]
 mod tests;

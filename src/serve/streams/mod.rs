@@ -1,29 +1,29 @@
-//! Everything that is served over streams: TCP, TLS, HTTPS and QUIC.
+//! Accepts and serves connections of the stream transports: TCP, TLS, HTTPS and QUIC.
 //!
 //! ```text
 //!   StreamSetup, once per listener: protocol, certificate, limits over all threads
 //!        │
 //!        ▼ for each thread
-//!   StreamListener ──► accept ──► places ──► task per connection ──┬─ framed: TCP, TLS
+//!   StreamListener ──► accept ──► slots ───► task per connection ──┬─ framed: TCP, TLS
 //!                                 (limits)                         ├─ https
 //!                                                                  └─ quic: a task per stream
-//!                                                                        └──► desk: answer, count
+//!                                                                        └──► dispatcher: answer, count
 //! ```
 //!
 //! Each thread has one runtime for all its connections; a connection stays on the thread that accepted it. Nothing here
 //! computes for long: answers are available at once, and transfers are made one message at a time. Each handshake has
 //! its own task and time limit, so one that stalls delays nobody.
 
-mod account;
-mod apart;
 mod certificates;
-mod desk;
+mod dispatcher;
 mod framed;
 mod https;
-mod places;
+mod memory;
 mod quic;
 mod records;
+mod slots;
 mod tls;
+mod tls_records;
 
 use std::{
     io,
@@ -47,11 +47,11 @@ use tokio_rustls::TlsAcceptor;
 pub use certificates::CertificateError;
 
 use self::{
-    account::{Account, Share},
-    apart::Gathered,
     certificates::LiveCertificate,
-    desk::Desk,
-    places::{Dismissal, Limits, Place, Room},
+    dispatcher::Dispatcher,
+    memory::{ConnectionBudget, MemoryBudget},
+    slots::{CloseReason, ConnectionTable, Limits, Slot},
+    tls_records::BufferedTcp,
 };
 use crate::{
     client::{Client, Transport},
@@ -64,7 +64,7 @@ use crate::{
 
 /// Pause if no connection can be accepted and no idle one can be closed to make room.
 const PAUSE: Duration = Duration::from_millis(50);
-/// Pause if one was told to close, which takes no longer.
+/// Pause after evicting a connection, which closes within this time.
 const SHORT_PAUSE: Duration = Duration::from_millis(1);
 /// Minimum interval between log lines about connections that cannot be accepted, so that a flood of them does not flood
 /// the log.
@@ -72,7 +72,7 @@ const LOG_EVERY: Duration = Duration::from_secs(10);
 
 /// How long a handshake may still take when the server stops: a few round trips, and one lost segment, which is resent
 /// after a second (RFC 6298 section 2.1).
-const LAST_HANDSHAKE: Duration = Duration::from_secs(3);
+const HANDSHAKE_GRACE: Duration = Duration::from_secs(3);
 
 /// The certificates of all listeners of a server; listeners that name the same files share one.
 #[derive(Debug, Default)]
@@ -105,7 +105,7 @@ impl Certificates {
 pub(crate) enum SetupError {
     #[error(transparent)]
     Certificate(#[from] CertificateError),
-    /// The library refuses the settings of TLS or QUIC, which is a bug of ours.
+    /// The library rejects the TLS or QUIC settings, which indicates a bug in this crate.
     #[error("TLS cannot be set up: {0}")]
     Protocol(String),
 }
@@ -175,9 +175,9 @@ pub(crate) struct StreamListener<H> {
     pub(crate) cells: Arc<Cells>,
 }
 
-/// Serves the listeners on this thread until `stop` says how long work in progress may still take; then connections are
-/// told to end, and are closed after that time. Connections that the kernel has accepted are served too, unless `phase`
-/// says that another process has the listeners.
+/// Serves the listeners on this thread until `stop` delivers a grace period. Connections then drain, and are closed
+/// when that period expires. The accept backlog is served too, unless `phase` shows that another process shares the
+/// listeners.
 pub(crate) async fn serve<H: Handler>(
     listeners: Vec<StreamListener<H>>,
     mut stop: watch::Receiver<Option<Duration>>,
@@ -185,16 +185,16 @@ pub(crate) async fn serve<H: Handler>(
 ) {
     let local = LocalSet::new();
     let until_stop = async {
-        let mut open: Vec<Open> = listeners.into_iter().filter_map(StreamListener::open).collect();
+        let mut open: Vec<ActiveListener> = listeners.into_iter().filter_map(StreamListener::open).collect();
         // An error means that the server is gone, which also means stop.
         let grace = stop.wait_for(Option::is_some).await.map_or(None, |grace| *grace).unwrap_or_default();
-        let is_heir = !phase.leaves_sockets();
+        let owns_sockets = !phase.shares_sockets();
         for listener in &mut open {
-            listener.stop(is_heir).await;
+            listener.stop(owns_sockets).await;
         }
         let all_empty = async {
             for listener in &open {
-                listener.room.empty().await;
+                listener.table.empty().await;
             }
         };
         // Whatever is not done by then is cut off.
@@ -207,19 +207,19 @@ pub(crate) async fn serve<H: Handler>(
 }
 
 /// A listener that is being served.
-struct Open {
-    room: Rc<Room>,
+struct ActiveListener {
+    table: Rc<ConnectionTable>,
     accepting: JoinHandle<()>,
-    /// Ends accepting, and says whether waiting connections are ours.
+    /// Stops the accept loop. The value is true if the accept backlog is to be served.
     end: Option<oneshot::Sender<bool>>,
     endpoint: Option<Endpoint>,
 }
 
-impl Open {
-    /// Accepts the waiting connections, if they are ours, and no more; tells all to end. The listener is closed once
-    /// this returns.
+impl ActiveListener {
+    /// Stops accepting, after the backlog if `with_backlog` is set, and drains all connections. The listener is closed
+    /// once this returns.
     async fn stop(&mut self, with_backlog: bool) {
-        self.room.dismiss_all();
+        self.table.shut_down();
         if let Some(endpoint) = &self.endpoint {
             quic::refuse_new(endpoint);
         }
@@ -233,20 +233,21 @@ impl Open {
 }
 
 impl<H: Handler> StreamListener<H> {
-    fn open(self) -> Option<Open> {
+    fn open(self) -> Option<ActiveListener> {
         let Self { socket, setup: StreamSetup { protocol, limits, options }, handler, cells } = self;
-        let room = Room::new(limits);
-        let desk = Rc::new(Desk::new(handler, cells, options, framed::FRONT + framed::READ));
+        let table = ConnectionTable::new(limits);
+        let dispatcher = Rc::new(Dispatcher::new(handler, cells, options, framed::HEADROOM + framed::READ_SIZE));
         let opened = match (socket, protocol) {
             (StreamSocket::Datagrams(socket), Protocol::Quic(setup)) => setup.open(socket).map(|endpoint| {
-                let accepting = spawn_local(quic::accept(endpoint.clone(), desk, Rc::clone(&room)));
-                Open { room, accepting, end: None, endpoint: Some(endpoint) }
+                let accepting = spawn_local(quic::accept(endpoint.clone(), dispatcher, Rc::clone(&table)));
+                ActiveListener { table, accepting, end: None, endpoint: Some(endpoint) }
             }),
             (StreamSocket::Connections(listener), protocol) => TcpListener::from_std(listener).map(|listener| {
                 let (end, ended) = oneshot::channel();
-                let door = Door { protocol, desk, room: Rc::clone(&room), account: Rc::default() };
-                let accepting = spawn_local(door.keep(listener, ended));
-                Open { room, accepting, end: Some(end), endpoint: None }
+                let acceptor =
+                    Acceptor { protocol, dispatcher, table: Rc::clone(&table), listener_budget: Rc::default() };
+                let accepting = spawn_local(acceptor.run(listener, ended));
+                ActiveListener { table, accepting, end: Some(end), endpoint: None }
             }),
             (StreamSocket::Datagrams(_), _) => Err(io::ErrorKind::InvalidInput.into()),
         };
@@ -255,25 +256,25 @@ impl<H: Handler> StreamListener<H> {
 }
 
 /// Accepts the connections of one listener on one thread.
-struct Door<H> {
+struct Acceptor<H> {
     protocol: Protocol,
-    desk: Rc<Desk<H>>,
-    room: Rc<Room>,
-    account: Rc<Account>,
+    dispatcher: Rc<Dispatcher<H>>,
+    table: Rc<ConnectionTable>,
+    listener_budget: Rc<MemoryBudget>,
 }
 
-impl<H: Handler> Door<H> {
-    /// Accepts connections until `end`, and then those that are waiting, if they are ours.
-    async fn keep(self, listener: TcpListener, end: oneshot::Receiver<bool>) {
+impl<H: Handler> Acceptor<H> {
+    /// Accepts connections until `end` fires, and then the backlog if its value is true.
+    async fn run(self, listener: TcpListener, end: oneshot::Receiver<bool>) {
         let with_backlog = tokio::select! {
             // `end` first, so that nothing is accepted that another process may want.
             biased;
-            // If nobody is left to send it, the thread ends.
+            // The sender is dropped only when the thread exits.
             with_backlog = end => with_backlog.unwrap_or(false),
             () = self.accept(&listener) => false,
         };
         if with_backlog && let Ok(listener) = listener.into_std() {
-            self.empty_backlog(&listener);
+            self.accept_backlog(&listener);
         }
     }
 
@@ -281,30 +282,30 @@ impl<H: Handler> Door<H> {
         let mut logged: Option<Instant> = None;
         loop {
             match listener.accept().await {
-                Ok((stream, address)) => self.let_in(stream, address),
+                Ok((stream, address)) => self.admit(stream, address),
                 Err(error) => {
                     if logged.is_none_or(|logged| logged.elapsed() >= LOG_EVERY) {
                         logged = Some(Instant::now());
                         tracing::warn!(%error, "cannot accept a connection");
                     }
-                    // Our own limit of files can be relieved by closing something; a shortage of the whole system takes
-                    // time.
-                    let is_ours = error.raw_os_error() == Some(Errno::MFILE.raw_os_error());
-                    let pause = if self.room.make_room() && is_ours { SHORT_PAUSE } else { PAUSE };
+                    // An eviction relieves this process's descriptor limit at once; a system-wide shortage takes
+                    // longer.
+                    let is_process_limit = error.raw_os_error() == Some(Errno::MFILE.raw_os_error());
+                    let pause = if self.table.evict_one() && is_process_limit { SHORT_PAUSE } else { PAUSE };
                     sleep(pause).await;
                 }
             }
         }
     }
 
-    /// Accepts those that were waiting before the end: their clients consider them connected, and their queries are on
-    /// the way. Asks the kernel directly, which may have more than the runtime knows of.
-    fn empty_backlog(&self, listener: &StdListener) {
+    /// Accepts the backlog at shutdown, because those clients are already connected and sending queries. Calls the
+    /// kernel directly, which may have connections that the runtime has not seen.
+    fn accept_backlog(&self, listener: &StdListener) {
         for _ in 0..BACKLOG {
             match listener.accept() {
                 Ok((stream, address)) => {
                     if let Ok(stream) = stream.set_nonblocking(true).and_then(|()| TcpStream::from_std(stream)) {
-                        self.let_in(stream, address);
+                        self.admit(stream, address);
                     }
                 }
                 // Errors of a single connection (accept(2)).
@@ -320,29 +321,29 @@ impl<H: Handler> Door<H> {
         }
     }
 
-    /// Serves a connection, if there is a place for it.
-    fn let_in(&self, stream: TcpStream, address: SocketAddr) {
-        let place = self.room.enter(address.ip());
-        self.desk.cells.count_connection(place.is_some());
-        let Some(place) = place else { return };
-        // Answers are already gathered here, and must not be delayed (RFC 7766 section 8 wants them in few segments).
+    /// Serves a connection, if the connection limits allow it.
+    fn admit(&self, stream: TcpStream, address: SocketAddr) {
+        let slot = self.table.acquire(address.ip());
+        self.dispatcher.cells.count_connection(slot.is_some());
+        let Some(slot) = slot else { return };
+        // Answers are already buffered here, and must not be delayed (RFC 7766 section 8 wants them in few segments).
         if stream.set_nodelay(true).is_err() {
             return;
         }
-        let (desk, share) = (Rc::clone(&self.desk), Share::new(&self.account));
+        let (dispatcher, budget) = (Rc::clone(&self.dispatcher), ConnectionBudget::new(&self.listener_budget));
         match &self.protocol {
             Protocol::Tcp => {
                 let client = Client { address, transport: Transport::Tcp };
                 // A broken connection concerns the client only, here and below.
-                spawn_local(async move { framed::converse(stream, client, true, &desk, &share, &place).await });
+                spawn_local(async move { framed::serve(stream, client, true, &dispatcher, &budget, &slot).await });
             }
             Protocol::Tls(acceptor) => {
                 let client = Client { address, transport: Transport::Tls };
-                spawn_local(serve_tls(stream, acceptor.clone(), client, desk, share, place));
+                spawn_local(serve_tls(stream, acceptor.clone(), client, dispatcher, budget, slot));
             }
             Protocol::Https(acceptor, path) => {
                 let client = Client { address, transport: Transport::Https };
-                spawn_local(serve_https(stream, acceptor.clone(), client, desk, Arc::clone(path), share, place));
+                spawn_local(serve_https(stream, acceptor.clone(), client, dispatcher, Arc::clone(path), budget, slot));
             }
             // QUIC has no connections to accept here.
             Protocol::Quic(_) => {}
@@ -354,13 +355,13 @@ async fn serve_tls<H: Handler>(
     stream: TcpStream,
     acceptor: TlsAcceptor,
     client: Client,
-    desk: Rc<Desk<H>>,
-    share: Rc<Share>,
-    place: Place,
+    dispatcher: Rc<Dispatcher<H>>,
+    budget: Rc<ConnectionBudget>,
+    slot: Slot,
 ) {
-    if let Some(stream) = shake_hands(stream, &acceptor, desk.options.idle, &place).await {
+    if let Some(stream) = run_handshake(stream, &acceptor, dispatcher.options.idle, &slot).await {
         let transfers = tls::may_transfer(&stream);
-        let _ = framed::converse(stream, client, transfers, &desk, &share, &place).await;
+        let _ = framed::serve(stream, client, transfers, &dispatcher, &budget, &slot).await;
     }
 }
 
@@ -368,34 +369,34 @@ async fn serve_https<H: Handler>(
     stream: TcpStream,
     acceptor: TlsAcceptor,
     client: Client,
-    desk: Rc<Desk<H>>,
+    dispatcher: Rc<Dispatcher<H>>,
     path: Arc<str>,
-    share: Rc<Share>,
-    place: Place,
+    budget: Rc<ConnectionBudget>,
+    slot: Slot,
 ) {
-    if let Some(mut stream) = shake_hands(Gathered::new(stream), &acceptor, desk.options.idle, &place).await {
-        stream.get_mut().0.gather();
-        https::serve(stream, client, &path, &desk, &share, &place).await;
+    if let Some(mut stream) = run_handshake(BufferedTcp::new(stream), &acceptor, dispatcher.options.idle, &slot).await {
+        stream.get_mut().0.start_buffering();
+        https::serve(stream, client, &path, &dispatcher, &budget, &slot).await;
     }
 }
 
-/// A handshake, unless the place is taken away meanwhile; if the server stops, it gets a moment more. If it fails, the
-/// client has been told why.
-async fn shake_hands<S: AsyncRead + AsyncWrite + Unpin>(
+/// Runs the TLS handshake unless the connection is evicted. At shutdown, it gets [`HANDSHAKE_GRACE`] to finish. On
+/// failure, the client has received a TLS alert.
+async fn run_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     acceptor: &TlsAcceptor,
     idle: Duration,
-    place: &Place,
+    slot: &Slot,
 ) -> Option<tokio_rustls::server::TlsStream<S>> {
-    let dismissed = async {
-        if std::future::poll_fn(|context| place.poll_dismissed(context)).await == Dismissal::Stop {
-            sleep(LAST_HANDSHAKE).await;
+    let close_requested = async {
+        if std::future::poll_fn(|context| slot.poll_close_request(context)).await == CloseReason::Shutdown {
+            sleep(HANDSHAKE_GRACE).await;
         }
     };
     tokio::select! {
-        stream = tls::shake_hands(acceptor, stream, idle) => {
+        stream = tls::run_handshake(acceptor, stream, idle) => {
             stream.inspect_err(|error| tracing::debug!(%error, "a TLS handshake failed")).ok()
         }
-        () = dismissed => None,
+        () = close_requested => None,
     }
 }

@@ -16,8 +16,8 @@
 //! octet too few or too many, the TCP keepalive option, a message that is not a query. A query that we cannot answer
 //! through a fault of our own resets its stream with `DOQ_INTERNAL_ERROR`.
 //!
-//! Incoming queries, and answers until they have arrived, are counted (see [`account`](super::account)); if too much is
-//! kept, the connection is closed with `DOQ_EXCESSIVE_LOAD`.
+//! Incoming queries and unacknowledged answers count against the [memory budget](super::memory). If it is exhausted,
+//! the connection is closed with `DOQ_EXCESSIVE_LOAD`.
 
 use std::{
     cell::{Cell, RefCell},
@@ -44,13 +44,13 @@ use tokio::{
 };
 
 use super::{
-    account::{Account, Full, Part, Share},
     certificates::{LiveCertificate, provider},
-    desk::{Desk, Outcome},
+    dispatcher::{Dispatcher, Outcome},
     framed::first_message,
-    places::{Place, Room},
+    memory::{ConnectionBudget, MemoryBudget, OverBudget, Reservation},
     records::has_keepalive,
-    tls::HANDSHAKE,
+    slots::{ConnectionTable, Slot},
+    tls::HANDSHAKE_TIMEOUT,
 };
 use crate::{
     client::{Client, Transport},
@@ -68,14 +68,14 @@ const DOQ_EXCESSIVE_LOAD: VarInt = VarInt::from_u32(4);
 /// Concurrent queries on one connection, the customary number of HTTP/2.
 const STREAMS: u32 = 100;
 /// Longest query including its length prefix, in octets.
-const LONGEST: usize = 2 + 65_535;
+const MAX_MESSAGE: usize = 2 + 65_535;
 /// Octets that may come in on one stream, enough for any query, and on a connection.
 const STREAM_WINDOW: u32 = 65_537;
 const CONNECTION_WINDOW: u32 = 4 * 65_537;
 /// Octets that QUIC buffers for a connection until they have arrived; more has to wait.
 const SEND_WINDOW: usize = 512 * 1024;
-/// Octets gathered for one write of a transfer.
-const GATHER: usize = 64 * 1024;
+/// Octets buffered for one write of a transfer.
+const WRITE_BATCH: usize = 64 * 1024;
 /// Number of handshakes in progress on one thread beyond which clients must prove their addresses.
 const HANDSHAKES: usize = 64;
 
@@ -127,28 +127,28 @@ impl Setup {
 }
 
 /// Accepts connections until the endpoint is closed.
-pub(crate) async fn accept<H: Handler>(endpoint: Endpoint, desk: Rc<Desk<H>>, room: Rc<Room>) {
+pub(crate) async fn accept<H: Handler>(endpoint: Endpoint, dispatcher: Rc<Dispatcher<H>>, table: Rc<ConnectionTable>) {
     let handshakes = Rc::new(Cell::new(0));
-    let account = Rc::default();
+    let listener_budget = Rc::default();
     while let Some(incoming) = endpoint.accept().await {
-        let in_doubt = room.is_crowded() || handshakes.get() >= HANDSHAKES;
-        if in_doubt && !incoming.remote_address_validated() && incoming.may_retry() {
+        let under_load = table.is_under_load() || handshakes.get() >= HANDSHAKES;
+        if under_load && !incoming.remote_address_validated() && incoming.may_retry() {
             // An error would mean that a retry is not allowed, which was checked before.
             let _ = incoming.retry();
             continue;
         }
-        let Some(place) = room.enter(incoming.remote_address().ip()) else {
-            desk.cells.count_connection(false);
+        let Some(slot) = table.acquire(incoming.remote_address().ip()) else {
+            dispatcher.cells.count_connection(false);
             incoming.refuse();
             continue;
         };
-        desk.cells.count_connection(true);
-        let (desk, handshake) = (Rc::clone(&desk), Handshake::begin(&handshakes));
-        let account = Rc::clone(&account);
+        dispatcher.cells.count_connection(true);
+        let (dispatcher, handshake) = (Rc::clone(&dispatcher), Handshake::begin(&handshakes));
+        let listener_budget = Rc::clone(&listener_budget);
         spawn_local(async move {
-            if let Some(connection) = shake_hands(incoming, &place, desk.options.idle).await {
+            if let Some(connection) = run_handshake(incoming, &slot, dispatcher.options.idle).await {
                 drop(handshake);
-                serve(&connection, &desk, &account, &place).await;
+                serve(&connection, &dispatcher, &listener_budget, &slot).await;
             }
         });
     }
@@ -170,13 +170,13 @@ impl Drop for Handshake {
     }
 }
 
-/// A handshake, unless it takes too long or the place is taken away meanwhile.
-async fn shake_hands(incoming: Incoming, place: &Place, idle: Duration) -> Option<Connection> {
+/// Runs the handshake, unless it times out or the connection is evicted.
+async fn run_handshake(incoming: Incoming, slot: &Slot, idle: Duration) -> Option<Connection> {
     let connecting = incoming.accept().ok()?;
-    let dismissed = std::future::poll_fn(|context| place.poll_dismissed(context));
+    let close_requested = std::future::poll_fn(|context| slot.poll_close_request(context));
     tokio::select! {
-        connection = timeout(HANDSHAKE.min(idle), connecting) => connection.ok()?.ok(),
-        _ = dismissed => None,
+        connection = timeout(HANDSHAKE_TIMEOUT.min(idle), connecting) => connection.ok()?.ok(),
+        _ = close_requested => None,
     }
 }
 
@@ -184,36 +184,41 @@ async fn shake_hands(incoming: Incoming, place: &Place, idle: Duration) -> Optio
 struct Shared {
     client: Client,
     streams: Cell<usize>,
-    last: Cell<Instant>,
+    last_activity: Cell<Instant>,
     /// Notified when a stream is done.
     ended: Notify,
-    share: Rc<Share>,
+    budget: Rc<ConnectionBudget>,
     transfers: Cell<usize>,
-    /// What QUIC keeps of running transfers. Counted separately, so that other answers need not wait for it.
-    window: RefCell<Part>,
+    /// Memory for the send window of running transfers. Counted separately, so that it does not block other answers.
+    window: RefCell<Reservation>,
 }
 
 /// Answers the streams of a connection until it is closed, from either side.
-async fn serve<H: Handler>(connection: &Connection, desk: &Rc<Desk<H>>, account: &Rc<Account>, place: &Place) {
+async fn serve<H: Handler>(
+    connection: &Connection,
+    dispatcher: &Rc<Dispatcher<H>>,
+    listener_budget: &Rc<MemoryBudget>,
+    slot: &Slot,
+) {
     let client = Client { address: connection.remote_address(), transport: Transport::Quic };
     let now = Instant::now();
     let shared = Rc::new(Shared {
         client,
         streams: Cell::new(0),
-        last: Cell::new(now),
+        last_activity: Cell::new(now),
         ended: Notify::new(),
-        share: Share::new(account),
+        budget: ConnectionBudget::new(listener_budget),
         transfers: Cell::new(0),
-        window: RefCell::new(Share::new(account).part()),
+        window: RefCell::new(ConnectionBudget::new(listener_budget).reservation()),
     });
-    let (idle, end) = (desk.options.idle, now + desk.options.lifetime);
+    let (idle, end) = (dispatcher.options.idle, now + dispatcher.options.lifetime);
     // Clients that keep a connection alive by PING frames still count as idle.
-    let deadline = || (shared.last.get() + idle).min(end);
+    let deadline = || (shared.last_activity.get() + idle).min(end);
     let mut timer = pin!(sleep_until(deadline()));
     loop {
         let mut accept = pin!(connection.accept_bi());
         let next = std::future::poll_fn(|context| {
-            if place.poll_dismissed(context).is_ready() {
+            if slot.poll_close_request(context).is_ready() {
                 return Poll::Ready(None);
             }
             if let Poll::Ready(stream) = accept.as_mut().poll(context) {
@@ -230,15 +235,15 @@ async fn serve<H: Handler>(connection: &Connection, desk: &Rc<Desk<H>>, account:
         });
         match next.await {
             Some(Ok((send, receive))) => {
-                let one = Stream::begin(&shared);
-                place.touch(false);
-                spawn_local(answer(send, receive, connection.clone(), Rc::clone(desk), one));
+                let guard = Stream::begin(&shared);
+                slot.touch(false);
+                spawn_local(answer(send, receive, connection.clone(), Rc::clone(dispatcher), guard));
             }
             Some(Err(_)) => return,
             None => break,
         }
     }
-    // What is in progress is finished; a stream that stalls ends by its own time limit.
+    // Wait for the open streams; a stalled stream has its own timeout.
     while shared.streams.get() > 0 {
         tokio::select! {
             () = shared.ended.notified() => {}
@@ -254,7 +259,7 @@ struct Stream(Rc<Shared>);
 impl Stream {
     fn begin(shared: &Rc<Shared>) -> Self {
         shared.streams.set(shared.streams.get() + 1);
-        shared.last.set(Instant::now());
+        shared.last_activity.set(Instant::now());
         Self(Rc::clone(shared))
     }
 }
@@ -262,47 +267,47 @@ impl Stream {
 impl Drop for Stream {
     fn drop(&mut self) {
         self.0.streams.set(self.0.streams.get() - 1);
-        self.0.last.set(Instant::now());
+        self.0.last_activity.set(Instant::now());
         self.0.ended.notify_one();
     }
 }
 
 /// A transfer in progress.
-struct Transferring<'a>(&'a Shared);
+struct TransferGuard<'a>(&'a Shared);
 
-impl<'a> Transferring<'a> {
-    fn begin(shared: &'a Shared) -> Result<Self, Full> {
-        shared.window.borrow_mut().owe(SEND_WINDOW)?;
+impl<'a> TransferGuard<'a> {
+    fn begin(shared: &'a Shared) -> Result<Self, OverBudget> {
+        shared.window.borrow_mut().resize_output(SEND_WINDOW)?;
         shared.transfers.set(shared.transfers.get() + 1);
         Ok(Self(shared))
     }
 }
 
-impl Drop for Transferring<'_> {
+impl Drop for TransferGuard<'_> {
     fn drop(&mut self) {
         self.0.transfers.set(self.0.transfers.get() - 1);
         if self.0.transfers.get() == 0 {
             // Shrinking cannot fail.
-            let _ = self.0.window.borrow_mut().owe(0);
+            let _ = self.0.window.borrow_mut().resize_output(0);
         }
     }
 }
 
-/// What is wrong with a stream.
-enum Fault {
+/// Why a stream failed.
+enum StreamError {
     /// The client broke the rules of the protocol.
     Protocol,
-    /// The fault is ours.
+    /// An internal server error.
     Internal,
     /// The client no longer wants the answer, or is too slow.
-    Gone,
-    /// Too much is kept.
-    Full,
+    Cancelled,
+    /// The memory budget is exhausted.
+    OverBudget,
 }
 
-impl From<Full> for Fault {
-    fn from(_: Full) -> Self {
-        Self::Full
+impl From<OverBudget> for StreamError {
+    fn from(_: OverBudget) -> Self {
+        Self::OverBudget
     }
 }
 
@@ -310,94 +315,94 @@ async fn answer<H: Handler>(
     mut send: SendStream,
     receive: RecvStream,
     connection: Connection,
-    desk: Rc<Desk<H>>,
+    dispatcher: Rc<Dispatcher<H>>,
     stream: Stream,
 ) {
-    let mut kept = stream.0.share.part();
-    match exchange(&mut send, receive, &desk, &stream.0, &mut kept).await {
+    let mut reserved = stream.0.budget.reservation();
+    match exchange(&mut send, receive, &dispatcher, &stream.0, &mut reserved).await {
         Ok(()) => {
             // An answer is counted until it has arrived, and the connection is not closed before that.
-            if timeout(desk.options.idle, send.stopped()).await.is_err() {
+            if timeout(dispatcher.options.idle, send.stopped()).await.is_err() {
                 let _ = send.reset(DOQ_NO_ERROR);
             }
         }
-        Err(Fault::Protocol) => connection.close(DOQ_PROTOCOL_ERROR, &[]),
-        Err(Fault::Full) => connection.close(DOQ_EXCESSIVE_LOAD, &[]),
-        Err(Fault::Internal) => _ = send.reset(DOQ_INTERNAL_ERROR),
-        Err(Fault::Gone) => _ = send.reset(DOQ_NO_ERROR),
+        Err(StreamError::Protocol) => connection.close(DOQ_PROTOCOL_ERROR, &[]),
+        Err(StreamError::OverBudget) => connection.close(DOQ_EXCESSIVE_LOAD, &[]),
+        Err(StreamError::Internal) => _ = send.reset(DOQ_INTERNAL_ERROR),
+        Err(StreamError::Cancelled) => _ = send.reset(DOQ_NO_ERROR),
     }
 }
 
 async fn exchange<H: Handler>(
     send: &mut SendStream,
     mut receive: RecvStream,
-    desk: &Desk<H>,
+    dispatcher: &Dispatcher<H>,
     shared: &Shared,
-    kept: &mut Part,
-) -> Result<(), Fault> {
-    let idle = desk.options.idle;
-    let Ok(request) = timeout(idle, read(&mut receive, kept)).await else { return Err(Fault::Gone) };
+    reserved: &mut Reservation,
+) -> Result<(), StreamError> {
+    let idle = dispatcher.options.idle;
+    let Ok(request) = timeout(idle, read(&mut receive, reserved)).await else { return Err(StreamError::Cancelled) };
     let request = request?;
     let message = first_message(&request).filter(|message| message.len() + 2 == request.len());
-    let Some(message @ [0, 0, ..]) = message else { return Err(Fault::Protocol) };
+    let Some(message @ [0, 0, ..]) = message else { return Err(StreamError::Protocol) };
     if has_keepalive(message) {
-        return Err(Fault::Protocol);
+        return Err(StreamError::Protocol);
     }
-    kept.until_taken(idle).await?;
+    reserved.wait_writable(idle).await?;
     let mut output = Vec::new();
-    match desk.answer_fully(&shared.client, message, true, &mut output).await {
+    match dispatcher.answer_fully(&shared.client, message, true, &mut output).await {
         Outcome::Answered => {
-            kept.owe(output.len())?;
+            reserved.resize_output(output.len())?;
             write(send, &output, idle).await?;
         }
-        Outcome::Silence => return Err(Fault::Protocol),
-        Outcome::Lost | Outcome::Update(_) => return Err(Fault::Internal),
+        Outcome::Silence => return Err(StreamError::Protocol),
+        Outcome::Panicked | Outcome::Update(_) => return Err(StreamError::Internal),
         Outcome::Transfer(mut transfer) => {
-            let _under_way = Transferring::begin(shared)?;
+            let _transfer_guard = TransferGuard::begin(shared)?;
             let mut message = Vec::new();
             let mut more = true;
             while more {
                 output.clear();
-                kept.owe(0)?;
-                kept.until_taken(idle).await?;
-                while more && output.len() < GATHER {
-                    let next = desk.next_message(&shared.client, &mut *transfer, &mut message, &mut output);
-                    more = next.map_err(|_| Fault::Internal)?;
+                reserved.resize_output(0)?;
+                reserved.wait_writable(idle).await?;
+                while more && output.len() < WRITE_BATCH {
+                    let next = dispatcher.next_message(&shared.client, &mut *transfer, &mut message, &mut output);
+                    more = next.map_err(|_| StreamError::Internal)?;
                 }
-                kept.owe(output.len())?;
+                reserved.resize_output(output.len())?;
                 write(send, &output, idle).await?;
-                shared.last.set(Instant::now());
+                shared.last_activity.set(Instant::now());
                 // Other tasks get their turn.
                 tokio::task::yield_now().await;
             }
         }
     }
-    send.finish().map_err(|_| Fault::Gone)
+    send.finish().map_err(|_| StreamError::Cancelled)
 }
 
 /// Reads to the end. RFC 9250 section 4.2: "Servers MAY defer processing of a query until the STREAM FIN has been
 /// indicated". Octets are read in any order, so that none are kept uncounted behind a gap.
-async fn read(receive: &mut RecvStream, kept: &mut Part) -> Result<Vec<u8>, Fault> {
+async fn read(receive: &mut RecvStream, reserved: &mut Reservation) -> Result<Vec<u8>, StreamError> {
     let mut request = Vec::new();
-    while let Some(chunk) = receive.read_chunk(LONGEST, false).await.map_err(|_| Fault::Gone)? {
-        let start = usize::try_from(chunk.offset).unwrap_or(LONGEST);
+    while let Some(chunk) = receive.read_chunk(MAX_MESSAGE, false).await.map_err(|_| StreamError::Cancelled)? {
+        let start = usize::try_from(chunk.offset).unwrap_or(MAX_MESSAGE);
         let end = start.saturating_add(chunk.bytes.len());
-        if end > LONGEST {
-            return Err(Fault::Protocol);
+        if end > MAX_MESSAGE {
+            return Err(StreamError::Protocol);
         }
         if end > request.len() {
             request.resize(end, 0);
-            kept.hold(request.capacity())?;
+            reserved.resize_input(request.capacity())?;
         }
         request[start..end].copy_from_slice(&chunk.bytes);
     }
     Ok(request)
 }
 
-async fn write(send: &mut SendStream, octets: &[u8], limit: Duration) -> Result<(), Fault> {
+async fn write(send: &mut SendStream, octets: &[u8], limit: Duration) -> Result<(), StreamError> {
     match timeout(limit, send.write_all(octets)).await {
         Ok(Ok(())) => Ok(()),
-        _ => Err(Fault::Gone),
+        _ => Err(StreamError::Cancelled),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reads the records of a message for what a transport itself needs to know.
+//! Inspects DNS messages for the transports: the HTTP cache lifetime, and the keepalive option that QUIC forbids.
 
 use mcdns_dns::RecordType;
 
@@ -7,8 +7,8 @@ use crate::{
     wire::{KEEPALIVE, RECORD_HEAD},
 };
 
-/// NOERROR and NXDOMAIN: RCODEs of answers about names.
-const ABOUT_NAMES: [u8; 2] = [0, 3];
+/// NOERROR and NXDOMAIN.
+const CACHEABLE_RCODES: [u8; 2] = [0, 3];
 
 /// The sections after the question.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,11 +25,11 @@ struct Record<'a> {
     data: &'a [u8],
 }
 
-/// How long HTTP caches may keep an answer, in seconds: the smallest TTL of the answer section (RFC 8484 section 5.1), and
-/// no longer than an SOA record says that the end of a chain does not exist (RFC 2308 section 5); without answers, that, or
-/// the smallest TTL of a referral. `None` for errors, which must not be cached.
+/// How long HTTP caches may keep an answer, in seconds: the smallest TTL of the answer section (RFC 8484 section 5.1),
+/// capped by the negative TTL if there is an SOA record (RFC 2308 section 5). Without answer records, it is the
+/// negative TTL or the smallest TTL of a referral. `None` for errors, which must not be cached.
 pub(crate) fn freshness(answer: &[u8]) -> Option<u32> {
-    if !ABOUT_NAMES.contains(&(answer.get(3)? & 0x0f)) {
+    if !CACHEABLE_RCODES.contains(&(answer.get(3)? & 0x0f)) {
         return None;
     }
     let smallest = |wanted| {
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_keepalive_option_is_found_behind_others() {
+    fn a_keepalive_option_is_found_after_other_options() {
         let opt = |options: &[u8]| {
             let length = u8::try_from(options.len()).expect("short");
             message(0, [0, 0, 1], &[&[0, 0, 41, 4, 208, 0, 0, 0, 0, 0, length], options])

@@ -1,8 +1,8 @@
-//! TLS in front of a conversation: DNS over TLS (RFC 7858) and the lower half of DNS over HTTPS.
+//! TLS settings and handshakes for DNS over TLS (RFC 7858) and DNS over HTTPS.
 //!
 //! TLS 1.2 and 1.3 with ring; sessions are resumed by tickets whose keys change every six hours and are shared by all
 //! threads of a listener. There is no early data, because it can be replayed (RFC 8446 section 8). If a client offers
-//! ALPN, one of ours must be included; offering none is fine (RFC 7858 does not mention ALPN).
+//! ALPN, a supported protocol must be included; offering none is fine (RFC 7858 does not mention ALPN).
 //!
 //! Zone transfers over TLS need version 1.3 and the ALPN `dot` (RFC 9103 sections 7.1 and 7.2), and are refused
 //! otherwise.
@@ -21,8 +21,8 @@ use super::certificates::{LiveCertificate, provider};
 
 /// ALPN of DNS over TLS, required for transfers by RFC 9103 section 7.1.
 pub(crate) const DOT: &[u8] = b"dot";
-/// Time limit of a handshake: the default idle time of a connection; shorter if the idle time is.
-pub(crate) const HANDSHAKE: Duration = Duration::from_secs(10);
+/// The handshake timeout, equal to the default idle timeout. A shorter idle timeout takes precedence.
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Sessions that are kept for TLS 1.2 clients without tickets, some 1 KB each.
 const SESSIONS: usize = 1024;
 /// Octets of ciphertext that one connection buffers for a client that does not read: four records.
@@ -37,19 +37,20 @@ pub(crate) fn acceptor(certificate: Arc<LiveCertificate>, protocols: &[&[u8]]) -
     config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
     config.ticketer = Ticketer::new()?;
     config.session_storage = ServerSessionMemoryCache::new(SESSIONS);
-    // One is enough for clients that keep their connections; the default of two costs another 200 octets each time.
+    // One ticket is enough for clients that keep their connections; the default of two costs another 200 octets each
+    // time.
     config.send_tls13_tickets = 1;
     Ok(TlsAcceptor::from(Arc::new(config)))
 }
 
 /// The handshake with one client, which is aborted if it takes too long.
-pub(crate) async fn shake_hands<S: AsyncRead + AsyncWrite + Unpin>(
+pub(crate) async fn run_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     acceptor: &TlsAcceptor,
     stream: S,
     idle: Duration,
 ) -> io::Result<TlsStream<S>> {
     let limit = |session: &mut rustls::ServerConnection| session.set_buffer_limit(Some(CIPHERTEXT));
-    timeout(HANDSHAKE.min(idle), acceptor.accept_with(stream, limit)).await?
+    timeout(HANDSHAKE_TIMEOUT.min(idle), acceptor.accept_with(stream, limit)).await?
 }
 
 /// True if the connection meets the requirements of zone transfers.

@@ -1,18 +1,18 @@
-//! Samples of queries for the query log and dnstap.
+//! Samples queries for the two taps: the query log and dnstap.
 //!
 //! ```text
-//!   serving thread ── Sampler: is this query wanted? ──► Feed (bounded; full: dropped and counted)
+//!   serving thread ── Sampler: is this query wanted? ──► queue (bounded; full: dropped and counted)
 //!                                                          │
 //!                       writer thread of its own ◄─────────┘ ──► file, log, socket
 //! ```
 //!
-//! Serving never waits for a writer: what finds no room is dropped and counted. Samples are taken at random distances
-//! whose mean is the requested rate, because with a fixed distance, clients that query in a regular pattern would
-//! distort the sample. Settings may be replaced while queries are answered; a writer whose own settings are unchanged
-//! keeps running.
+//! Serving never waits for a writer: a sample that does not fit into the queue is dropped and counted. Samples are
+//! taken at random intervals whose mean is the requested rate, because with a fixed interval, clients that query in a
+//! regular pattern would distort the sample. Settings may be replaced while queries are answered; a writer whose own
+//! settings are unchanged keeps running.
 
-mod feed;
-mod pour;
+mod queue;
+mod writer;
 
 use std::{
     collections::hash_map::RandomState,
@@ -32,20 +32,20 @@ use thiserror::Error;
 use crate::{
     client::Client,
     dnstap::{self, Dnstap, Exchange},
-    query_log::{self, Entry, QueryLog},
+    query_log::{self, LogEntry, QueryLog},
     respond::Answer,
 };
 
-pub(crate) use feed::{Feed, FeedCounts, Next, Outlet, feed};
-pub(crate) use pour::{Ended, LOOK, Pour, Sink};
+pub(crate) use queue::{Next, QueueCounts, SampleQueue, SampleReceiver, spawn_writer};
+pub(crate) use writer::{BatchWriter, CHECK_INTERVAL, Sink, StopReason};
 
 /// One in about this many queries is timed: reading the clock twice costs some 50 nanoseconds, and so less than one per
 /// query.
-const TIMED: u64 = 64;
+const TIMING_INTERVAL: u64 = 64;
 /// How long the server waits at its end for each writer to finish.
-const PATIENCE: Duration = Duration::from_secs(2);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Why the query log or dnstap cannot be started. Those in force continue.
+/// Why the query log or dnstap cannot be started. The previous settings stay active.
 #[derive(Debug, Error)]
 pub enum TapError {
     /// The file or its folder does not exist or is not writable.
@@ -92,30 +92,29 @@ struct Shared {
     current: ArcSwap<Taps>,
     /// Locked while settings change; readers do not need it.
     changing: Mutex<()>,
-    log: Arc<FeedCounts>,
-    dnstap: Arc<FeedCounts>,
+    log: Arc<QueueCounts>,
+    dnstap: Arc<QueueCounts>,
 }
 
-/// The feeds in force.
+/// The current queues.
 #[derive(Debug, Default)]
 struct Taps {
-    log: Option<(QueryLog, Arc<Feed<Entry>>)>,
-    dnstap: Option<(Dnstap, Arc<Feed<Exchange>>)>,
+    log: Option<(QueryLog, Arc<SampleQueue<LogEntry>>)>,
+    dnstap: Option<(Dnstap, Arc<SampleQueue<Exchange>>)>,
 }
 
 impl TapStore {
-    /// Puts settings in force; `None` turns a tap off. Feeds whose writer can continue, for example because only the
-    /// sample changed, are kept.
+    /// Applies new settings; `None` turns a tap off. A writer whose output is unchanged keeps running.
     pub fn set(&self, log: Option<&QueryLog>, dnstap: Option<&Dnstap>) -> Result<(), TapError> {
         let _changing = self.0.changing.lock().unwrap_or_else(PoisonError::into_inner);
         let before = self.0.current.load_full();
         let log = match (log, &before.log) {
-            (Some(new), Some((old, feed))) if new.writes_like(old) => Some((new.clone(), Arc::clone(feed))),
+            (Some(new), Some((old, queue))) if new.has_same_output(old) => Some((new.clone(), Arc::clone(queue))),
             (Some(new), _) => Some((new.clone(), Arc::new(query_log::start(new, &self.0.log)?))),
             (None, _) => None,
         };
         let dnstap = match (dnstap, &before.dnstap) {
-            (Some(new), Some((old, feed))) if new.writes_like(old) => Some((new.clone(), Arc::clone(feed))),
+            (Some(new), Some((old, queue))) if new.has_same_output(old) => Some((new.clone(), Arc::clone(queue))),
             (Some(new), _) => Some((new.clone(), Arc::new(dnstap::start(new, &self.0.dnstap)?))),
             (None, _) => None,
         };
@@ -126,36 +125,37 @@ impl TapStore {
     /// Reopens files by name, as after SIGHUP.
     pub fn reopen(&self) {
         let taps = self.0.current.load();
-        taps.log.iter().for_each(|(_, feed)| feed.reopen());
-        taps.dnstap.iter().for_each(|(_, feed)| feed.reopen());
+        taps.log.iter().for_each(|(_, queue)| queue.reopen());
+        taps.dnstap.iter().for_each(|(_, queue)| queue.reopen());
     }
 
     /// The counts so far.
     pub fn totals(&self) -> TapTotals {
         let Shared { log, dnstap, current, .. } = &*self.0;
         TapTotals {
-            logged: log.taken(),
+            logged: log.written(),
             log_dropped: log.dropped(),
-            tapped: dnstap.taken(),
+            tapped: dnstap.written(),
             tap_dropped: dnstap.dropped(),
-            tap_connected: current.load().dnstap.as_ref().map(|(_, feed)| feed.is_ready()),
+            tap_connected: current.load().dnstap.as_ref().map(|(_, queue)| queue.is_ready()),
         }
     }
 
     /// Turns both off and waits briefly until their remaining samples are written.
     pub(crate) fn close(&self) {
         let taps = self.0.current.swap(Arc::default());
-        let ends = [taps.log.as_ref().map(|(_, feed)| feed.end()), taps.dnstap.as_ref().map(|(_, feed)| feed.end())];
-        // The feeds end once the last holder releases them.
+        let ends =
+            [taps.log.as_ref().map(|(_, queue)| queue.end()), taps.dnstap.as_ref().map(|(_, queue)| queue.end())];
+        // The queues end once the last holder releases them.
         drop(taps);
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + FLUSH_TIMEOUT;
         for end in ends.into_iter().flatten() {
             end.wait_until(deadline);
         }
     }
 }
 
-/// Decides for which queries of a thread more is done than counting.
+/// Selects the queries of one thread that are timed, logged or copied to dnstap.
 #[derive(Debug, Default)]
 pub(crate) struct Sampler {
     /// Number of the next query that is in any sample.
@@ -171,15 +171,15 @@ pub(crate) struct Sampler {
 /// The sequence of queries that one tap samples.
 #[derive(Debug, Default)]
 struct Series {
-    /// One in this many; 0 for none.
+    /// The sampling rate: one query in this many, or none if 0.
     sample: AtomicU64,
-    /// Number of the next one.
+    /// Number of the next sampled query.
     next: AtomicU64,
 }
 
-/// What is needed of a query besides counting it.
+/// The purposes for which a query was sampled.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Wanted {
+pub(crate) struct SampleFlags {
     timed: bool,
     logged: bool,
     copied: bool,
@@ -188,13 +188,13 @@ pub(crate) struct Wanted {
 /// The result of a query.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Outcome<'a> {
-    /// What was sent.
+    /// The answer that was sent.
     pub(crate) answer: &'a Answer<'a>,
-    /// True if rate limiting put this answer in place of another.
+    /// True if rate limiting truncated or dropped the answer.
     pub(crate) limited: bool,
 }
 
-impl Wanted {
+impl SampleFlags {
     pub(crate) fn is_timed(self) -> bool {
         self.timed
     }
@@ -212,7 +212,7 @@ impl Sampler {
     }
 
     /// The samples that query `number` is in; also schedules the next one.
-    pub(crate) fn take(&self, number: u64) -> Wanted {
+    pub(crate) fn take(&self, number: u64) -> SampleFlags {
         let (logged, copied) = {
             let taps = self.taps.0.current.load();
             (taps.log.as_ref().map(|(log, _)| log.sample), taps.dnstap.as_ref().map(|(dnstap, _)| dnstap.sample))
@@ -221,27 +221,34 @@ impl Sampler {
         let copied = self.copied.take(number, copied, || self.random());
         let timed = self.timed.load(Ordering::Relaxed) <= number;
         if timed {
-            self.timed.store(number + distance(TIMED, self.random()), Ordering::Relaxed);
+            self.timed.store(number + distance(TIMING_INTERVAL, self.random()), Ordering::Relaxed);
         }
         // `timed` is always among them, so new settings are seen by the next timed query at the latest.
         let next = [&self.logged.next, &self.copied.next, &self.timed].map(|next| next.load(Ordering::Relaxed));
         self.next.store(next.into_iter().fold(u64::MAX, u64::min), Ordering::Relaxed);
-        Wanted { timed, logged, copied }
+        SampleFlags { timed, logged, copied }
     }
 
     /// Hands a sampled query to the taps that want it.
-    pub(crate) fn offer(&self, wanted: Wanted, took: Duration, client: &Client, request: &[u8], outcome: Outcome<'_>) {
-        if !wanted.logged && !wanted.copied {
+    pub(crate) fn offer(
+        &self,
+        flags: SampleFlags,
+        took: Duration,
+        client: &Client,
+        request: &[u8],
+        outcome: Outcome<'_>,
+    ) {
+        if !flags.logged && !flags.copied {
             return;
         }
         let received = SystemTime::now() - took;
         let taps = self.taps.0.current.load();
-        if let Some((_, feed)) = taps.log.as_ref().filter(|_| wanted.logged) {
-            feed.offer(Entry::OCTETS, || Entry::new(received, took, client, request, outcome));
+        if let Some((_, queue)) = taps.log.as_ref().filter(|_| flags.logged) {
+            queue.offer(LogEntry::OCTETS, || LogEntry::new(received, took, client, request, outcome));
         }
-        if let Some((dnstap, feed)) = taps.dnstap.as_ref().filter(|_| wanted.copied) {
+        if let Some((dnstap, queue)) = taps.dnstap.as_ref().filter(|_| flags.copied) {
             let octets = Exchange::octets(dnstap, request, outcome.answer);
-            feed.offer(octets, || Exchange::new(dnstap, received, took, client, request, outcome));
+            queue.offer(octets, || Exchange::new(dnstap, received, took, client, request, outcome));
         }
     }
 
@@ -276,7 +283,7 @@ impl Series {
     }
 }
 
-/// From 1 to 2·`mean` − 1, all equally likely.
+/// The number of queries until the next sample, uniformly distributed from 1 to 2·`mean` − 1.
 fn distance(mean: u64, random: u64) -> u64 {
     1 + random % (2 * mean - 1)
 }
@@ -293,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sample_of_one_is_all_queries_and_others_come_near_their_share() {
+    fn sampling_approximates_the_configured_rate() {
         assert_eq!(taken(1, 1_000), 1_000);
         assert_eq!(taken(0, 1_000), 0);
         for sample in [2, 10, 1_000] {
@@ -303,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_in_turns_are_sampled_alike() {
+    fn round_robin_clients_are_sampled_evenly() {
         let (sampler, series) = (Sampler::default(), Series::default());
         let mut by_client = [0_u32; 10];
         for number in 0..100_000_u64 {

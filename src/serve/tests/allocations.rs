@@ -55,11 +55,11 @@ fn a_udp_query_allocates_nothing() {
     // NSID, client subnet, cookie.
     let options = [0, 3, 0, 0, 0, 8, 0, 7, 0, 1, 24, 0, 198, 51, 100, 0, 10, 0, 8, 1, 2, 3, 4, 5, 6, 7, 8];
     let with = |options: &[u8]| {
-        questions.map(|(asked, record_type)| with_edns(query(asked, record_type), 1232, 0, 0, options))
+        questions.map(|(qname, record_type)| with_edns(query(qname, record_type), 1232, 0, 0, options))
     };
     let requests = [with(&[]), with(&options), with(&options[4..15])].concat();
     let cells = Counters::default().add_thread(Transport::Udp);
-    // The first load of a thread allocates its place among the readers, and the first answer of a zone allocates the
+    // The first load of a thread allocates its reader slot, and the first answer of a zone allocates the
     // table that counts zones.
     let mut snapshots = store.reader();
     let received = cells.received();
@@ -77,5 +77,5 @@ fn a_udp_query_allocates_nothing() {
     assert_eq!(answered, 1_000);
     assert_eq!(counted.count_total, 0, "{counted:?}");
     let control = allocation_counter::measure(|| drop(Responder::default()));
-    assert!(control.count_total > 0, "the counter counts");
+    assert!(control.count_total > 0, "the allocation counter works");
 }

@@ -4,7 +4,7 @@ use hickory_proto::op::Message;
 use mcdns_serve::{Policy, Responder, Transport};
 use rstest::rstest;
 
-use crate::support::{ask, client, lines, name, query, reply, respond, show, snapshot, with_edns};
+use crate::support::{client, lines, name, query, reply, resolve, respond, show, snapshot, with_edns};
 
 const PARENT: &str = "
     @ NS ns1
@@ -120,7 +120,7 @@ const SOA: &str = "authority example.com. 30 SOA ns1.example.com. hostmaster.exa
     "NOERROR aa
     answer outside.example.com. 180 CNAME www.example.net."
 )]
-// Through another zone of ours, and back.
+// Aliases between two served zones.
 #[case(
     "across.example.com",
     "A",
@@ -285,7 +285,7 @@ const SOA: &str = "authority example.com. 30 SOA ns1.example.com. hostmaster.exa
     "NOERROR aa
     SOA"
 )]
-// A level without addresses is a CNAME to the level above, and the chain is whole.
+// A region or availability zone without addresses is a CNAME to the next wider name; the answer has the full chain.
 #[case(
     "web.shop.jp-a.jp.example.com",
     "A",
@@ -343,7 +343,7 @@ const SOA: &str = "authority example.com. 30 SOA ns1.example.com. hostmaster.exa
     "NOERROR aa
     SOA"
 )]
-fn the_answer_is(#[case] asked: &str, #[case] record_type: &str, #[case] expected: &str) {
+fn the_answer_has_the_expected_records(#[case] qname: &str, #[case] record_type: &str, #[case] expected: &str) {
     let both = snapshot(&[("example.com", PARENT), ("other.test", OTHER)]);
     let sorted = |text: &str| {
         // The order within an RRset has no meaning.
@@ -352,7 +352,7 @@ fn the_answer_is(#[case] asked: &str, #[case] record_type: &str, #[case] expecte
         all.sort();
         all
     };
-    assert_eq!(sorted(&ask(&both, asked, record_type)), sorted(expected));
+    assert_eq!(sorted(&resolve(&both, qname, record_type)), sorted(expected));
 }
 
 #[test]
@@ -372,14 +372,17 @@ fn id_rd_cd_and_the_case_of_the_question_come_back() {
 #[test]
 fn the_child_zone_answers_for_itself_and_the_parent_for_its_ds() {
     let both = snapshot(&[("example.com", PARENT), ("child.example.com", "@ NS ns\nwww A 192.0.2.99")]);
-    assert_eq!(ask(&both, "www.child.example.com", "A"), "NOERROR aa\nanswer www.child.example.com. 180 A 192.0.2.99");
-    assert!(ask(&both, "child.example.com", "DS").starts_with("NOERROR aa\nanswer child.example.com. 180 DS"));
-    assert!(ask(&both, "tochild.example.com", "A").ends_with("answer www.child.example.com. 180 A 192.0.2.99"));
+    assert_eq!(
+        resolve(&both, "www.child.example.com", "A"),
+        "NOERROR aa\nanswer www.child.example.com. 180 A 192.0.2.99"
+    );
+    assert!(resolve(&both, "child.example.com", "DS").starts_with("NOERROR aa\nanswer child.example.com. 180 DS"));
+    assert!(resolve(&both, "tochild.example.com", "A").ends_with("answer www.child.example.com. 180 A 192.0.2.99"));
 }
 
 /// RFC 1035 section 4.1.1, RFC 9619, RFC 6891: malformed questions.
 #[test]
-fn wrong_requests_get_the_rcode_of_their_fault() {
+fn invalid_requests_get_the_matching_rcode() {
     let zone = snapshot(&[("example.com", PARENT)]);
     let good = query("www.example.com", "A");
     let change = |at: usize, octet: u8| {
@@ -392,7 +395,7 @@ fn wrong_requests_get_the_rcode_of_their_fault() {
 
     assert_eq!(answer(&good[..11]), None, "shorter than a header");
     assert_eq!(answer(&change(2, 0x80)), None, "an answer");
-    assert_eq!(rcode(&change(2, 4 << 3)).as_deref(), Some("NOTAUTH"), "NOTIFY for a name that is no apex");
+    assert_eq!(rcode(&change(2, 4 << 3)).as_deref(), Some("NOTAUTH"), "NOTIFY for a name that is not an apex");
     assert_eq!(rcode(&change(2, 6 << 3)).as_deref(), Some("NOTIMP"), "stateful operations");
     assert_eq!(rcode(&change(2, 5 << 3)).as_deref(), Some("NOTIMP"), "UPDATE");
     assert_eq!(rcode(&change(5, 0)).as_deref(), Some("FORMERR"), "no question");
@@ -407,7 +410,7 @@ fn wrong_requests_get_the_rcode_of_their_fault() {
     assert_eq!(rcode(&change(good.len() - 1, 255)).as_deref(), Some("REFUSED"), "class ANY");
     let mut garbage = good.clone();
     garbage.extend_from_slice(b"garbage");
-    assert_eq!(rcode(&garbage).as_deref(), Some("NOERROR aa"), "octets behind the message are left alone");
+    assert_eq!(rcode(&garbage).as_deref(), Some("NOERROR aa"), "trailing octets are ignored");
 }
 
 #[test]
@@ -475,8 +478,8 @@ fn an_answer_keeps_to_its_limit(#[case] payload: Option<u16>, #[case] transport:
         let message = Message::from_vec(&reply).expect("a message");
         // The CNAME, and either all texts or none.
         let alias = plain.len() + 12 + format!("y{size}.example.com").len() + 2;
-        let whole = alias + size * (12 + 1 + 14);
-        let fits = whole + if payload.is_some() { 11 } else { 0 } <= limit;
+        let total = alias + size * (12 + 1 + 14);
+        let fits = total + if payload.is_some() { 11 } else { 0 } <= limit;
         assert_eq!(
             (message.answers.len(), message.metadata.truncation),
             if fits { (size + 1, false) } else { (1, true) }
@@ -492,8 +495,8 @@ fn names_of_servers_in_a_referral_are_compressed() {
     let lines = "sub NS ns1.sub\nsub NS ns2.sub\nns1.sub A 192.0.2.1\nns2.sub A 192.0.2.2";
     let zones = snapshot(&[("example.com", lines), ("example.org", "alias CNAME www.sub.example.com.")]);
     // An NS record is 12 octets, a label of 4 and a pointer; an address is 16 octets, and the alias 12 and its target.
-    for (asked, alias) in [("www.sub.example.com", 0), ("alias.example.org", 12 + 21)] {
-        let request = query(asked, "A");
+    for (qname, alias) in [("www.sub.example.com", 0), ("alias.example.org", 12 + 21)] {
+        let request = query(qname, "A");
         let answer = respond(&zones, &request, Transport::Udp).expect("an answer");
         assert_eq!(answer.len(), request.len() + alias + 2 * 18 + 2 * 16, "{}", show(&answer));
         assert!(show(&answer).contains("NS ns2.sub.example.com.\nadditional ns1.sub.example.com. 180 A 192.0.2.1"));
@@ -504,8 +507,8 @@ fn names_of_servers_in_a_referral_are_compressed() {
 fn compression_ignores_what_an_earlier_answer_left_in_the_buffer() {
     let zones = snapshot(&[("example.com", "one NS ns.ns.example.net.\ntwo NS ns.ns.ns.example.net.")]);
     let mut responder = Responder::default();
-    for (asked, server) in [("one", "ns.ns"), ("two", "ns.ns.ns")] {
-        let request = query(&format!("{asked}.example.com"), "A");
+    for (qname, server) in [("one", "ns.ns"), ("two", "ns.ns.ns")] {
+        let request = query(&format!("{qname}.example.com"), "A");
         let answer = responder.respond(&zones, &Policy::default(), &request, &client(Transport::Udp));
         let shown = show(reply(answer).expect("an answer").octets);
         assert!(shown.ends_with(&format!(" NS {server}.example.net.")), "{shown}");
@@ -524,7 +527,7 @@ fn in_domain_glue_that_does_not_fit_sets_tc_and_other_glue_is_left_out() {
     };
     let siblings: String = (0..12).map(|n| format!("outer NS ns{n}.inner\n")).collect::<Vec<_>>().concat();
     let zone = snapshot(&[("example.com", &(servers("inner") + &siblings))]);
-    let udp = |asked: &str| show(&respond(&zone, &query(asked, "A"), Transport::Udp).expect("an answer"));
+    let udp = |qname: &str| show(&respond(&zone, &query(qname, "A"), Transport::Udp).expect("an answer"));
     let inner = udp("www.inner.example.com");
     assert_eq!(inner.lines().next(), Some("NOERROR tc"));
     let outer = udp("www.outer.example.com");
@@ -544,23 +547,23 @@ fn names_in_data_are_compressed_where_the_answer_does_not_fit_otherwise() {
     let mail = all(|n| format!("@ MX 10 {n}.Mail-Exchangers\n{n}.mail-exchangers A 192.0.2.2\n"));
     let pointers = all(|n| format!("address PTR {n}.name-servers.example.net.\n"));
     let zone = snapshot(&[("example.com", &[servers, elsewhere, mail, pointers].concat())]);
-    for (asked, record_type) in
+    for (qname, record_type) in
         [("www.child", "A"), ("gone", "NS"), ("x.gone", "A"), ("address", "PTR"), ("address", "ANY")]
     {
-        let request = query(&format!("{asked}.Example.com"), record_type);
+        let request = query(&format!("{qname}.Example.com"), record_type);
         let [udp, tcp] = [Transport::Udp, Transport::Tcp].map(|transport| respond(&zone, &request, transport));
         let (udp, tcp) = (udp.expect("an answer"), tcp.expect("an answer"));
         // Referrals are always compressed.
-        let needs_packing = asked == "address";
+        let needs_packing = qname == "address";
         assert!(
             udp.len() <= 512 && (tcp.len() > 512) == needs_packing,
-            "{asked} {record_type}: {} and {}",
+            "{qname} {record_type}: {} and {}",
             udp.len(),
             tcp.len()
         );
-        assert_eq!(show(&udp), show(&tcp), "{asked} {record_type}");
+        assert_eq!(show(&udp), show(&tcp), "{qname} {record_type}");
     }
-    // Addresses that belong to them have what room is left.
+    // The addresses of the mail exchangers fill the remaining space.
     let mail = show(&respond(&zone, &query("example.com", "MX"), Transport::Udp).expect("an answer"));
     assert!(mail.starts_with("NOERROR aa\n") && mail.matches("answer").count() == 13, "{mail}");
     assert!(mail.matches("additional").count() > 5, "{mail}");
@@ -568,17 +571,17 @@ fn names_in_data_are_compressed_where_the_answer_does_not_fit_otherwise() {
 
 /// RFC 6672 section 2.2: if the name becomes too long, the RCODE is YXDOMAIN.
 #[test]
-fn a_redirection_to_a_name_that_is_too_long_is_yxdomain() {
+fn a_dname_substitution_that_is_too_long_is_yxdomain() {
     let long = ["a".repeat(60), "b".repeat(60), "c".repeat(60)].join(".");
     let zone = snapshot(&[("example.com", &format!("moved DNAME {long}.example.net."))]);
-    let text = ask(&zone, &format!("{}.moved.example.com", "x".repeat(60)), "A");
+    let text = resolve(&zone, &format!("{}.moved.example.com", "x".repeat(60)), "A");
     assert_eq!(text, format!("YXDOMAIN aa\nanswer moved.example.com. 180 DNAME {long}.example.net."));
-    assert!(ask(&zone, "x.moved.example.com", "A").starts_with("NOERROR aa"));
+    assert!(resolve(&zone, "x.moved.example.com", "A").starts_with("NOERROR aa"));
 }
 
 /// RFC 2181 section 5: no two records of a message are the same, even if a chain meets the same DNAME again.
 #[test]
-fn a_redirection_that_is_used_twice_stands_in_the_answer_once() {
+fn a_dname_that_is_used_twice_appears_once() {
     let zone =
         snapshot(&[("example.com", "old DNAME new\na.new CNAME B.Old\nb.new A 192.0.2.1\nloop DNAME loop.loop")]);
     let expected = "NOERROR aa\nanswer old.example.com. 180 DNAME new.example.com.\n\
@@ -586,18 +589,18 @@ fn a_redirection_that_is_used_twice_stands_in_the_answer_once() {
                     answer a.new.example.com. 180 CNAME b.old.example.com.\n\
                     answer b.old.example.com. 180 CNAME b.new.example.com.\n\
                     answer b.new.example.com. 180 A 192.0.2.1";
-    assert_eq!(ask(&zone, "a.old.example.com", "A"), expected);
+    assert_eq!(resolve(&zone, "a.old.example.com", "A"), expected);
     let endless = "NOERROR aa\nanswer loop.example.com. 180 DNAME loop.loop.example.com.\n\
                    answer a.loop.example.com. 180 CNAME a.loop.loop.example.com.";
-    assert_eq!(ask(&zone, "a.loop.example.com", "A"), endless);
+    assert_eq!(resolve(&zone, "a.loop.example.com", "A"), endless);
 }
 
 #[test]
 fn a_chain_ends_after_sixteen_aliases() {
     let aliases: String = (0..40).map(|n| format!("a{n} CNAME a{}\n", n + 1)).collect::<Vec<_>>().concat();
     let zone = snapshot(&[("example.com", &aliases)]);
-    assert_eq!(ask(&zone, "a0.example.com", "A").matches("answer").count(), 16);
-    assert!(ask(&zone, "a30.example.com", "A").starts_with("NXDOMAIN aa"));
+    assert_eq!(resolve(&zone, "a0.example.com", "A").matches("answer").count(), 16);
+    assert!(resolve(&zone, "a30.example.com", "A").starts_with("NXDOMAIN aa"));
 }
 
 /// RFC 1035 section 4.1.4: a pointer reaches only the first 16,384 octets; over TCP an alias may come after them.
@@ -618,7 +621,7 @@ fn owners_past_the_reach_of_pointers_are_written_in_full() {
 }
 
 #[test]
-fn the_reply_says_what_is_in_the_message() {
+fn reply_fields_match_the_message() {
     let zone = snapshot(&[("example.com", PARENT)]);
     let mut responder = Responder::default();
     let (policy, udp) = (Policy::default(), client(Transport::Udp));

@@ -1,4 +1,4 @@
-//! Tests that need root. The module name puts them in the step `node`, which has it.
+//! Tests that need root. The module name assigns them to the end-to-end step `node`, which runs as root.
 
 #[path = "root.rs"]
 mod node;

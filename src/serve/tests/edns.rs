@@ -34,15 +34,15 @@ fn policy() -> Policy {
     Policy { nsid: Some((*b"here").into()), cookies: Some(cookies), ..Policy::default() }
 }
 
-/// An answer, dissected by hand so that nothing is repaired on the way.
+/// A response, parsed here because a library might normalize it.
 #[derive(Debug, Clone)]
-struct Seen {
+struct Response {
     octets: Vec<u8>,
     status: String,
     options: Vec<(u16, Vec<u8>)>,
 }
 
-impl Seen {
+impl Response {
     fn option(&self, code: u16) -> Option<&[u8]> {
         assert!(self.options.iter().filter(|(found, _)| *found == code).count() <= 1, "twice: {code}");
         self.options.iter().find(|(found, _)| *found == code).map(|(_, data)| &data[..])
@@ -53,15 +53,21 @@ impl Seen {
     }
 }
 
-fn ask_with(zone: &Snapshot, policy: &Policy, options: &ListenerOptions, request: &[u8], client: &Client) -> Seen {
+fn resolve_with(
+    zone: &Snapshot,
+    policy: &Policy,
+    options: &ListenerOptions,
+    request: &[u8],
+    client: &Client,
+) -> Response {
     let mut responder = Responder::with_clock(options.clone(), Clock::new(|| NOW));
     let octets = reply(responder.respond(zone, policy, request, client)).expect("an answer").octets.to_vec();
     let status = show(&octets).lines().next().unwrap_or_default().to_owned();
-    Seen { options: options_of(&octets), status, octets }
+    Response { options: options_of(&octets), status, octets }
 }
 
-fn ask(policy: &Policy, request: &[u8], transport: Transport) -> Seen {
-    ask_with(&zone(), policy, &ListenerOptions::default(), request, &client(transport))
+fn resolve(policy: &Policy, request: &[u8], transport: Transport) -> Response {
+    resolve_with(&zone(), policy, &ListenerOptions::default(), request, &client(transport))
 }
 
 /// The options of the OPT record, which is the last record of our answers.
@@ -93,7 +99,7 @@ fn options_of(message: &[u8]) -> Vec<(u16, Vec<u8>)> {
         }
         at = end;
     }
-    assert_eq!(at, message.len(), "nothing behind the last record");
+    assert_eq!(at, message.len(), "nothing after the last record");
     options
 }
 
@@ -108,27 +114,27 @@ fn www(options: &[Vec<u8>]) -> Vec<u8> {
 
 /// RFC 5001 section 2.2: there is no NSID option in an answer unless the query has one.
 #[test]
-fn nsid_is_said_to_who_asks_and_where_there_is_one() {
-    assert_eq!(ask(&policy(), &www(&[option(NSID, b"")]), Transport::Udp).option(NSID), Some(&b"here"[..]));
-    assert_eq!(ask(&policy(), &www(&[option(PADDING, b"")]), Transport::Udp).options, []);
-    assert_eq!(ask(&Policy::default(), &www(&[option(NSID, b"")]), Transport::Udp).options, []);
+fn nsid_is_sent_only_if_requested_and_configured() {
+    assert_eq!(resolve(&policy(), &www(&[option(NSID, b"")]), Transport::Udp).option(NSID), Some(&b"here"[..]));
+    assert_eq!(resolve(&policy(), &www(&[option(PADDING, b"")]), Transport::Udp).options, []);
+    assert_eq!(resolve(&Policy::default(), &www(&[option(NSID, b"")]), Transport::Udp).options, []);
 }
 
 /// RFC 7873 section 5.2.
 #[test]
 fn a_client_cookie_is_answered_with_a_server_cookie_that_is_good_afterwards() {
-    let first = ask(&policy(), &www(&[option(COOKIE, b"client01")]), Transport::Udp);
+    let first = resolve(&policy(), &www(&[option(COOKIE, b"client01")]), Transport::Udp);
     assert_eq!(first.status, "NOERROR aa");
     let cookie = first.option(COOKIE).expect("a cookie").to_vec();
     assert_eq!((&cookie[..8], &cookie[8..12], cookie.len()), (&b"client01"[..], &[1, 0, 0, 0][..], 24));
-    let again = ask(&policy(), &www(&[option(COOKIE, &cookie)]), Transport::Udp);
+    let again = resolve(&policy(), &www(&[option(COOKIE, &cookie)]), Transport::Udp);
     assert_eq!(again.option(COOKIE), Some(&cookie[..]), "fresh enough to be kept");
     // Only the first counts, whatever the others are.
-    let two = ask(&policy(), &www(&[option(COOKIE, &cookie), option(COOKIE, b"x")]), Transport::Udp);
+    let two = resolve(&policy(), &www(&[option(COOKIE, &cookie), option(COOKIE, b"x")]), Transport::Udp);
     assert_eq!((two.status.as_str(), two.option(COOKIE)), ("NOERROR aa", Some(&cookie[..])));
     // Section 5.2.3: if the policy does not require cookies, a wrong one is answered as if only the client's had been
     // sent.
-    let wrong = ask(&policy(), &www(&[option(COOKIE, &[9; 24])]), Transport::Udp);
+    let wrong = resolve(&policy(), &www(&[option(COOKIE, &[9; 24])]), Transport::Udp);
     assert_eq!((wrong.status.as_str(), wrong.option(COOKIE).map(<[u8]>::len)), ("NOERROR aa", Some(24)));
 }
 
@@ -141,8 +147,8 @@ fn a_client_cookie_is_answered_with_a_server_cookie_that_is_good_afterwards() {
 #[case(41)]
 fn a_cookie_of_a_wrong_length_is_a_formerr_unless_cookies_are_off(#[case] length: usize) {
     let request = www(&[option(COOKIE, &vec![1; length])]);
-    assert_eq!(ask(&policy(), &request, Transport::Udp).status, "FORMERR");
-    let off = ask(&Policy::default(), &request, Transport::Udp);
+    assert_eq!(resolve(&policy(), &request, Transport::Udp).status, "FORMERR");
+    let off = resolve(&Policy::default(), &request, Transport::Udp);
     assert_eq!((off.status.as_str(), &off.options[..]), ("NOERROR aa", &[][..]));
 }
 
@@ -151,16 +157,16 @@ fn a_cookie_of_a_wrong_length_is_a_formerr_unless_cookies_are_off(#[case] length
 fn a_query_without_a_question_is_for_a_cookie() {
     let empty = vec![0x12, 0x34, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
     let with = |options: &[u8]| with_edns(empty.clone(), 1232, 0, 0, options);
-    let first = ask(&policy(), &with(&option(COOKIE, b"client01")), Transport::Udp);
+    let first = resolve(&policy(), &with(&option(COOKIE, b"client01")), Transport::Udp);
     let cookie = first.option(COOKIE).expect("a cookie").to_vec();
     assert_eq!((first.status.as_str(), first.octets.len()), ("NOERROR", 12 + 11 + 28));
-    assert_eq!(ask(&policy(), &with(&option(COOKIE, &cookie)), Transport::Udp).status, "NOERROR");
+    assert_eq!(resolve(&policy(), &with(&option(COOKIE, &cookie)), Transport::Udp).status, "NOERROR");
     // "the response SHALL have the RCODE BADCOOKIE if the Server Cookie sent with the query was invalid"
-    let invalid = ask(&policy(), &with(&option(COOKIE, &[9; 24])), Transport::Udp);
+    let invalid = resolve(&policy(), &with(&option(COOKIE, &[9; 24])), Transport::Udp);
     assert_eq!((invalid.status.as_str(), invalid.option(COOKIE).map(<[u8]>::len)), ("BADCOOKIE", Some(24)));
-    assert_eq!(ask(&policy(), &with(&[]), Transport::Udp).status, "FORMERR");
-    assert_eq!(ask(&policy(), &empty, Transport::Udp).status, "FORMERR");
-    assert_eq!(ask(&Policy::default(), &with(&option(COOKIE, b"client01")), Transport::Udp).status, "FORMERR");
+    assert_eq!(resolve(&policy(), &with(&[]), Transport::Udp).status, "FORMERR");
+    assert_eq!(resolve(&policy(), &empty, Transport::Udp).status, "FORMERR");
+    assert_eq!(resolve(&Policy::default(), &with(&option(COOKIE, b"client01")), Transport::Udp).status, "FORMERR");
 }
 
 /// RFC 9619 section 4: such a message is incorrectly formatted, and the RCODE is FORMERR.
@@ -169,9 +175,9 @@ fn two_questions_are_a_formerr_with_opt_and_true_counts() {
     let mut two = query("www.example.com", "A");
     two.extend_from_slice(&query("www.example.com", "AAAA")[12..]);
     two[5] = 2;
-    let seen = ask(&policy(), &with_edns(two, 1232, 0, 0, &[]), Transport::Udp);
-    assert_eq!((seen.status.as_str(), seen.octets.len()), ("FORMERR", 12 + 11));
-    assert_eq!(seen.octets[4..12], [0, 0, 0, 0, 0, 0, 0, 1]);
+    let response = resolve(&policy(), &with_edns(two, 1232, 0, 0, &[]), Transport::Udp);
+    assert_eq!((response.status.as_str(), response.octets.len()), ("FORMERR", 12 + 11));
+    assert_eq!(response.octets[4..12], [0, 0, 0, 0, 0, 0, 0, 1]);
 }
 
 /// RFC 1035 section 4.1.1: NOTIMP; RFC 6891 section 7: an OPT record where there was one.
@@ -184,14 +190,14 @@ fn two_questions_are_a_formerr_with_opt_and_true_counts() {
 fn other_opcodes_are_not_implemented(#[case] opcode: u8) {
     let mut request = www(&[]);
     request[2] = opcode << 3 | 1;
-    let seen = ask(&policy(), &request, Transport::Udp);
-    assert_eq!((seen.status.as_str(), seen.error()), ("NOTIMP", Some(21)), "Not Supported");
-    assert_eq!(seen.octets[2], 0x80 | opcode << 3 | 1, "the opcode comes back");
-    assert_eq!(seen.octets[4..12], [0, 1, 0, 0, 0, 0, 0, 1]);
+    let response = resolve(&policy(), &request, Transport::Udp);
+    assert_eq!((response.status.as_str(), response.error()), ("NOTIMP", Some(21)), "Not Supported");
+    assert_eq!(response.octets[2], 0x80 | opcode << 3 | 1, "the opcode comes back");
+    assert_eq!(response.octets[4..12], [0, 1, 0, 0, 0, 0, 0, 1]);
     // Stateful operations (RFC 8490) have no records at all.
     let bare = [0x12, 0x34, opcode << 3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 4, 0, 0, 0, 9];
     assert_eq!(
-        ask(&policy(), &bare, Transport::Tcp).octets,
+        resolve(&policy(), &bare, Transport::Tcp).octets,
         [&[0x12, 0x34, 0x80 | opcode << 3, 4][..], &[0; 8]].concat()
     );
 }
@@ -202,7 +208,7 @@ fn a_notify_is_refused_for_our_zones_and_notauth_for_others() {
     let notify = |apex: &str| {
         let mut request = with_edns(query(apex, "SOA"), 1232, 0, 0, &[]);
         request[2] = 4 << 3 | 4;
-        ask(&policy(), &request, Transport::Udp)
+        resolve(&policy(), &request, Transport::Udp)
     };
     assert_eq!((notify("example.com").status.as_str(), notify("example.com").error()), ("REFUSED", Some(18)));
     assert_eq!((notify("example.net").status.as_str(), notify("example.net").error()), ("NOTAUTH", Some(20)));
@@ -218,16 +224,19 @@ fn a_notify_is_refused_for_our_zones_and_notauth_for_others() {
 #[case(Transport::Tls, Some([0, 123]))]
 #[case(Transport::Https, None)]
 #[case(Transport::Quic, None)]
-fn keepalive_is_said_over_streams_to_who_asks(#[case] transport: Transport, #[case] expected: Option<[u8; 2]>) {
+fn keepalive_is_sent_on_request_over_tcp_and_tls(#[case] transport: Transport, #[case] expected: Option<[u8; 2]>) {
     let options = ListenerOptions { idle: Duration::from_millis(12_345), ..ListenerOptions::default() };
-    let ask = |request: &[u8]| ask_with(&zone(), &policy(), &options, request, &client(transport));
-    let seen = ask(&www(&[option(KEEPALIVE, b"")]));
-    assert_eq!((seen.status.as_str(), seen.option(KEEPALIVE)), ("NOERROR aa", expected.as_ref().map(|data| &data[..])));
-    assert_eq!(ask(&www(&[])).option(KEEPALIVE), None);
+    let resolve = |request: &[u8]| resolve_with(&zone(), &policy(), &options, request, &client(transport));
+    let response = resolve(&www(&[option(KEEPALIVE, b"")]));
+    assert_eq!(
+        (response.status.as_str(), response.option(KEEPALIVE)),
+        ("NOERROR aa", expected.as_ref().map(|data| &data[..]))
+    );
+    assert_eq!(resolve(&www(&[])).option(KEEPALIVE), None);
 }
 
 /// RFC 8467 section 4.1: "responders … pad the corresponding response to a multiple of 468 octets"; RFC 7830 section 4:
-/// only where the query was padded, and of no use where everybody can read along.
+/// only where the query was padded, and useless without encryption.
 #[rstest]
 #[case(Transport::Udp, false)]
 #[case(Transport::Tcp, false)]
@@ -237,13 +246,13 @@ fn keepalive_is_said_over_streams_to_who_asks(#[case] transport: Transport, #[ca
 fn answers_are_padded_on_encrypted_transports(#[case] transport: Transport, #[case] padded: bool) {
     for others in [vec![], vec![option(NSID, b""), option(COOKIE, b"client01")]] {
         let request = www(&[vec![option(PADDING, &[0; 17])], others.clone()].concat());
-        let seen = ask(&policy(), &request, transport);
-        assert_eq!(seen.octets.len() == 468, padded, "{}", seen.octets.len());
-        assert_eq!(seen.options.last().is_some_and(|(code, _)| *code == PADDING), padded, "it comes last");
-        assert_eq!(ask(&policy(), &www(&others), transport).option(PADDING), None, "only to who pads");
+        let response = resolve(&policy(), &request, transport);
+        assert_eq!(response.octets.len() == 468, padded, "{}", response.octets.len());
+        assert_eq!(response.options.last().is_some_and(|(code, _)| *code == PADDING), padded, "it comes last");
+        assert_eq!(resolve(&policy(), &www(&others), transport).option(PADDING), None, "only if the query is padded");
     }
     let refused = with_edns(query("example.net", "A"), 1232, 0, 0, &option(PADDING, b""));
-    assert_eq!(ask(&policy(), &refused, transport).octets.len() == 468, padded, "errors too");
+    assert_eq!(resolve(&policy(), &refused, transport).octets.len() == 468, padded, "errors too");
 }
 
 #[test]
@@ -251,10 +260,10 @@ fn padding_fills_whole_blocks_at_every_size() {
     let texts = (0..40).map(|n| format!("t{n} TXT {}\n", "x".repeat(n * 6 + 1))).collect::<Vec<_>>().concat();
     let long = (0..200).map(|n| format!("long TXT {}{n:03}\n", "y".repeat(250))).collect::<Vec<_>>().concat();
     let zone = snapshot(&[("example.com", &(texts + &long))]);
-    for asked in (0..40).map(|n| format!("t{n}.example.com")).chain(["long.example.com".to_owned()]) {
-        let request = with_edns(query(&asked, "TXT"), 1232, 0, 0, &option(PADDING, b""));
-        let seen = ask_with(&zone, &policy(), &ListenerOptions::default(), &request, &client(Transport::Tls));
-        assert_eq!((seen.octets.len() % 468, seen.status.as_str()), (0, "NOERROR aa"), "{asked}");
+    for qname in (0..40).map(|n| format!("t{n}.example.com")).chain(["long.example.com".to_owned()]) {
+        let request = with_edns(query(&qname, "TXT"), 1232, 0, 0, &option(PADDING, b""));
+        let response = resolve_with(&zone, &policy(), &ListenerOptions::default(), &request, &client(Transport::Tls));
+        assert_eq!((response.octets.len() % 468, response.status.as_str()), (0, "NOERROR aa"), "{qname}");
     }
 }
 
@@ -267,8 +276,8 @@ fn padding_fills_whole_blocks_at_every_size() {
 #[case(&[0, 2, 56, 0, 0x20, 1, 0x0d, 0xb8, 0, 0, 1])]
 #[case(&[0, 2, 128, 0, 0x20, 1, 0x0d, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1])]
 fn the_client_subnet_is_echoed_with_scope_0(#[case] subnet: &[u8]) {
-    let seen = ask(&policy(), &www(&[option(SUBNET, subnet)]), Transport::Udp);
-    assert_eq!((seen.status.as_str(), seen.option(SUBNET)), ("NOERROR aa", Some(subnet)));
+    let response = resolve(&policy(), &www(&[option(SUBNET, subnet)]), Transport::Udp);
+    assert_eq!((response.status.as_str(), response.option(SUBNET)), ("NOERROR aa", Some(subnet)));
 }
 
 /// RFC 7871 section 6: "too few or too many ADDRESS octets, or … non-zero ADDRESS bits set beyond SOURCE PREFIX-LENGTH,
@@ -285,33 +294,41 @@ fn the_client_subnet_is_echoed_with_scope_0(#[case] subnet: &[u8]) {
 #[case(&[0, 3, 0, 0])]
 #[case(&[0, 0, 8, 0, 10])]
 fn a_malformed_client_subnet_is_a_formerr(#[case] subnet: &[u8]) {
-    assert_eq!(ask(&policy(), &www(&[option(SUBNET, subnet)]), Transport::Udp).status, "FORMERR");
+    assert_eq!(resolve(&policy(), &www(&[option(SUBNET, subnet)]), Transport::Udp).status, "FORMERR");
 }
 
 /// RFC 8914 section 4.
 #[test]
-fn extended_errors_say_why() {
+fn extended_errors_give_the_reason() {
     let with = |condition| Policy { condition, ..Policy::default() };
-    let ask = |asked: &str, record_type: &str, condition| {
-        let request = with_edns(query(asked, record_type), 1232, 0, 0, &[]);
-        let seen = ask(&with(condition), &request, Transport::Udp);
-        (seen.status.clone(), seen.error())
+    let resolve = |qname: &str, record_type: &str, condition| {
+        let request = with_edns(query(qname, record_type), 1232, 0, 0, &[]);
+        let response = resolve(&with(condition), &request, Transport::Udp);
+        (response.status.clone(), response.error())
     };
-    let say = |status: &str, error| (status.to_owned(), error);
-    assert_eq!(ask("www.example.com", "A", Condition::Ready), say("NOERROR aa", None));
-    assert_eq!(ask("example.net", "A", Condition::Ready), say("REFUSED", Some(20)), "Not Authoritative");
-    assert_eq!(ask("example.com", "AXFR", Condition::Ready), say("REFUSED", Some(18)), "Prohibited");
-    assert_eq!(ask("example.com", "TYPE253", Condition::Ready), say("NOTIMP", Some(21)), "Not Supported");
-    assert_eq!(ask("example.net", "A", Condition::NotReady), say("SERVFAIL", Some(14)), "Not Ready");
-    assert_eq!(ask("www.example.com", "A", Condition::NotReady), say("NOERROR aa", None), "what is there is answered");
-    assert_eq!(ask("www.example.com", "A", Condition::Incomplete), say("NOERROR aa", None));
-    assert_eq!(ask("www.example.com", "A", Condition::Stale), say("NOERROR aa", Some(3)), "Stale Answer");
-    assert_eq!(ask("nothing.example.com", "A", Condition::Stale), say("NXDOMAIN aa", Some(19)), "Stale NXDOMAIN");
-    assert_eq!(ask("example.net", "A", Condition::Stale), say("REFUSED", Some(20)));
-    // RFC 6891 section 7: no OPT record to who sent none.
+    let expected = |status: &str, error| (status.to_owned(), error);
+    assert_eq!(resolve("www.example.com", "A", Condition::Ready), expected("NOERROR aa", None));
+    assert_eq!(resolve("example.net", "A", Condition::Ready), expected("REFUSED", Some(20)), "Not Authoritative");
+    assert_eq!(resolve("example.com", "AXFR", Condition::Ready), expected("REFUSED", Some(18)), "Prohibited");
+    assert_eq!(resolve("example.com", "TYPE253", Condition::Ready), expected("NOTIMP", Some(21)), "Not Supported");
+    assert_eq!(resolve("example.net", "A", Condition::NotReady), expected("SERVFAIL", Some(14)), "Not Ready");
+    assert_eq!(
+        resolve("www.example.com", "A", Condition::NotReady),
+        expected("NOERROR aa", None),
+        "loaded zones are answered"
+    );
+    assert_eq!(resolve("www.example.com", "A", Condition::Incomplete), expected("NOERROR aa", None));
+    assert_eq!(resolve("www.example.com", "A", Condition::Stale), expected("NOERROR aa", Some(3)), "Stale Answer");
+    assert_eq!(
+        resolve("nothing.example.com", "A", Condition::Stale),
+        expected("NXDOMAIN aa", Some(19)),
+        "Stale NXDOMAIN"
+    );
+    assert_eq!(resolve("example.net", "A", Condition::Stale), expected("REFUSED", Some(20)));
+    // RFC 6891 section 7: no OPT record to clients that sent none.
     let plain = query("example.net", "A");
-    let seen = self::ask(&Policy::default(), &plain, Transport::Udp);
-    assert_eq!((seen.status.as_str(), seen.octets.len()), ("REFUSED", plain.len()));
+    let response = self::resolve(&Policy::default(), &plain, Transport::Udp);
+    assert_eq!((response.status.as_str(), response.octets.len()), ("REFUSED", plain.len()));
 }
 
 /// RFC 6891 section 6.2.5; a listener may send less or more than others.
@@ -319,21 +336,22 @@ fn extended_errors_say_why() {
 fn a_listener_announces_and_keeps_its_own_payload() {
     let many = (0..100).map(|n| format!("many A 10.0.0.{n}\n")).collect::<Vec<_>>().concat();
     let zone = snapshot(&[("example.com", &many)]);
-    for (own, asked, limit) in [(512, 4096, 512), (1400, 4096, 1400), (4096, 1232, 1232), (1232, 0, 512)] {
+    for (own, requested, limit) in [(512, 4096, 512), (1400, 4096, 1400), (4096, 1232, 1232), (1232, 0, 512)] {
         let options = ListenerOptions { udp_payload: own, ..ListenerOptions::default() };
         for more in [vec![], option(NSID, b"")] {
-            let request = with_edns(query("many.example.com", "A"), asked, 0, 0, &more);
-            let seen = ask_with(&zone, &policy(), &options, &request, &client(Transport::Udp));
-            assert_eq!((seen.status.as_str(), seen.octets.len() <= limit), ("NOERROR aa tc", true));
-            let opt = seen.octets.len() - 11 - seen.options.iter().map(|(_, data)| 4 + data.len()).sum::<usize>();
-            assert_eq!(seen.octets[opt + 3..opt + 5], own.to_be_bytes());
+            let request = with_edns(query("many.example.com", "A"), requested, 0, 0, &more);
+            let response = resolve_with(&zone, &policy(), &options, &request, &client(Transport::Udp));
+            assert_eq!((response.status.as_str(), response.octets.len() <= limit), ("NOERROR aa tc", true));
+            let opt =
+                response.octets.len() - 11 - response.options.iter().map(|(_, data)| 4 + data.len()).sum::<usize>();
+            assert_eq!(response.octets[opt + 3..opt + 5], own.to_be_bytes());
         }
     }
 }
 
 /// Options that the RFCs require in every answer take room from records; optional ones do not.
 #[test]
-fn options_keep_to_the_limit_and_the_more_needed_ones_come_first() {
+fn required_options_take_precedence_within_the_size_limit() {
     let nsid = [b'n'; 60];
     let policy = Policy { nsid: Some(nsid.into()), ..policy() };
     let subnet = [0, 1, 24, 0, 198, 51, 100];
@@ -345,15 +363,15 @@ fn options_keep_to_the_limit_and_the_more_needed_ones_come_first() {
         .concat();
     let zone = snapshot(&[("example.com", &long)]);
     for n in 0..40 {
-        let asked = query(&format!("u{n}.example.com"), "TXT");
-        let request = with_edns(asked.clone(), 512, 0, 0, &options);
-        let seen = ask_with(&zone, &policy, &ListenerOptions::default(), &request, &client(Transport::Udp));
-        let records = asked.len() + 12 + 201 + 1 + n * 4 + 60;
+        let plain = query(&format!("u{n}.example.com"), "TXT");
+        let request = with_edns(plain.clone(), 512, 0, 0, &options);
+        let response = resolve_with(&zone, &policy, &ListenerOptions::default(), &request, &client(Transport::Udp));
+        let records = plain.len() + 12 + 201 + 1 + n * 4 + 60;
         let fits = records + 11 + 11 + 28 <= 512;
-        assert_eq!(seen.status, if fits { "NOERROR aa" } else { "NOERROR aa tc" }, "{n}");
-        assert!(seen.octets.len() <= 512);
-        assert_eq!((seen.option(SUBNET), seen.option(COOKIE).map(<[u8]>::len)), (Some(&subnet[..]), Some(24)));
-        without_nsid += usize::from(fits && seen.option(NSID).is_none());
+        assert_eq!(response.status, if fits { "NOERROR aa" } else { "NOERROR aa tc" }, "{n}");
+        assert!(response.octets.len() <= 512);
+        assert_eq!((response.option(SUBNET), response.option(COOKIE).map(<[u8]>::len)), (Some(&subnet[..]), Some(24)));
+        without_nsid += usize::from(fits && response.option(NSID).is_none());
         cut += usize::from(!fits);
     }
     assert!(without_nsid > 0 && cut > 0, "{without_nsid} without NSID, {cut} cut");
@@ -365,10 +383,10 @@ fn a_newer_version_is_badvers_with_an_opt_record_of_version_0() {
     for opcode in [0, 4 << 3, 5 << 3] {
         let mut request = with_edns(query("www.example.com", "A"), 1232, 1, 0x80, &option(COOKIE, b"x"));
         request[2] = opcode;
-        let seen = ask(&policy(), &request, Transport::Udp);
-        assert_eq!((seen.status.as_str(), &seen.options[..]), ("BADVERS", &[][..]));
+        let response = resolve(&policy(), &request, Transport::Udp);
+        assert_eq!((response.status.as_str(), &response.options[..]), ("BADVERS", &[][..]));
         assert_eq!(
-            seen.octets[seen.octets.len() - 6..],
+            response.octets[response.octets.len() - 6..],
             [1, 0, 0x80, 0, 0, 0],
             "extended RCODE, version, DO, no options"
         );
@@ -377,56 +395,57 @@ fn a_newer_version_is_badvers_with_an_opt_record_of_version_0() {
 
 /// RFC 4892 section 2, and BIND's names.
 #[test]
-fn the_server_tells_its_version_and_identity_where_settings_say_so() {
-    let chaos = |policy: &Policy, asked: &str, record_type: &str| {
-        let mut request = query(asked, record_type);
+fn version_and_identity_are_answered_if_configured() {
+    let chaos = |policy: &Policy, qname: &str, record_type: &str| {
+        let mut request = query(qname, record_type);
         let class = request.len() - 1;
         request[class] = 3;
-        ask(policy, &request, Transport::Udp)
+        resolve(policy, &request, Transport::Udp)
     };
     let text = "x".repeat(300);
     let policy = Policy { version: Some("mcdns 1".into()), identity: Some(text.clone().into()), ..Policy::default() };
-    for asked in ["version.bind", "VERSION.server"] {
-        let seen = chaos(&policy, asked, "TXT");
-        assert_eq!(seen.status, "NOERROR aa");
-        assert!(seen.octets.ends_with(b"\xc0\x0c\0\x10\0\x03\0\0\0\0\0\x08\x07mcdns 1"));
-        assert_eq!(chaos(&Policy::default(), asked, "TXT").status, "REFUSED");
-        assert_eq!(chaos(&policy, asked, "A").status, "REFUSED");
-        assert_eq!(chaos(&policy, asked, "ANY").status, "NOERROR aa");
+    for qname in ["version.bind", "VERSION.server"] {
+        let response = chaos(&policy, qname, "TXT");
+        assert_eq!(response.status, "NOERROR aa");
+        assert!(response.octets.ends_with(b"\xc0\x0c\0\x10\0\x03\0\0\0\0\0\x08\x07mcdns 1"));
+        assert_eq!(chaos(&Policy::default(), qname, "TXT").status, "REFUSED");
+        assert_eq!(chaos(&policy, qname, "A").status, "REFUSED");
+        assert_eq!(chaos(&policy, qname, "ANY").status, "NOERROR aa");
     }
-    for asked in ["id.server", "hostname.bind"] {
-        let seen = chaos(&policy, asked, "TXT");
+    for qname in ["id.server", "hostname.bind"] {
+        let response = chaos(&policy, qname, "TXT");
         let data = [&[255][..], &text.as_bytes()[..255], &[45], &text.as_bytes()[255..]].concat();
-        assert!(seen.octets.ends_with(&data), "strings of at most 255 octets");
-        assert_eq!(chaos(&Policy::default(), asked, "TXT").status, "REFUSED");
+        assert!(response.octets.ends_with(&data), "strings of at most 255 octets");
+        assert_eq!(chaos(&Policy::default(), qname, "TXT").status, "REFUSED");
     }
     assert_eq!(chaos(&policy, "authors.bind", "TXT").status, "REFUSED");
     assert_eq!(chaos(&policy, "www.example.com", "A").status, "REFUSED", "no zone is of class CH");
     // In class IN, "version.bind" is a name like any other.
-    assert_eq!(ask(&policy, &query("version.bind", "TXT"), Transport::Udp).status, "REFUSED");
+    assert_eq!(resolve(&policy, &query("version.bind", "TXT"), Transport::Udp).status, "REFUSED");
 }
 
-/// RFC 3225 section 3: DNSSEC records go to who asked for them or sets DO; RFC 4035 section 3.1.4: DS with a referral.
+/// RFC 3225 section 3: DNSSEC records go to clients that asked for them or set DO; RFC 4035 section 3.1.4: DS with a
+/// referral.
 #[test]
 fn a_referral_has_the_ds_for_clients_that_set_do() {
-    let ask = |flags: u8| {
+    let resolve = |flags: u8| {
         let request = with_edns(query("www.child.example.com", "A"), 1232, 0, flags, &[]);
-        show(&ask(&Policy::default(), &request, Transport::Udp).octets)
+        show(&resolve(&Policy::default(), &request, Transport::Udp).octets)
     };
-    assert!(ask(0x80).contains("\nauthority child.example.com. 180 DS"));
-    assert!(!ask(0).contains(" DS "));
+    assert!(resolve(0x80).contains("\nauthority child.example.com. 180 DS"));
+    assert!(!resolve(0).contains(" DS "));
 }
 
 #[test]
-fn who_has_a_good_cookie_is_trusted_whatever_is_asked() {
+fn a_valid_cookie_makes_any_request_trusted() {
     let policy = Policy { version: Some("1".into()), ..policy() };
-    let first = ask(&policy, &www(&[option(COOKIE, b"client01")]), Transport::Udp);
+    let first = resolve(&policy, &www(&[option(COOKIE, b"client01")]), Transport::Udp);
     let cookie = option(COOKIE, first.option(COOKIE).expect("a cookie"));
     let mut version = query("version.bind", "TXT");
     *version.last_mut().expect("a class") = 3;
-    for asked in [query("www.example.com", "A"), query("www.example.org", "A"), query("example.com", "AXFR"), version] {
+    for plain in [query("www.example.com", "A"), query("www.example.org", "A"), query("example.com", "AXFR"), version] {
         for (cookie, trusted) in [(&cookie, true), (&option(COOKIE, b"client01"), false)] {
-            let request = with_edns(asked.clone(), 1232, 0, 0, cookie);
+            let request = with_edns(plain.clone(), 1232, 0, 0, cookie);
             let mut responder = Responder::with_clock(ListenerOptions::default(), Clock::new(|| NOW));
             let answer = responder.respond(&zone(), &policy, &request, &client(Transport::Udp));
             let reply = reply(answer).expect("an answer");

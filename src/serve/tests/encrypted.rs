@@ -15,12 +15,12 @@ use mcdns_serve::{
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
 
 use crate::{
-    fixtures::encrypted::{ANY_PORT, KEY, Place, SECRET, Served, certify, listeners},
+    fixtures::encrypted::{ANY_PORT, Fixture, KEY, Protocol, SECRET, listeners, write_certificate},
     support::{name, query, show, update, with_edns},
 };
 
 /// The first message of the answer.
-fn ask(stream: &mut (impl Read + Write), request: &[u8]) -> Vec<u8> {
+fn resolve(stream: &mut (impl Read + Write), request: &[u8]) -> Vec<u8> {
     let length = u16::try_from(request.len()).expect("a short request").to_be_bytes();
     stream.write_all(&[&length, request].concat()).expect("sent");
     let mut length = [0; 2];
@@ -31,63 +31,63 @@ fn ask(stream: &mut (impl Read + Write), request: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn a_new_certificate_is_shown_without_a_restart_and_a_bad_one_is_not() {
-    let served = Served::new();
-    let shown = |place| {
-        let mut stream = served.connect(place, &[]);
+fn certificates_reload_without_a_restart_unless_invalid() {
+    let fixture = Fixture::new();
+    let shown = |protocol| {
+        let mut stream = fixture.connect(protocol, &[]);
         stream.conn.complete_io(&mut stream.sock).expect("a handshake");
         stream.conn.peer_certificates().expect("a certificate")[0].clone()
     };
-    let written = || CertificateDer::from_pem_file(served.folder.path().join("tls.crt")).expect("a certificate");
+    let written = || CertificateDer::from_pem_file(fixture.folder.path().join("tls.crt")).expect("a certificate");
     let first = written();
-    assert_eq!((shown(Place::Tls), shown(Place::Https)), (first.clone(), first.clone()));
-    assert!(served.server.reload_changed_certificates().is_empty());
+    assert_eq!((shown(Protocol::Tls), shown(Protocol::Https)), (first.clone(), first.clone()));
+    assert!(fixture.server.reload_changed_certificates().is_empty());
 
-    fs::write(served.folder.path().join("tls.key"), "nothing").expect("written");
-    let problems = served.server.reload_changed_certificates();
+    fs::write(fixture.folder.path().join("tls.key"), "nothing").expect("written");
+    let problems = fixture.server.reload_changed_certificates();
     let [problem] = &problems[..] else { unreachable!("one certificate for all listeners: {problems:?}") };
     assert!(problem.to_string().contains("tls.key has no unencrypted private key"), "{problem}");
-    assert_eq!(shown(Place::Tls), first);
-    assert!(served.server.reload_changed_certificates().is_empty(), "a fault is told once");
-    assert_eq!(served.server.reload_certificates().len(), 1);
+    assert_eq!(shown(Protocol::Tls), first);
+    assert!(fixture.server.reload_changed_certificates().is_empty(), "an error is reported once");
+    assert_eq!(fixture.server.reload_certificates().len(), 1);
 
-    certify(served.folder.path(), "ns1.example.com");
-    assert!(served.server.reload_changed_certificates().is_empty());
+    write_certificate(fixture.folder.path(), "ns1.example.com");
+    assert!(fixture.server.reload_changed_certificates().is_empty());
     let second = written();
     assert_ne!(first, second);
-    assert_eq!((shown(Place::Tls), shown(Place::Https)), (second.clone(), second));
+    assert_eq!((shown(Protocol::Tls), shown(Protocol::Https)), (second.clone(), second));
 }
 
 /// RFC 9103 section 7.1 for the refusal, RFC 8945 section 5.3 for its signature, RFC 6891 section 6.1.1 for its OPT
 /// record.
 #[test]
 fn a_transfer_is_refused_without_the_alpn_of_dot_and_the_refusal_is_signed_and_has_edns() {
-    let served = Served::new();
+    let fixture = Fixture::new();
     let key = Arc::new(Key::new(name(KEY), Algorithm::HmacSha256, SECRET));
-    let asked = |protocols: &[&[u8]], record_type: &str, edns: bool| {
+    let signed_query = |alpn: &[&[u8]], record_type: &str, edns: bool| {
         let plain = query("example.com", record_type);
         let mut request = if edns { with_edns(plain, 1232, 0, 0, &[]) } else { plain };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
         let check = AnswerCheck::sign(&key, &mut request, now);
-        let reply = ask(&mut served.connect(Place::Tls, protocols), &request);
-        assert_eq!(check.check(&reply, now), Ok(()), "{protocols:?} {record_type}");
+        let reply = resolve(&mut fixture.connect(Protocol::Tls, alpn), &request);
+        assert_eq!(check.check(&reply, now), Ok(()), "{alpn:?} {record_type}");
         reply
     };
-    for (protocols, rcode) in [(&[&b"dot"[..]][..], 0), (&[], 5)] {
+    for (alpn, rcode) in [(&[&b"dot"[..]][..], 0), (&[], 5)] {
         for (edns, additional) in [(false, 1), (true, 2)] {
-            let reply = asked(protocols, "AXFR", edns);
-            assert_eq!((reply[3] & 15, reply[11]), (rcode, additional), "{protocols:?} {edns}");
+            let reply = signed_query(alpn, "AXFR", edns);
+            assert_eq!((reply[3] & 15, reply[11]), (rcode, additional), "{alpn:?} {edns}");
             // Nothing else is refused there.
-            assert_eq!(asked(protocols, "SOA", edns)[3] & 15, 0);
+            assert_eq!(signed_query(alpn, "SOA", edns)[3] & 15, 0);
         }
     }
 }
 
-/// RFC 7858 section 3.4 and RFC 8446 section 6.1: who reads the end of a connection must know that it is one.
+/// RFC 7858 section 3.4 and RFC 8446 section 6.1: a client must be able to distinguish a close from a truncation.
 #[test]
-fn stalled_handshakes_hold_nobody_and_connections_end_with_close_notify() {
-    let served = Served::new();
-    let address = served.server.addresses()[Place::Tls as usize];
+fn stalled_handshakes_block_no_client_and_connections_end_with_close_notify() {
+    let fixture = Fixture::new();
+    let address = fixture.server.addresses()[Protocol::Tls as usize];
     let stalled: Vec<TcpStream> = (0..100)
         .map(|_| {
             let mut stream = TcpStream::connect(address).expect("a connection");
@@ -96,9 +96,9 @@ fn stalled_handshakes_hold_nobody_and_connections_end_with_close_notify() {
             stream
         })
         .collect();
-    let mut stream = served.connect(Place::Tls, &[]);
-    assert_eq!(show(&ask(&mut stream, &query("www.example.com", "A"))).matches("192.0.2.").count(), 2);
-    let Served { server, .. } = served;
+    let mut stream = fixture.connect(Protocol::Tls, &[]);
+    assert_eq!(show(&resolve(&mut stream, &query("www.example.com", "A"))).matches("192.0.2.").count(), 2);
+    let Fixture { server, .. } = fixture;
     server.stop_within(Duration::from_secs(20));
     // Without a close_notify this is an error.
     assert_eq!(stream.read(&mut [0]).expect("the end"), 0);
@@ -121,6 +121,6 @@ fn a_listener_without_a_good_certificate_does_not_start() {
 
 #[test]
 fn an_update_is_answered_over_tls() {
-    let (served, (request, check)) = (Served::new(), update::request());
-    check(&ask(&mut served.connect(Place::Tls, &[b"dot"]), &request));
+    let (fixture, (request, check)) = (Fixture::new(), update::request());
+    check(&resolve(&mut fixture.connect(Protocol::Tls, &[b"dot"]), &request));
 }

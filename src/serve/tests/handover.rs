@@ -20,13 +20,13 @@ use crate::{
     support::{query, show, snapshot, traffic::Traffic},
 };
 
-/// The calls to the old process, in order.
+/// Records the [`Predecessor`] callbacks in order.
 #[derive(Clone, Default)]
-struct Diary(Arc<Mutex<Vec<&'static str>>>);
+struct CallLog(Arc<Mutex<Vec<&'static str>>>);
 
-impl Diary {
-    fn note(&self, what: &'static str) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(what);
+impl CallLog {
+    fn record(&self, call: &'static str) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(call);
     }
 
     fn entries(&self) -> Vec<&'static str> {
@@ -34,27 +34,27 @@ impl Diary {
     }
 }
 
-impl Predecessor for Diary {
+impl Predecessor for CallLog {
     fn release(&mut self) -> io::Result<()> {
-        self.note("release");
+        self.record("release");
         Ok(())
     }
 
     fn resume(&mut self) {
-        self.note("resume");
+        self.record("resume");
     }
 }
 
-/// Cannot flush its state to disk.
-struct Stuck(Diary);
+/// A predecessor that cannot flush its state to disk.
+struct FailingPredecessor(CallLog);
 
-impl Predecessor for Stuck {
+impl Predecessor for FailingPredecessor {
     fn release(&mut self) -> io::Result<()> {
         Err(io::Error::other("the disk is full"))
     }
 
     fn resume(&mut self) {
-        self.0.note("resume");
+        self.0.record("resume");
     }
 }
 
@@ -69,16 +69,16 @@ fn any_port() -> SocketAddr {
 }
 
 /// A server on one port, and the path at which it waits for its successor.
-fn waiting(predecessor: impl Predecessor, patience: Duration) -> (TempDir, PathBuf, Server, HandOver) {
+fn waiting(predecessor: impl Predecessor, timeout: Duration) -> (TempDir, PathBuf, Server, HandOver) {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("hand-over.sock");
     let server = serve(&[any_port()], 2, "192.0.2.1", &mut Inherited::default());
-    let hand_over = HandOver::listen(&path, &server, predecessor, patience).expect("a socket");
+    let hand_over = HandOver::listen(&path, &server, predecessor, timeout).expect("a socket");
     (folder, path, server, hand_over)
 }
 
 fn receive(path: &Path) -> Inherited {
-    Inherited::receive(path).expect("no error").expect("somebody waits")
+    Inherited::receive(path).expect("no error").expect("a running server")
 }
 
 fn wait_until_taken(hand_over: &HandOver) {
@@ -102,23 +102,23 @@ fn answers(address: SocketAddr, data: &str) -> bool {
 #[case::more_workers(3)]
 fn no_query_is_lost_while_a_server_takes_over(#[case] workers: usize) {
     let _no_children = SPAWNING.read();
-    let diary = Diary::default();
-    let (_folder, path, old, hand_over) = waiting(diary.clone(), PATIENCE);
+    let calls = CallLog::default();
+    let (_folder, path, old, hand_over) = waiting(calls.clone(), PATIENCE);
     let address = old.addresses()[0];
     let traffic = Traffic::start(address, &query("www.example.com", "A"));
     traffic.wait_for(200);
 
     let mut inherited = receive(&path);
-    assert_eq!(diary.entries(), [""; 0]);
+    assert_eq!(calls.entries(), [""; 0]);
     inherited.take().expect("released");
-    assert_eq!(diary.entries(), ["release"]);
+    assert_eq!(calls.entries(), ["release"]);
     let new = serve(&[address], workers, "192.0.2.2", &mut inherited);
     traffic.wait_for(200);
     inherited.ready().expect("the old server stops");
     wait_until_taken(&hand_over);
     let next = HandOver::listen(&path, &new, (), PATIENCE).expect("the path is free");
     drop(hand_over);
-    assert!(path.exists(), "the socket of the new one stays");
+    assert!(path.exists(), "the new server's socket stays");
     traffic.wait_for(200);
     let old_counters = old.counters().clone();
     old.retire();
@@ -133,48 +133,48 @@ fn no_query_is_lost_while_a_server_takes_over(#[case] workers: usize) {
     new.stop();
     assert_eq!(usize::try_from(by_old + counters.sum().udp.queries).expect("few"), udp_sent + 1);
     assert!(by_old >= 200 && counters.sum().udp.queries > 400 && counters.sum().tcp.queries > 0);
-    assert_eq!(diary.entries(), ["release"]);
+    assert_eq!(calls.entries(), ["release"]);
 }
 
 #[test]
 fn a_successor_that_dies_leaves_the_old_server_as_it_was() {
     let _no_children = SPAWNING.read();
-    let diary = Diary::default();
-    let (_folder, path, old, _hand_over) = waiting(diary.clone(), PATIENCE);
+    let calls = CallLog::default();
+    let (_folder, path, old, _hand_over) = waiting(calls.clone(), PATIENCE);
     let address = old.addresses()[0];
     let traffic = Traffic::start(address, &query("www.example.com", "A"));
     traffic.wait_for(100);
     drop(receive(&path));
     let mut inherited = receive(&path);
-    assert_eq!(diary.entries(), [""; 0], "nothing was released for one that did not ask");
+    assert_eq!(calls.entries(), [""; 0], "nothing is released without a request");
     inherited.take().expect("released");
     drop(inherited);
     // The next successor is served after the last one has failed.
     let mut inherited = receive(&path);
-    assert_eq!(diary.entries(), ["release", "resume"]);
+    assert_eq!(calls.entries(), ["release", "resume"]);
     inherited.take().expect("released");
-    // This one even answered, and stops as if it owned the sockets.
+    // This successor fails after it has begun to serve, and stops as if it owned the sockets.
     let new = serve(&[address], 2, "192.0.2.1", &mut inherited);
     traffic.wait_for(100);
     new.stop();
     drop(inherited);
     drop(receive(&path));
-    assert_eq!(diary.entries(), ["release", "resume", "release", "resume"]);
+    assert_eq!(calls.entries(), ["release", "resume", "release", "resume"]);
     traffic.wait_for(100);
     let [(udp_sent, udp_answered), (tcp_sent, tcp_answered)] = traffic.finish();
     assert_eq!((udp_answered, tcp_answered), (udp_sent, tcp_sent));
 }
 
 #[test]
-fn a_successor_that_hangs_is_given_up_and_told_so() {
+fn a_successor_that_hangs_times_out_and_is_refused() {
     let _no_children = SPAWNING.read();
-    let diary = Diary::default();
-    let (_folder, path, old, hand_over) = waiting(diary.clone(), Duration::from_secs(2));
+    let calls = CallLog::default();
+    let (_folder, path, old, hand_over) = waiting(calls.clone(), Duration::from_secs(2));
     let mut inherited = receive(&path);
     inherited.take().expect("released");
-    // Another one gets its turn after the first has failed.
+    // A second successor is served only after the first has timed out.
     let second = receive(&path);
-    assert_eq!(diary.entries(), ["release", "resume"]);
+    assert_eq!(calls.entries(), ["release", "resume"]);
     let error = inherited.ready().expect_err("too late");
     assert!(matches!(&error, HandOverError::Refused(reason) if reason.contains("did not continue")), "{error}");
     drop(second);
@@ -183,34 +183,34 @@ fn a_successor_that_hangs_is_given_up_and_told_so() {
 }
 
 #[test]
-fn an_old_server_that_cannot_release_its_state_refuses_and_goes_on() {
+fn an_old_server_that_cannot_release_its_state_refuses_and_keeps_serving() {
     let _no_children = SPAWNING.read();
-    let diary = Diary::default();
-    let (_folder, path, old, _hand_over) = waiting(Stuck(diary.clone()), PATIENCE);
+    let calls = CallLog::default();
+    let (_folder, path, old, _hand_over) = waiting(FailingPredecessor(calls.clone()), PATIENCE);
     let error = receive(&path).take().expect_err("refused");
     assert!(error.to_string().ends_with("the disk is full"), "{error}");
     drop(receive(&path));
-    assert_eq!(diary.entries(), ["resume"]);
+    assert_eq!(calls.entries(), ["resume"]);
     assert!(answers(old.addresses()[0], "192.0.2.1"));
 }
 
 #[test]
 fn an_old_server_that_stops_meanwhile_refuses() {
     let _no_children = SPAWNING.read();
-    let diary = Diary::default();
-    let (_folder, path, old, hand_over) = waiting(diary.clone(), PATIENCE);
+    let calls = CallLog::default();
+    let (_folder, path, old, hand_over) = waiting(calls.clone(), PATIENCE);
     let mut inherited = receive(&path);
     inherited.take().expect("released");
     drop(hand_over);
     assert!(matches!(inherited.ready(), Err(HandOverError::Refused(_))));
-    assert_eq!(diary.entries(), ["release", "resume"]);
-    assert!(!path.exists(), "nobody waits there any more");
+    assert_eq!(calls.entries(), ["release", "resume"]);
+    assert!(!path.exists(), "the socket is removed");
     assert!(Inherited::receive(&path).expect("no error").is_none());
     old.stop();
 }
 
 #[test]
-fn addresses_come_and_go_with_the_settings_of_the_new_server() {
+fn the_new_server_can_add_and_remove_addresses() {
     let _no_children = SPAWNING.read();
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("hand-over.sock");
@@ -233,7 +233,7 @@ fn addresses_come_and_go_with_the_settings_of_the_new_server() {
 }
 
 #[test]
-fn the_socket_is_for_its_user_alone_and_for_one_server() {
+fn the_socket_is_private_to_one_user_and_one_server() {
     let _no_children = SPAWNING.read();
     let (folder, path, old, hand_over) = waiting((), PATIENCE);
     assert_eq!(fs::metadata(&path).expect("a socket").permissions().mode() & 0o777, 0o600);

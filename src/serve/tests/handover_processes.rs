@@ -14,9 +14,9 @@ use support::process::Process;
 
 use crate::support::{query, snapshot, traffic::Traffic};
 
-/// Tells a child process that it is a server, and where it hands over.
+/// The variable with the hand-over socket's path. If it is set, the process runs as a server.
 const PATH: &str = "MCDNS_TEST_HAND_OVER";
-/// What it listens on.
+/// The variable with the server's listening address.
 const LISTEN: &str = "MCDNS_TEST_LISTEN";
 
 /// Exit code of a server that was taken over.

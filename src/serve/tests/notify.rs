@@ -20,19 +20,19 @@ use crate::support::{name, show, snapshot};
 const WAIT: Duration = Duration::from_secs(20);
 const ANY_PORT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
-struct Pair {
+struct Fixture {
     server: Server,
     store: Arc<SnapshotStore>,
     secondary: UdpSocket,
 }
 
 /// A server and a secondary to be notified.
-fn pair(key: Option<&Key>) -> Pair {
-    pair_with(key, None)
+fn fixture(key: Option<&Key>) -> Fixture {
+    fixture_with(key, None)
 }
 
-/// The same, notified from this source address.
-fn pair_with(key: Option<&Key>, source: Option<IpAddr>) -> Pair {
+/// Like [`fixture`], with a source address for NOTIFY.
+fn fixture_with(key: Option<&Key>, source: Option<IpAddr>) -> Fixture {
     let secondary = UdpSocket::bind(ANY_PORT).expect("a socket");
     secondary.set_read_timeout(Some(WAIT)).expect("a timeout");
     let address = secondary.local_addr().expect("an address");
@@ -42,7 +42,7 @@ fn pair_with(key: Option<&Key>, source: Option<IpAddr>) -> Pair {
     let policy = PolicyStore::new(Policy { zones, keys, ..Policy::default() });
     let store = Arc::new(SnapshotStore::new(snapshot(&[("example.com", "@ NS ns1"), ("example.net", "@ NS ns1")])));
     let server = Server::bind(&[Listener::plain(ANY_PORT)], 1, &store, &policy).expect("a free port");
-    Pair { server, store, secondary }
+    Fixture { server, store, secondary }
 }
 
 fn set_serial(store: &SnapshotStore, serial: u32) {
@@ -61,7 +61,7 @@ fn receive(secondary: &UdpSocket) -> (Vec<u8>, SocketAddr) {
     (buffer[..length].to_vec(), from)
 }
 
-/// Takes what has been repeated up to now, because a busy machine was late with an answer. Returns how many there were.
+/// Discards the retransmissions that a slow machine may have caused, and returns their number.
 fn skip_repeated(secondary: &UdpSocket) -> u64 {
     secondary.set_nonblocking(true).expect("a socket");
     let repeated = std::iter::from_fn(|| secondary.recv_from(&mut [0; 1024]).ok()).count();
@@ -69,7 +69,7 @@ fn skip_repeated(secondary: &UdpSocket) -> u64 {
     repeated as u64
 }
 
-/// A valid answer.
+/// Sends a valid response to a NOTIFY.
 fn acknowledge(secondary: &UdpSocket, message: &[u8], to: SocketAddr) {
     let question_end = 12 + name("example.com").as_wire().len() + 4;
     let mut answer = message[..question_end].to_vec();
@@ -93,8 +93,8 @@ fn eventually(server: &Server, wanted: impl Fn(NotifyTotals) -> bool) {
 }
 
 #[test]
-fn a_secondary_is_told_at_the_start_and_when_the_serial_has_moved() {
-    let Pair { server, store, secondary } = pair(None);
+fn a_secondary_is_notified_at_startup_and_when_the_serial_changes() {
+    let Fixture { server, store, secondary } = fixture(None);
     let (message, from) = receive(&secondary);
     assert_eq!(message[2], 0x24, "NOTIFY with AA");
     let shown = show(&message);
@@ -112,9 +112,9 @@ fn a_secondary_is_told_at_the_start_and_when_the_serial_has_moved() {
 
 #[test]
 #[cfg(target_os = "linux")] // Other systems have no 127.0.0.2.
-fn a_secondary_is_told_from_the_address_that_is_set() {
+fn notify_uses_the_configured_source_address() {
     let source = Ipv4Addr::new(127, 0, 0, 2).into();
-    let Pair { server, secondary, .. } = pair_with(None, Some(source));
+    let Fixture { server, secondary, .. } = fixture_with(None, Some(source));
     let (message, from) = receive(&secondary);
     assert_eq!(from.ip(), source);
     acknowledge(&secondary, &message, from);
@@ -124,7 +124,7 @@ fn a_secondary_is_told_from_the_address_that_is_set() {
 
 #[test]
 fn a_notification_without_an_answer_is_sent_again_with_the_newest_serial() {
-    let Pair { server, store, secondary } = pair(None);
+    let Fixture { server, store, secondary } = fixture(None);
     let (first, from) = receive(&secondary);
     set_serial(&store, 7);
     skip_repeated(&secondary);
@@ -148,31 +148,31 @@ fn acknowledge_as(secondary: &UdpSocket, answer: &[u8], to: SocketAddr) {
 
 #[test]
 fn a_zone_that_changes_all_the_time_is_notified_once_a_second() {
-    let Pair { server, store, secondary } = pair(None);
+    let Fixture { server, store, secondary } = fixture(None);
     let (message, from) = receive(&secondary);
     acknowledge(&secondary, &message, from);
     let start = Instant::now();
     let mut serial = 1;
-    let mut told = Vec::new();
+    let mut serials = Vec::new();
     secondary.set_read_timeout(Some(Duration::from_millis(5))).expect("a timeout");
     let mut buffer = [0; 1024];
-    while told.len() < 3 {
+    while serials.len() < 3 {
         serial += 1;
         set_serial(&store, serial);
         if let Ok((length, from)) = secondary.recv_from(&mut buffer) {
-            told.push(serial_of(&buffer[..length]));
+            serials.push(serial_of(&buffer[..length]));
             acknowledge(&secondary, &buffer[..length], from);
         }
         assert!(start.elapsed() < WAIT);
     }
     assert!(start.elapsed() >= Duration::from_secs(2), "three of them in {:?}", start.elapsed());
-    assert!(told.is_sorted() && told[2] > 3, "{told:?}");
+    assert!(serials.is_sorted() && serials[2] > 3, "{serials:?}");
     server.stop();
 }
 
 #[test]
-fn a_secondary_that_refuses_is_not_asked_again() {
-    let Pair { server, secondary, .. } = pair(None);
+fn a_refused_notify_is_not_retried() {
+    let Fixture { server, secondary, .. } = fixture(None);
     let (mut message, from) = receive(&secondary);
     message[3] |= 5;
     acknowledge(&secondary, &message, from);
@@ -184,7 +184,7 @@ fn a_secondary_that_refuses_is_not_asked_again() {
 #[test]
 fn with_a_key_the_notification_is_signed_and_only_a_signed_answer_counts() {
     let key = Key::new(name("notify-key"), Algorithm::HmacSha256, *b"0123456789abcdef0123456789abcdef");
-    let Pair { server, secondary, .. } = pair(Some(&key));
+    let Fixture { server, secondary, .. } = fixture(Some(&key));
     let (first, from) = receive(&secondary);
     acknowledge(&secondary, &first, from);
     let (second, from) = receive(&secondary);
@@ -204,10 +204,10 @@ fn with_a_key_the_notification_is_signed_and_only_a_signed_answer_counts() {
 
 #[test]
 fn a_server_stops_while_a_secondary_is_silent() {
-    let Pair { server, secondary, .. } = pair(None);
+    let Fixture { server, secondary, .. } = fixture(None);
     let _ = receive(&secondary);
     let start = Instant::now();
     server.stop();
-    // Waiting for it would take half a minute, until it is given up.
+    // Waiting for all retries would take half a minute.
     assert!(start.elapsed() < Duration::from_secs(15));
 }

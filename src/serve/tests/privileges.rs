@@ -3,7 +3,7 @@
 use mcdns_serve::{PrivilegeError, drop_privileges};
 
 #[test]
-fn names_that_nobody_has_are_refused() {
+fn unknown_accounts_and_root_are_refused() {
     let error = drop_privileges("no-such-user", None).expect_err("refused");
     assert!(matches!(&error, PrivilegeError::NoUser(user) if user == "no-such-user"), "{error}");
     let error = drop_privileges("65534", Some("no-such-group")).expect_err("refused");

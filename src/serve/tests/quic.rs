@@ -20,17 +20,17 @@ const ANY_PORT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCA
 const NAME: &str = "ns1.example.com";
 const DOQ_NO_ERROR: VarInt = VarInt::from_u32(0);
 const DOQ_PROTOCOL_ERROR: VarInt = VarInt::from_u32(2);
-/// Longer than anything takes on a busy machine.
+/// A timeout that is long enough for a busy machine.
 const WAIT: Duration = Duration::from_secs(30);
 
-struct Served {
+struct Fixture {
     server: Server,
     client: ClientConfig,
     with_other_alpn: ClientConfig,
     _folder: tempfile::TempDir,
 }
 
-fn serve(options: ListenerOptions) -> Served {
+fn serve(options: ListenerOptions) -> Fixture {
     let folder = tempfile::tempdir().expect("a folder");
     let made = rcgen::generate_simple_self_signed([NAME.to_owned()]).expect("a certificate");
     let files = CertificateFiles { certificate: folder.path().join("tls.crt"), key: folder.path().join("tls.key") };
@@ -52,10 +52,10 @@ fn serve(options: ListenerOptions) -> Served {
         config.alpn_protocols = vec![alpn.to_vec()];
         ClientConfig::new(Arc::new(QuicClientConfig::try_from(config).expect("a suite")))
     };
-    Served { server, client: client(b"doq"), with_other_alpn: client(b"h3"), _folder: folder }
+    Fixture { server, client: client(b"doq"), with_other_alpn: client(b"h3"), _folder: folder }
 }
 
-impl Served {
+impl Fixture {
     async fn connect(&self) -> (Endpoint, Connection) {
         let endpoint = Endpoint::client(ANY_PORT).expect("a socket");
         let connecting = endpoint.connect_with(self.client.clone(), self.server.addresses()[0], NAME);
@@ -70,8 +70,8 @@ fn run(future: impl Future<Output = ()>) {
 }
 
 /// A query with message ID 0 and its length in front.
-fn framed(asked: &str) -> Vec<u8> {
-    let mut request = query(asked, "A");
+fn framed(qname: &str) -> Vec<u8> {
+    let mut request = query(qname, "A");
     request[..2].fill(0);
     with_length(&request)
 }
@@ -93,7 +93,7 @@ async fn is_answered(connection: &Connection) -> bool {
     reply[..4] == [0, u8::try_from(reply.len() - 2).expect("short"), 0, 0] && show(&reply[2..]).ends_with("192.0.2.1")
 }
 
-async fn code_of_end(connection: &Connection) -> VarInt {
+async fn close_code(connection: &Connection) -> VarInt {
     match connection.closed().await {
         ConnectionError::ApplicationClosed(closed) => closed.error_code,
         other => unreachable!("{other}"),
@@ -102,10 +102,10 @@ async fn code_of_end(connection: &Connection) -> VarInt {
 
 /// RFC 9250 section 5.5: connections are to be reused; nothing there limits how often.
 #[test]
-fn one_connection_is_good_for_a_thousand_queries_of_which_many_wait_at_once() {
-    let served = serve(ListenerOptions::default());
+fn one_connection_serves_a_thousand_concurrent_queries() {
+    let fixture = serve(ListenerOptions::default());
     run(async {
-        let (_endpoint, connection) = served.connect().await;
+        let (_endpoint, connection) = fixture.connect().await;
         let data = connection.handshake_data().expect("done").downcast::<HandshakeData>().expect("of rustls");
         assert_eq!(data.protocol.as_deref(), Some(&b"doq"[..]));
         let mut tasks = tokio::task::JoinSet::new();
@@ -115,13 +115,13 @@ fn one_connection_is_good_for_a_thousand_queries_of_which_many_wait_at_once() {
         }
         assert!(tasks.join_all().await.into_iter().all(|answered| answered));
     });
-    assert_eq!(served.server.counters().sum().quic.queries, 1_000);
+    assert_eq!(fixture.server.counters().sum().quic.queries, 1_000);
 }
 
 /// RFC 9250 section 4.3.3.
 #[test]
-fn who_breaks_the_rules_is_cut_off_with_a_protocol_error() {
-    let served = serve(ListenerOptions::default());
+fn a_protocol_violation_closes_the_connection() {
+    let fixture = serve(ListenerOptions::default());
     let good = framed("www.example.com");
     let mut with_id = good.clone();
     with_id[3] = 1;
@@ -139,45 +139,45 @@ fn who_breaks_the_rules_is_cut_off_with_a_protocol_error() {
         ("more than any message", vec![0; 65_538]),
     ];
     run(async {
-        let (_endpoint, bystander) = served.connect().await;
+        let (_endpoint, bystander) = fixture.connect().await;
         for (name, octets) in cases {
-            let (_endpoint, connection) = served.connect().await;
+            let (_endpoint, connection) = fixture.connect().await;
             assert!(is_answered(&connection).await, "{name}");
             assert_eq!(exchange(&connection, &octets).await, None, "{name}");
-            assert_eq!(code_of_end(&connection).await, DOQ_PROTOCOL_ERROR, "{name}");
+            assert_eq!(close_code(&connection).await, DOQ_PROTOCOL_ERROR, "{name}");
         }
-        assert!(is_answered(&bystander).await, "others go on");
+        assert!(is_answered(&bystander).await, "other connections are unaffected");
     });
 }
 
 #[test]
 fn a_client_without_the_alpn_is_refused() {
-    let served = serve(ListenerOptions::default());
+    let fixture = serve(ListenerOptions::default());
     run(async {
         let endpoint = Endpoint::client(ANY_PORT).expect("a socket");
-        let connecting = endpoint.connect_with(served.with_other_alpn.clone(), served.server.addresses()[0], NAME);
+        let connecting = endpoint.connect_with(fixture.with_other_alpn.clone(), fixture.server.addresses()[0], NAME);
         let error = connecting.expect("an attempt").await.expect_err("no protocol in common");
         assert!(error.to_string().contains("peer doesn't support any known protocol"), "{error}");
     });
 }
 
 #[test]
-fn stalled_handshakes_and_streams_hold_nobody() {
-    let served = serve(ListenerOptions::default());
-    let address = served.server.addresses()[0];
+fn stalled_handshakes_and_streams_block_no_client() {
+    let fixture = serve(ListenerOptions::default());
+    let address = fixture.server.addresses()[0];
     run(async {
         // A relay that lets only the first datagram of each client through, so that handshakes stall.
         for _ in 0..50 {
             let relay = tokio::net::UdpSocket::bind(ANY_PORT).await.expect("a socket");
             let endpoint = Endpoint::client(ANY_PORT).expect("a socket");
             let to = relay.local_addr().expect("an address");
-            let _connecting = endpoint.connect_with(served.client.clone(), to, NAME).expect("an attempt");
+            let _connecting = endpoint.connect_with(fixture.client.clone(), to, NAME).expect("an attempt");
             let mut first = [0; 2048];
             let length = relay.recv(&mut first).await.expect("the first datagram");
             relay.send_to(&first[..length], address).await.expect("sent");
             relay.recv(&mut first).await.expect("an answer of the server");
         }
-        let (_endpoint, connection) = served.connect().await;
+        let (_endpoint, connection) = fixture.connect().await;
         let mut stalled = Vec::new();
         for _ in 0..50 {
             let (mut send, receive) = connection.open_bi().await.expect("a stream");
@@ -195,72 +195,72 @@ fn stalled_handshakes_and_streams_hold_nobody() {
 
 #[test]
 fn a_stalled_handshake_does_not_keep_the_server_from_stopping() {
-    let served = serve(ListenerOptions::default());
-    let address = served.server.addresses()[0];
+    let fixture = serve(ListenerOptions::default());
+    let address = fixture.server.addresses()[0];
     run(async {
         let relay = tokio::net::UdpSocket::bind(ANY_PORT).await.expect("a socket");
         let endpoint = Endpoint::client(ANY_PORT).expect("a socket");
         let to = relay.local_addr().expect("an address");
-        let _connecting = endpoint.connect_with(served.client.clone(), to, NAME).expect("an attempt");
+        let _connecting = endpoint.connect_with(fixture.client.clone(), to, NAME).expect("an attempt");
         let mut first = [0; 2048];
         let length = relay.recv(&mut first).await.expect("the first datagram");
         relay.send_to(&first[..length], address).await.expect("sent");
         relay.recv(&mut first).await.expect("an answer of the server");
     });
     let start = Instant::now();
-    served.server.stop_within(WAIT);
+    fixture.server.stop_within(WAIT);
     // A handshake may take ten seconds.
     assert!(start.elapsed() < Duration::from_secs(8), "{:?}", start.elapsed());
 }
 
 #[test]
-fn silent_connections_end_even_if_they_are_kept_alive_and_the_longest_idle_one_makes_room() {
+fn idle_connections_time_out_despite_pings_and_can_be_evicted() {
     let idle = Duration::from_secs(3);
-    let mut served = serve(ListenerOptions { idle, ..ListenerOptions::default() });
+    let mut fixture = serve(ListenerOptions { idle, ..ListenerOptions::default() });
     let mut transport = quinn::TransportConfig::default();
     transport.keep_alive_interval(Some(Duration::from_millis(100)));
-    served.client.transport_config(Arc::new(transport));
+    fixture.client.transport_config(Arc::new(transport));
     run(async {
-        let (_endpoint, connection) = served.connect().await;
+        let (_endpoint, connection) = fixture.connect().await;
         assert!(is_answered(&connection).await);
-        assert_eq!(code_of_end(&connection).await, DOQ_NO_ERROR);
+        assert_eq!(close_code(&connection).await, DOQ_NO_ERROR);
     });
 
-    let served = serve(ListenerOptions { connections: 1, ..ListenerOptions::default() });
+    let fixture = serve(ListenerOptions { connections: 1, ..ListenerOptions::default() });
     run(async {
-        let (_one, first) = served.connect().await;
+        let (_one, first) = fixture.connect().await;
         assert!(is_answered(&first).await);
-        // The two threads have separate sockets; sooner or later a client reaches that of the first.
+        // Eviction is per thread, so retry until a client reaches the thread of the first connection.
         loop {
             let endpoint = Endpoint::client(ANY_PORT).expect("a socket");
-            let connecting = endpoint.connect_with(served.client.clone(), served.server.addresses()[0], NAME);
+            let connecting = endpoint.connect_with(fixture.client.clone(), fixture.server.addresses()[0], NAME);
             if let Ok(second) = connecting.expect("an attempt").await {
                 assert!(is_answered(&second).await);
                 break;
             }
         }
-        assert_eq!(code_of_end(&first).await, DOQ_NO_ERROR);
+        assert_eq!(close_code(&first).await, DOQ_NO_ERROR);
     });
 }
 
 #[test]
-fn a_stop_finishes_what_was_asked_and_says_so() {
-    let served = serve(ListenerOptions::default());
+fn shutdown_finishes_open_queries_and_closes_without_error() {
+    let fixture = serve(ListenerOptions::default());
     run(async {
-        let (_one, idle) = served.connect().await;
-        let (_two, asking) = served.connect().await;
-        assert!(is_answered(&idle).await && is_answered(&asking).await);
-        let (mut send, mut receive) = asking.open_bi().await.expect("a stream");
+        let (_one, idle) = fixture.connect().await;
+        let (_two, active) = fixture.connect().await;
+        assert!(is_answered(&idle).await && is_answered(&active).await);
+        let (mut send, mut receive) = active.open_bi().await.expect("a stream");
         send.write_all(&framed("www.example.com")[..9]).await.expect("sent");
         // Streams are accepted in order, so the server knows the previous one.
-        assert!(is_answered(&asking).await);
-        let Served { server, .. } = served;
+        assert!(is_answered(&active).await);
+        let Fixture { server, .. } = fixture;
         let stopping = std::thread::spawn(move || server.stop_within(WAIT));
-        assert_eq!(code_of_end(&idle).await, DOQ_NO_ERROR);
+        assert_eq!(close_code(&idle).await, DOQ_NO_ERROR);
         send.write_all(&framed("www.example.com")[9..]).await.expect("sent");
         send.finish().expect("open");
         assert!(show(&receive.read_to_end(1000).await.expect("an answer")[2..]).ends_with("192.0.2.1"));
-        assert_eq!(code_of_end(&asking).await, DOQ_NO_ERROR);
+        assert_eq!(close_code(&active).await, DOQ_NO_ERROR);
         tokio::task::spawn_blocking(|| stopping.join().expect("stopped")).await.expect("stopped");
     });
 }
@@ -268,8 +268,8 @@ fn a_stop_finishes_what_was_asked_and_says_so() {
 #[test]
 fn an_update_is_answered() {
     run(async {
-        let (served, (request, check)) = (serve(ListenerOptions::default()), update::request());
-        let (_endpoint, connection) = served.connect().await;
+        let (fixture, (request, check)) = (serve(ListenerOptions::default()), update::request());
+        let (_endpoint, connection) = fixture.connect().await;
         check(&exchange(&connection, &with_length(&request)).await.expect("an answer")[2..]);
     });
 }

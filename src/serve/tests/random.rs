@@ -31,7 +31,7 @@ fn check(zones: &Snapshot, request: &[u8]) -> Result<(), TestCaseError> {
     for transport in [Transport::Udp, Transport::Tcp, Transport::Tls] {
         let answer = responder.respond(zones, &policy, request, &client(transport));
         let Some(reply) = reply(answer) else {
-            prop_assert!(request.len() < 12 || request[2] & 0x80 != 0, "silence is for answers and scraps");
+            prop_assert!(request.len() < 12 || request[2] & 0x80 != 0, "only responses and short messages are dropped");
             continue;
         };
         let limit = if transport == Transport::Udp { 1232 } else { 65_535 };
@@ -39,13 +39,13 @@ fn check(zones: &Snapshot, request: &[u8]) -> Result<(), TestCaseError> {
         prop_assert_eq!(&reply.octets[..2], &request[..2]);
         let message = Message::from_vec(reply.octets);
         prop_assert!(message.is_ok(), "{:?}: {:?}", message, reply.octets);
-        let ours = |octets: &[u8]| {
+        let is_served = |octets: &[u8]| {
             [&b"example"[..], b"test"].iter().any(|part| octets.windows(part.len()).any(|w| w == *part))
         };
-        // Names outside our zones are not checked.
+        // Every owner name must be in a served zone.
         if let Ok(message) = message {
             for record in message.answers.iter().chain(&message.authorities).chain(&message.additionals) {
-                prop_assert!(ours(record.name.to_lowercase().to_string().as_bytes()));
+                prop_assert!(is_served(record.name.to_lowercase().to_string().as_bytes()));
             }
         }
     }
@@ -56,33 +56,33 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_octets_are_survived(request in vec(any::<u8>(), 0..600)) {
+    fn any_octets_cause_no_panic(request in vec(any::<u8>(), 0..600)) {
         check(&zones(), &request)?;
     }
 
     #[test]
-    fn any_octets_behind_a_good_header_are_survived(
+    fn any_octets_after_a_valid_header_cause_no_panic(
         counts in vec(0_u8..3, 4),
-        behind in vec(prop_oneof![3 => 0_u8..4, 1 => Just(41), 1 => any::<u8>()], 0..80),
+        remainder in vec(prop_oneof![3 => 0_u8..4, 1 => Just(41), 1 => any::<u8>()], 0..80),
     ) {
         let mut request = vec![0x12, 0x34, 1, 0];
         for count in counts {
             request.extend([0, count]);
         }
-        request.extend(behind);
+        request.extend(remainder);
         check(&zones(), &request)?;
     }
 
     #[test]
-    fn damaged_queries_are_survived(
-        asked in asked(),
+    fn damaged_queries_cause_no_panic(
+        qname in qname(),
         record_type in record_type(),
         edns in proptest::option::of((any::<u16>(), 0_u8..2, any::<u8>(), vec(any::<u8>(), 0..12))),
         damage in vec((any::<prop::sample::Index>(), any::<u8>()), 0..3),
         cut in any::<prop::sample::Index>(),
         is_cut in prop::bool::weighted(0.1),
     ) {
-        let mut request = query(&asked, record_type);
+        let mut request = query(&qname, record_type);
         if let Some((payload, version, flags, options)) = edns {
             request = with_edns(request, payload, version, flags, &options);
         }
@@ -97,8 +97,8 @@ proptest! {
     }
 
     #[test]
-    fn any_options_are_survived(
-        asked in asked(),
+    fn any_options_cause_no_panic(
+        qname in qname(),
         record_type in record_type(),
         payload in prop_oneof![Just(512), Just(600), Just(1232), any::<u16>()],
         opcode in prop_oneof![4 => Just(0_u8), 1 => 0_u8..16],
@@ -112,17 +112,17 @@ proptest! {
             octets.extend_from_slice(&u16::try_from(data.len()).expect("short").to_be_bytes());
             octets.extend_from_slice(&data);
         }
-        let mut request = with_edns(query(&asked, record_type), payload, 0, 0x80, &octets);
+        let mut request = with_edns(query(&qname, record_type), payload, 0, 0x80, &octets);
         request[2] |= opcode << 3;
         check(&zones(), &request)?;
     }
 
     /// A valid question gets a valid answer: AA or a referral, and an SOA if there is nothing else.
     #[test]
-    fn every_answer_says_something(asked in asked(), record_type in record_type()) {
+    fn every_answer_has_records_or_is_refused(qname in qname(), record_type in record_type()) {
         let zones = zones();
-        check(&zones, &query(&asked, record_type))?;
-        let request = query(&asked, record_type);
+        check(&zones, &query(&qname, record_type))?;
+        let request = query(&qname, record_type);
         let mut responder = Responder::default();
         let answer = responder.respond(&zones, &Policy::default(), &request, &client(Transport::Tcp));
         let reply = reply(answer).expect("an answer");
@@ -139,7 +139,7 @@ proptest! {
     }
 }
 
-fn asked() -> impl Strategy<Value = String> {
+fn qname() -> impl Strategy<Value = String> {
     let labels = select(vec![
         "a", "b", "d", "x", "y", "www", "WWW", "many", "us", "jp", "us-a", "jp-a", "*", "ns", "dark", "mail7",
     ]);

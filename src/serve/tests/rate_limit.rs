@@ -33,24 +33,24 @@ fn client(server: SocketAddr, third: u8, last: u8) -> UdpSocket {
     socket
 }
 
-fn ask(socket: &UdpSocket, request: &[u8]) -> String {
+fn resolve(socket: &UdpSocket, request: &[u8]) -> String {
     socket.send(request).expect("sent");
     let mut reply = [0; 512];
     let length = socket.recv(&mut reply).expect("an answer");
     show(&reply[..length])
 }
 
-/// The results of a flood: whole answers and truncated ones.
+/// Sends a flood, and returns the numbers of complete and truncated answers and the elapsed time.
 fn flood(server: &Server, socket: &UdpSocket, request: impl Fn(usize) -> Vec<u8>) -> (usize, usize, Duration) {
     let (start, before) = (Instant::now(), server.vitals().rate_limited());
-    let (mut whole, mut truncated) = (0, 0);
+    let (mut complete, mut truncated) = (0, 0);
     let mut reply = [0; 512];
     socket.set_nonblocking(true).expect("set");
-    let mut take = |whole: &mut usize, truncated: &mut usize, longest: usize| {
+    let mut take = |complete: &mut usize, truncated: &mut usize, longest: usize| {
         while let Ok(length) = socket.recv(&mut reply) {
             let is_truncated = reply[2] & 2 != 0;
-            assert!(!is_truncated || length <= longest, "what slips is no longer than the query");
-            *if is_truncated { &mut *truncated } else { &mut *whole } += 1;
+            assert!(!is_truncated || length <= longest, "a slipped answer is no longer than the query");
+            *if is_truncated { &mut *truncated } else { &mut *complete } += 1;
         }
     };
     for number in 0..FLOOD {
@@ -58,25 +58,28 @@ fn flood(server: &Server, socket: &UdpSocket, request: impl Fn(usize) -> Vec<u8>
         socket.send(&request).expect("sent");
         // No more are in flight at a time than fit into the kernel's default buffers.
         while number % 50 == 49 && start.elapsed() < Duration::from_mins(2) {
-            take(&mut whole, &mut truncated, request.len());
+            take(&mut complete, &mut truncated, request.len());
             let dropped = usize::try_from(server.vitals().rate_limited().dropped - before.dropped).expect("few");
-            if whole + truncated + dropped == number + 1 {
+            if complete + truncated + dropped == number + 1 {
                 break;
             }
             std::thread::yield_now();
         }
     }
     let dropped = usize::try_from(server.vitals().rate_limited().dropped - before.dropped).expect("few");
-    assert_eq!(whole + truncated + dropped, FLOOD);
+    assert_eq!(complete + truncated + dropped, FLOOD);
     socket.set_nonblocking(false).expect("set");
-    (whole, truncated, start.elapsed())
+    (complete, truncated, start.elapsed())
 }
 
 /// A limit of 50 lets less than 100 through at once, and 50 in each further second at most.
-fn assert_limited((whole, truncated, time): (usize, usize, Duration)) {
+fn assert_limited((complete, truncated, time): (usize, usize, Duration)) {
     let most = 100 + 50 * (usize::try_from(time.as_secs()).expect("few") + 1);
-    assert!((50..=most).contains(&whole), "{whole} whole answers in {time:?}");
-    assert!(truncated > (FLOOD - whole) / 3 && truncated < (FLOOD - whole) * 2 / 3, "{truncated} slip of {FLOOD}");
+    assert!((50..=most).contains(&complete), "{complete} complete answers in {time:?}");
+    assert!(
+        truncated > (FLOOD - complete) / 3 && truncated < (FLOOD - complete) * 2 / 3,
+        "{truncated} slip of {FLOOD}"
+    );
 }
 
 #[test]
@@ -88,10 +91,10 @@ fn a_flood_is_limited_and_a_bystander_is_not() {
     assert_limited(flood(&server, &flooding, |_| request.clone()));
     let expected = "NOERROR aa\nanswer www.example.com. 180 A 192.0.2.1";
     for _ in 0..40 {
-        assert_eq!(ask(&bystander, &query("www.example.com", "A")), expected);
+        assert_eq!(resolve(&bystander, &query("www.example.com", "A")), expected);
     }
     // Clients in the flooded network still get answers to other questions, and to the same one over TCP.
-    assert!(ask(&client(address, 1, 9), &query("other.example.com", "A")).ends_with("192.0.2.2"));
+    assert!(resolve(&client(address, 1, 9), &query("other.example.com", "A")).ends_with("192.0.2.2"));
     let mut stream = TcpStream::connect(address).expect("a connection");
     let request = query("www.example.com", "A");
     stream.write_all(&[&[0, u8::try_from(request.len()).expect("short")][..], &request].concat()).expect("sent");
@@ -106,9 +109,12 @@ fn a_flood_is_limited_and_a_bystander_is_not() {
     assert_eq!((limited, udp.truncated, udp.queries), (slipped + dropped, slipped, FLOOD as u64 + 41));
     assert_eq!((udp.queries, udp.dropped), (udp.rcodes[0] + dropped, dropped));
     // An answer that slips has the header, the question and an OPT record, as the query had.
-    let whole = udp.rcodes[0] - slipped;
+    let complete = udp.rcodes[0] - slipped;
     let (slip, least) = (request.len() as u64 + 11, request.len() as u64 + 16);
-    assert!((slipped * slip + whole * least..=slipped * slip + whole * (least + 11)).contains(&udp.octets), "{udp:?}");
+    assert!(
+        (slipped * slip + complete * least..=slipped * slip + complete * (least + 11)).contains(&udp.octets),
+        "{udp:?}"
+    );
 }
 
 #[test]
@@ -121,11 +127,11 @@ fn random_names_below_a_zone_or_a_wildcard_count_as_one() {
 }
 
 #[test]
-fn a_listener_can_do_without() {
+fn a_listener_can_disable_rate_limiting() {
     let (server, address) = server(ListenerOptions { rate_limit: false, ..ListenerOptions::default() });
     let flooding = client(address, 1, 1);
     for _ in 0..500 {
-        assert!(ask(&flooding, &query("www.example.com", "A")).starts_with("NOERROR aa\nanswer"));
+        assert!(resolve(&flooding, &query("www.example.com", "A")).starts_with("NOERROR aa\nanswer"));
     }
     assert_eq!(server.vitals().rate_limited(), RateLimitTotals::default());
 }

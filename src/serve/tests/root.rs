@@ -15,13 +15,13 @@ use crate::support::{query, show, snapshot};
 const NOBODY: &str = "65534";
 
 #[test]
-fn a_server_that_gives_root_up_goes_on_as_somebody_else_in_all_threads() {
+fn dropping_root_affects_all_threads_and_the_server_keeps_answering() {
     assert!(rustix::process::geteuid().is_root(), "this test must run as root");
     let store = Arc::new(SnapshotStore::new(snapshot(&[("example.com", "www A 192.0.2.1")])));
     let listeners = [Listener::plain((Ipv4Addr::LOCALHOST, 0).into())];
     let server = Server::bind(&listeners, 2, &store, &PolicyStore::default()).expect("a free port");
     let before = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a socket");
-    drop_privileges(NOBODY, None).expect("given up");
+    drop_privileges(NOBODY, None).expect("privileges are dropped");
 
     let mut threads = 0;
     for thread in fs::read_dir("/proc/self/task").expect("threads") {
@@ -36,17 +36,17 @@ fn a_server_that_gives_root_up_goes_on_as_somebody_else_in_all_threads() {
     }
     assert!(threads >= 5, "the workers and this one");
     // The second call changes nothing.
-    drop_privileges(NOBODY, None).expect("is so already");
+    drop_privileges(NOBODY, None).expect("already that user");
 
     before.set_read_timeout(Some(Duration::from_secs(20))).expect("a timeout");
     before.send_to(&query("www.example.com", "A"), server.addresses()[0]).expect("sent");
     let mut reply = [0; 512];
     let length = before.recv(&mut reply).expect("an answer");
     assert!(show(&reply[..length]).ends_with("192.0.2.1"));
-    only_root_becomes_somebody_else();
+    assert_user_cannot_change();
 }
 
-fn only_root_becomes_somebody_else() {
+fn assert_user_cannot_change() {
     let error = drop_privileges("1", None).expect_err("refused");
     assert!(matches!(error, PrivilegeError::NotRoot { .. }), "{error}");
     assert!(error.to_string().contains("start it as root or as"), "{error}");

@@ -2,7 +2,7 @@
 
 use rstest::rstest;
 
-use crate::support::{ask, lines, snapshot};
+use crate::support::{lines, resolve, snapshot};
 
 const ZONE: &str = "
     mail A 192.0.2.25
@@ -29,7 +29,7 @@ const ZONE: &str = "
     additional svc.example.com. 180 A 192.0.2.70
     additional mail.example.com. 180 A 192.0.2.25"
 )]
-// AliasMode: the records of the target, and what belongs to them.
+// AliasMode: the target's service bindings and their addresses are added.
 #[case(
     "pool.example.com",
     "HTTPS",
@@ -55,7 +55,7 @@ const ZONE: &str = "
     "NOERROR aa
     answer next.example.com. 180 SVCB 0 pool.example.com."
 )]
-fn the_answer_is(#[case] asked: &str, #[case] record_type: &str, #[case] expected: &str) {
+fn the_answer_has_the_expected_records(#[case] qname: &str, #[case] record_type: &str, #[case] expected: &str) {
     let zone = snapshot(&[("example.com", ZONE)]);
     let sorted = |text: &str| {
         // The order within an RRset has no meaning.
@@ -63,5 +63,5 @@ fn the_answer_is(#[case] asked: &str, #[case] record_type: &str, #[case] expecte
         all.sort();
         all
     };
-    assert_eq!(sorted(&ask(&zone, asked, record_type)), sorted(expected));
+    assert_eq!(sorted(&resolve(&zone, qname, record_type)), sorted(expected));
 }

@@ -52,8 +52,8 @@ fn shape(message: &[u8]) -> (u8, bool, [u8; 4]) {
 #[case(with_edns(with_edns(query("www.example.com", "A"), 1232, 0, 0, &[]), 1232, 0, 0, &[]))]
 fn a_signed_request_gets_the_answer_of_an_unsigned_one_and_a_signature(#[case] request: Vec<u8>) {
     for transport in Transport::ALL {
-        let (asked, check) = signed(request.clone(), &key("hmac-sha256", Algorithm::HmacSha256), NOW);
-        let answer = at_now(&asked, transport);
+        let (signed_request, check) = signed(request.clone(), &key("hmac-sha256", Algorithm::HmacSha256), NOW);
+        let answer = at_now(&signed_request, transport);
         assert_eq!(check.check(&answer, NOW), Ok(()));
         let mut plain = at_now(&request, transport);
         plain[11] += 1;
@@ -77,19 +77,19 @@ fn an_answer_that_leaves_no_room_for_its_signature_is_truncated_to_the_question(
         (query("big.example.com", "TXT"), 1),
         (with_edns(query("big.example.com", "TXT"), 1232, 0, 0, &[]), 2),
     ] {
-        let (asked, check) = signed(request, &key, NOW);
-        let answer = at_now(&asked, Transport::Udp);
+        let (signed_request, check) = signed(request, &key, NOW);
+        let answer = at_now(&signed_request, Transport::Udp);
         assert_eq!(shape(&answer), (0, true, [1, 0, 0, additional]));
         assert_eq!(check.check(&answer, NOW), Ok(()));
-        let answer = at_now(&asked, Transport::Tcp);
+        let answer = at_now(&signed_request, Transport::Tcp);
         assert!(!shape(&answer).1 && shape(&answer).2[1] >= 100);
         assert_eq!(check.check(&answer, NOW), Ok(()));
     }
     // Names that fit until the message is signed.
     let request = query("middle.example.com", "TXT");
     assert_eq!(shape(&at_now(&request, Transport::Udp)), (0, false, [1, 2, 0, 0]));
-    let (asked, check) = signed(request, &key, NOW);
-    let answer = at_now(&asked, Transport::Udp);
+    let (signed_request, check) = signed(request, &key, NOW);
+    let answer = at_now(&signed_request, Transport::Udp);
     assert_eq!((shape(&answer), check.check(&answer, NOW)), ((0, true, [1, 0, 0, 1]), Ok(())));
     // Names that do not even leave room for the question.
     let labels = ["a", "b", "c"].map(|letter| letter.repeat(63)).join(".");
@@ -97,17 +97,18 @@ fn an_answer_that_leaves_no_room_for_its_signature_is_truncated_to_the_question(
     let answer = at_now(&request, Transport::Udp);
     assert_eq!(shape(&answer), (0, false, [1, 1, 0, 0]));
     let long = Arc::new(Key::new(name(&format!("{labels}.key")), Algorithm::HmacSha512, SECRET));
-    let (asked, check) = signed(request, &long, NOW);
+    let (signed_request, check) = signed(request, &long, NOW);
     let policy = Policy { keys: KeyRing::new([(*long).clone()]), ..Policy::default() };
     let mut responder = Responder::with_clock(ListenerOptions::default(), Clock::new(|| NOW));
-    let answer = reply(responder.respond(&zone(), &policy, &asked, &client(Transport::Udp))).expect("an answer");
+    let answer =
+        reply(responder.respond(&zone(), &policy, &signed_request, &client(Transport::Udp))).expect("an answer");
     assert!(answer.octets.len() <= 512 && answer.truncated);
     assert_eq!(shape(answer.octets), (0, true, [0, 0, 0, 1]));
     assert_eq!(check.check(answer.octets, NOW), Ok(()));
 }
 
 #[test]
-fn what_is_wrong_with_a_signature_is_said_and_counted() {
+fn signature_errors_are_reported_and_counted() {
     let failures = Arc::<TsigFailures>::default();
     let (zone, policy) = (zone(), policy());
     let responder = Responder::with_clock(ListenerOptions::default(), Clock::new(|| NOW));
@@ -126,8 +127,8 @@ fn what_is_wrong_with_a_signature_is_said_and_counted() {
         (request, check)
     };
     let refused = |code| Err(AnswerError::Refused(code));
-    // The query, when the answer is checked, its RCODE, what the check says, and what is counted. The signature of
-    // BADTIME is over the client's own time.
+    // Each case has the query, the time of the check, the RCODE, the result of the check and the counted error. The
+    // signature of BADTIME covers the client's own time.
     for ((request, check), now, rcode, expected, error) in [
         (signed(plain.clone(), &key("unknown", Algorithm::HmacSha256), NOW), NOW, 9, refused(17), TsigError::BadKey),
         (signed(plain.clone(), &key("hmac-sha256", Algorithm::HmacSha1), NOW), NOW, 9, refused(17), TsigError::BadKey),
@@ -147,7 +148,7 @@ fn what_is_wrong_with_a_signature_is_said_and_counted() {
         let before = failures.totals().of(error);
         let answer = reply(responder.respond(&zone, &policy, &request, &client(Transport::Udp))).expect("an answer");
         assert_eq!((answer.rcode, shape(answer.octets).0), (u16::from(rcode), rcode), "{error}");
-        assert_eq!(shape(answer.octets).2[1], 0, "nothing is told to who is not believed");
+        assert_eq!(shape(answer.octets).2[1], 0, "an unverified client gets no records");
         assert_eq!(check.check(answer.octets, now), expected, "{error}");
         assert_eq!(failures.totals().of(error), before + 1, "{error}");
     }
@@ -167,15 +168,15 @@ fn what_is_wrong_with_a_signature_is_said_and_counted() {
 proptest! {
     /// Whatever is wrong with a signed query, its answer keeps to the limit and can be read.
     #[test]
-    fn damaged_signed_queries_are_survived(
+    fn damaged_signed_queries_cause_no_panic(
         algorithm in select(&Algorithm::ALL[..]),
         label in 1_usize..64,
         has_edns in any::<bool>(),
         damage in vec((any::<Index>(), any::<u8>()), 0..4),
         rest in vec(any::<u8>(), 0..3),
     ) {
-        let asked = format!("{}.{}.example.com", "x".repeat(label), "y".repeat(label));
-        let plain = query(&asked, "A");
+        let qname = format!("{}.{}.example.com", "x".repeat(label), "y".repeat(label));
+        let plain = query(&qname, "A");
         let plain = if has_edns { with_edns(plain, 1232, 0, 0, &[]) } else { plain };
         let (mut request, check) = signed(plain, &key(algorithm.name(), algorithm), NOW);
         for (at, octet) in &damage {
@@ -193,7 +194,7 @@ proptest! {
     }
 }
 
-/// What is logged, in lines.
+/// Captures log output.
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Vec<u8>>>);
 

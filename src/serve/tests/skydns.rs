@@ -1,4 +1,4 @@
-//! Zones of other kinds through the whole server: answers from SkyDNS keys, as messages.
+//! Tests the responder with SkyDNS zones, alone and combined with authoritative zones.
 
 use std::{net::Ipv4Addr, sync::Arc};
 
@@ -25,7 +25,7 @@ fn keys(pairs: &[(&str, &str)]) -> Keys {
     keys
 }
 
-fn with(snapshot: Snapshot, apex: &str, keys: Keys) -> Snapshot {
+fn with_skydns(snapshot: Snapshot, apex: &str, keys: Keys) -> Snapshot {
     let apex = apex.parse().expect("a name");
     let zone = SkyDnsZone::new(&apex, keys, Serial(7), LeaseLimits::default()).expect("a zone");
     snapshot.with_other(Arc::new(zone))
@@ -37,7 +37,7 @@ fn authoritative(snapshot: &Snapshot, apex: &str, text: &str) -> Snapshot {
     snapshot.apply(&patch).expect("a good patch")
 }
 
-fn ask(snapshot: &Snapshot, transport: Transport, name: &str, kind: Kind, payload: Option<u16>) -> Message {
+fn resolve(snapshot: &Snapshot, transport: Transport, name: &str, kind: Kind, payload: Option<u16>) -> Message {
     let mut query = Message::new(7, MessageType::Query, OpCode::Query);
     query.add_query(Query::query(Name::from_ascii(name).expect("a name"), kind));
     if let Some(payload) = payload {
@@ -57,7 +57,7 @@ fn ask(snapshot: &Snapshot, transport: Transport, name: &str, kind: Kind, payloa
     Message::from_vec(reply.octets).expect("a good message")
 }
 
-fn told(message: &Message) -> (ResponseCode, Vec<String>) {
+fn summary(message: &Message) -> (ResponseCode, Vec<String>) {
     assert!(message.authoritative);
     let mut records: Vec<String> = message.answers.iter().map(ToString::to_string).collect();
     records.extend(message.authorities.iter().map(|record| format!("authority: {record}")));
@@ -68,8 +68,8 @@ fn told(message: &Message) -> (ResponseCode, Vec<String>) {
 const SOA: &str = "30 IN SOA ns.dns.example.org. hostmaster.example.org. 7 7200 1800 86400 30";
 
 #[test]
-fn keys_are_answered_over_every_way_with_the_case_of_the_question() {
-    let snapshot = with(
+fn keys_are_answered_over_every_transport_with_the_case_of_the_question() {
+    let snapshot = with_skydns(
         Snapshot::default(),
         "example.org",
         keys(&[
@@ -78,43 +78,43 @@ fn keys_are_answered_over_every_way_with_the_case_of_the_question() {
         ]),
     );
     for transport in [Transport::Udp, Transport::Tcp, Transport::Tls, Transport::Https, Transport::Quic] {
-        let ask = |name, kind| told(&ask(&snapshot, transport, name, kind, Some(1232)));
+        let resolve = |name, kind| summary(&resolve(&snapshot, transport, name, kind, Some(1232)));
         let www = "wWw.Example.org. 60 IN A 192.0.2.10".to_owned();
-        assert_eq!(ask("wWw.Example.org.", Kind::A), (ResponseCode::NoError, vec![www]));
+        assert_eq!(resolve("wWw.Example.org.", Kind::A), (ResponseCode::NoError, vec![www]));
         let soa = |apex: &str| vec![format!("authority: {apex} {SOA}")];
-        assert_eq!(ask("www.example.org.", Kind::AAAA), (ResponseCode::NoError, soa("example.org.")));
-        assert_eq!(ask("nobody.EXAMPLE.org.", Kind::A), (ResponseCode::NXDomain, soa("EXAMPLE.org.")));
+        assert_eq!(resolve("www.example.org.", Kind::AAAA), (ResponseCode::NoError, soa("example.org.")));
+        assert_eq!(resolve("nobody.EXAMPLE.org.", Kind::A), (ResponseCode::NXDomain, soa("EXAMPLE.org.")));
         let srv = [
             "srv.example.org. 300 IN SRV 10 100 80 a.srv.example.org.",
             "additional: a.srv.example.org. 300 IN A 192.0.2.11",
         ];
-        assert_eq!(ask("srv.example.org.", Kind::SRV), (ResponseCode::NoError, srv.map(str::to_owned).into()));
+        assert_eq!(resolve("srv.example.org.", Kind::SRV), (ResponseCode::NoError, srv.map(str::to_owned).into()));
         let soa = vec![format!("example.org. {SOA}")];
-        assert_eq!(ask("example.org.", Kind::SOA), (ResponseCode::NoError, soa));
+        assert_eq!(resolve("example.org.", Kind::SOA), (ResponseCode::NoError, soa));
     }
 }
 
 #[test]
-fn an_answer_that_does_not_fit_is_truncated_and_whole_over_streams() {
+fn a_large_answer_is_truncated_over_udp_and_complete_over_tcp() {
     let pairs: Vec<(String, String)> = (0..200)
         .map(|index| (format!("/skydns/org/example/many/{index:03}"), format!(r#"{{"host":"192.0.2.{index}"}}"#)))
         .collect();
     let pairs: Vec<(&str, &str)> = pairs.iter().map(|(key, value)| (&**key, &**value)).collect();
-    let snapshot = with(Snapshot::default(), "example.org", keys(&pairs));
+    let snapshot = with_skydns(Snapshot::default(), "example.org", keys(&pairs));
     for payload in [None, Some(1232)] {
-        let udp = ask(&snapshot, Transport::Udp, "many.example.org.", Kind::A, payload);
+        let udp = resolve(&snapshot, Transport::Udp, "many.example.org.", Kind::A, payload);
         assert!(udp.truncation);
     }
-    let tcp = ask(&snapshot, Transport::Tcp, "many.example.org.", Kind::A, None);
+    let tcp = resolve(&snapshot, Transport::Tcp, "many.example.org.", Kind::A, None);
     assert!(!tcp.truncation);
     assert_eq!(tcp.answers.len(), 200);
     // Each has a name of its own that needs an address: additional records that do not fit are left out.
-    let srv = ask(&snapshot, Transport::Tcp, "many.example.org.", Kind::SRV, None);
+    let srv = resolve(&snapshot, Transport::Tcp, "many.example.org.", Kind::SRV, None);
     assert_eq!((srv.truncation, srv.answers.len(), srv.additionals.len()), (false, 200, 200));
 }
 
 #[test]
-fn a_name_above_more_than_a_message_holds_is_answered_truncated() {
+fn a_subtree_larger_than_a_message_is_truncated() {
     let pairs: Vec<(String, String)> = (0..100_000)
         .map(|index| {
             let address = Ipv4Addr::from(0x0a00_0000 + index);
@@ -122,12 +122,12 @@ fn a_name_above_more_than_a_message_holds_is_answered_truncated() {
         })
         .collect();
     let pairs: Vec<(&str, &str)> = pairs.iter().map(|(key, value)| (&**key, &**value)).collect();
-    let snapshot = with(Snapshot::default(), "example.org", keys(&pairs));
-    let tcp = ask(&snapshot, Transport::Tcp, "example.org.", Kind::A, None);
+    let snapshot = with_skydns(Snapshot::default(), "example.org", keys(&pairs));
+    let tcp = resolve(&snapshot, Transport::Tcp, "example.org.", Kind::A, None);
     assert!(tcp.truncation && tcp.answers.len() > 4_000);
     for kind in [Kind::AAAA, Kind::MX, Kind::TXT, Kind::CAA] {
         for name in ["example.org.", "*.example.org."] {
-            let nothing = told(&ask(&snapshot, Transport::Udp, name, kind, None));
+            let nothing = summary(&resolve(&snapshot, Transport::Udp, name, kind, None));
             assert_eq!(
                 nothing,
                 (ResponseCode::NoError, vec![format!("authority: example.org. {SOA}")]),
@@ -135,9 +135,9 @@ fn a_name_above_more_than_a_message_holds_is_answered_truncated() {
             );
         }
     }
-    let servers = ask(&snapshot, Transport::Udp, "example.org.", Kind::SRV, None);
+    let servers = resolve(&snapshot, Transport::Udp, "example.org.", Kind::SRV, None);
     assert!(servers.truncation);
-    let one = ask(&snapshot, Transport::Udp, "n69999.example.org.", Kind::A, None);
+    let one = resolve(&snapshot, Transport::Udp, "n69999.example.org.", Kind::A, None);
     assert_eq!((one.truncation, one.answers.len()), (false, 1));
 }
 
@@ -148,7 +148,7 @@ fn aliases_lead_from_one_kind_of_zone_to_the_other_and_back() {
         "example.com",
         "@ NS ns\nns A 192.0.2.53\nin CNAME www.example.org.\nhere CNAME there\nthere A 192.0.2.1\n",
     );
-    let snapshot = with(
+    let snapshot = with_skydns(
         snapshot,
         "example.org",
         keys(&[
@@ -160,59 +160,59 @@ fn aliases_lead_from_one_kind_of_zone_to_the_other_and_back() {
         ]),
     );
     let snapshot =
-        with(snapshot, "example.net", keys(&[("/skydns/net/example/loop", r#"{"host":"loop.example.org"}"#)]));
-    let ask = |name, kind| told(&ask(&snapshot, Transport::Udp, name, kind, Some(1232))).1;
+        with_skydns(snapshot, "example.net", keys(&[("/skydns/net/example/loop", r#"{"host":"loop.example.org"}"#)]));
+    let resolve = |name, kind| summary(&resolve(&snapshot, Transport::Udp, name, kind, Some(1232))).1;
     assert_eq!(
-        ask("in.example.com.", Kind::A),
+        resolve("in.example.com.", Kind::A),
         ["in.example.com. 180 IN CNAME www.example.org.", "www.example.org. 300 IN A 192.0.2.10"]
     );
     let there = ["here.example.com. 180 IN CNAME there.example.com.", "there.example.com. 180 IN A 192.0.2.1"]
         .map(str::to_owned);
-    assert_eq!(ask("out.example.org.", Kind::A)[1..], there);
-    assert_eq!(ask("far.example.org.", Kind::A), ["far.example.org. 300 IN CNAME www.example.net."]);
-    assert_eq!(ask("srv.example.org.", Kind::SRV)[1..], there.map(|record| format!("additional: {record}")));
-    assert!(ask("loop.example.org.", Kind::A).len() >= 2, "and it comes to an end");
+    assert_eq!(resolve("out.example.org.", Kind::A)[1..], there);
+    assert_eq!(resolve("far.example.org.", Kind::A), ["far.example.org. 300 IN CNAME www.example.net."]);
+    assert_eq!(resolve("srv.example.org.", Kind::SRV)[1..], there.map(|record| format!("additional: {record}")));
+    assert!(resolve("loop.example.org.", Kind::A).len() >= 2, "an alias loop terminates");
 }
 
 #[test]
-fn beside_an_authoritative_zone_keys_answer_for_names_that_it_does_not_have() {
+fn keys_answer_for_names_that_the_authoritative_zone_lacks() {
     let text = "@ NS ns\nns A 192.0.2.53\nwww A 192.0.2.1\n";
     let pairs = [
         ("/skydns/org/example/www", r#"{"host":"192.0.2.10"}"#),
         ("/skydns/org/example/more", r#"{"host":"192.0.2.11"}"#),
     ];
-    let first = with(authoritative(&Snapshot::default(), "example.org", text), "example.org", keys(&pairs));
-    let last = authoritative(&with(Snapshot::default(), "example.org", keys(&pairs)), "example.org", text);
+    let first = with_skydns(authoritative(&Snapshot::default(), "example.org", text), "example.org", keys(&pairs));
+    let last = authoritative(&with_skydns(Snapshot::default(), "example.org", keys(&pairs)), "example.org", text);
     for snapshot in [first, last] {
-        let ask = |name, kind| told(&ask(&snapshot, Transport::Udp, name, kind, None));
-        assert_eq!(ask("www.example.org.", Kind::A).1, ["www.example.org. 180 IN A 192.0.2.1"]);
-        assert_eq!(ask("more.example.org.", Kind::A).1, ["more.example.org. 300 IN A 192.0.2.11"]);
+        let resolve = |name, kind| summary(&resolve(&snapshot, Transport::Udp, name, kind, None));
+        assert_eq!(resolve("www.example.org.", Kind::A).1, ["www.example.org. 180 IN A 192.0.2.1"]);
+        assert_eq!(resolve("more.example.org.", Kind::A).1, ["more.example.org. 300 IN A 192.0.2.11"]);
         let authority =
             "authority: example.org. 30 IN SOA ns1.example.org. hostmaster.example.org. 1 3600 600 604800 30";
-        assert_eq!(ask("more.example.org.", Kind::SOA), (ResponseCode::NoError, vec![authority.to_owned()]));
-        assert_eq!(ask("less.example.org.", Kind::A), (ResponseCode::NXDomain, vec![authority.to_owned()]));
+        assert_eq!(resolve("more.example.org.", Kind::SOA), (ResponseCode::NoError, vec![authority.to_owned()]));
+        assert_eq!(resolve("less.example.org.", Kind::A), (ResponseCode::NXDomain, vec![authority.to_owned()]));
         // Either zone can be removed, and the other stays.
         let apex = "example.org".parse().expect("a name");
         let alone = snapshot.clone().without_other(&apex);
-        let reply = ask_plain(&alone, "more.example.org.");
+        let reply = resolve_address(&alone, "more.example.org.");
         assert_eq!(reply.response_code, ResponseCode::NXDomain);
         let patch = Patch { removed_zones: [apex].into(), ..Patch::default() };
         let keys_alone = snapshot.apply(&patch).expect("a good patch");
-        let reply = ask_plain(&keys_alone, "www.example.org.");
+        let reply = resolve_address(&keys_alone, "www.example.org.");
         assert_eq!(reply.answers[0].to_string(), "www.example.org. 300 IN A 192.0.2.10");
     }
 }
 
-fn ask_plain(snapshot: &Snapshot, name: &str) -> Message {
-    ask(snapshot, Transport::Udp, name, Kind::A, None)
+fn resolve_address(snapshot: &Snapshot, name: &str) -> Message {
+    resolve(snapshot, Transport::Udp, name, Kind::A, None)
 }
 
 #[test]
 fn a_zone_of_keys_is_not_transferred() {
-    let snapshot = with(Snapshot::default(), "example.org", keys(&[]));
-    let reply = ask(&snapshot, Transport::Tcp, "example.org.", Kind::AXFR, None);
+    let snapshot = with_skydns(Snapshot::default(), "example.org", keys(&[]));
+    let reply = resolve(&snapshot, Transport::Tcp, "example.org.", Kind::AXFR, None);
     assert_eq!(reply.response_code, ResponseCode::Refused);
-    let reply = ask(&snapshot, Transport::Tcp, "www.example.org.", Kind::AXFR, None);
+    let reply = resolve(&snapshot, Transport::Tcp, "www.example.org.", Kind::AXFR, None);
     assert_eq!(reply.response_code, ResponseCode::NotAuth);
 }
 
@@ -225,7 +225,8 @@ fn keys_in_a_signed_zone_are_signed_too() {
             ("/skydns/org/example/alias", r#"{"host":"WWW.example.org"}"#),
         ])
     };
-    let snapshot = signed(&with(authoritative(&Snapshot::default(), "example.org", "@ NS ns1"), "example.org", keys()));
+    let snapshot =
+        signed(&with_skydns(authoritative(&Snapshot::default(), "example.org", "@ NS ns1"), "example.org", keys()));
     for (name, kind, answers, authorities) in [
         ("www.example.org.", Kind::A, 3, 0),
         ("www.example.org.", Kind::SRV, 3, 0),
@@ -233,17 +234,17 @@ fn keys_in_a_signed_zone_are_signed_too() {
         ("www.example.org.", Kind::AAAA, 0, 4),
         ("missing.example.org.", Kind::A, 0, 4),
     ] {
-        let answer = ask(&snapshot, Transport::Udp, name, kind, Some(1232));
+        let answer = resolve(&snapshot, Transport::Udp, name, kind, Some(1232));
         assert_eq!((answer.answers.len(), answer.authorities.len()), (answers, authorities), "{answer}");
         assert!(
             unsigned_types(&answer.answers).is_empty() && unsigned_types(&answer.authorities).is_empty(),
             "{answer}"
         );
     }
-    // Without the zone that has the keys at its apex, nothing could be validated.
-    let alone = signed(&with(Snapshot::default(), "example.org", keys()));
+    // Without the authoritative zone that holds the DNSKEY records, no answer could be validated.
+    let alone = signed(&with_skydns(Snapshot::default(), "example.org", keys()));
     assert_eq!(
-        ask(&alone, Transport::Udp, "www.example.org.", Kind::A, Some(1232)).response_code,
+        resolve(&alone, Transport::Udp, "www.example.org.", Kind::A, Some(1232)).response_code,
         ResponseCode::ServFail
     );
 }

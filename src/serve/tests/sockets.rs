@@ -1,4 +1,4 @@
-//! The server as clients see it.
+//! Tests binding, serving and stopping with real UDP and TCP sockets.
 
 use std::{
     io::{Read as _, Write as _},
@@ -30,7 +30,7 @@ fn server() -> (Server, Arc<SnapshotStore>) {
     (server, store)
 }
 
-fn udp_ask(address: SocketAddr, request: &[u8]) -> Vec<u8> {
+fn udp_query(address: SocketAddr, request: &[u8]) -> Vec<u8> {
     let any: SocketAddr = if address.is_ipv4() { ANY_PORT } else { (Ipv6Addr::LOCALHOST, 0).into() };
     let socket = UdpSocket::bind(any).expect("a socket");
     socket.set_read_timeout(Some(WAIT)).expect("a timeout");
@@ -67,9 +67,9 @@ fn udp_and_tcp_answer_on_one_port_and_are_counted() {
     let expected = "NOERROR aa\nanswer www.example.com. 180 A 192.0.2.1";
     // Many clients, so that both workers get some.
     for _ in 0..20 {
-        assert_eq!(show(&udp_ask(address, &query("www.example.com", "A"))), expected);
+        assert_eq!(show(&udp_query(address, &query("www.example.com", "A"))), expected);
     }
-    let big = udp_ask(address, &query("big.example.com", "TXT"));
+    let big = udp_query(address, &query("big.example.com", "TXT"));
     assert_eq!(show(&big), "NOERROR aa tc");
 
     let mut stream = connect(address);
@@ -91,7 +91,7 @@ fn a_new_snapshot_is_answered_at_once() {
     let (server, store) = server();
     let address = server.addresses()[0];
     store.store(snapshot(&[("example.com", "www A 192.0.2.200")]));
-    assert!(show(&udp_ask(address, &query("www.example.com", "A"))).ends_with("192.0.2.200"));
+    assert!(show(&udp_query(address, &query("www.example.com", "A"))).ends_with("192.0.2.200"));
     assert_eq!(store.generation(), store.load().generation());
 }
 
@@ -130,7 +130,7 @@ fn a_client_that_closes_its_side_still_gets_its_answers() {
 }
 
 #[test]
-fn what_is_no_query_closes_a_connection_and_gets_no_datagram() {
+fn a_non_query_closes_a_tcp_connection_and_is_dropped_over_udp() {
     let (server, _) = server();
     let address = server.addresses()[0];
     let mut stream = connect(address);
@@ -143,8 +143,8 @@ fn what_is_no_query_closes_a_connection_and_gets_no_datagram() {
     socket.set_read_timeout(Some(WAIT)).expect("a timeout");
     let mut answer = query("www.example.com", "A");
     answer[2] |= 0x80;
-    for scrap in [&[][..], b"short", &answer] {
-        socket.send_to(scrap, address).expect("sent");
+    for invalid in [&[][..], b"short", &answer] {
+        socket.send_to(invalid, address).expect("sent");
     }
     socket.send_to(&query("www.example.com", "A"), address).expect("sent");
     let mut reply = [0; 512];
@@ -152,8 +152,8 @@ fn what_is_no_query_closes_a_connection_and_gets_no_datagram() {
     assert!(show(&reply[..length]).starts_with("NOERROR aa"), "the first answer is to the good query");
 }
 
-/// A socket for UDP on a port whose TCP side nobody has. The port lies below those that systems give to whoever names
-/// none (from 32,768 in Linux), so that no connection of another test takes the TCP side meanwhile.
+/// Binds a UDP port that is also free for TCP. It is below the ephemeral range (from 32,768 on Linux), so that no
+/// connection of another test takes the TCP port meanwhile.
 fn udp_alone() -> UdpSocket {
     let start = 10_000 + u16::try_from(std::process::id() % 10_000).expect("a small number");
     (start..32_768)
@@ -191,7 +191,7 @@ fn a_stopped_server_gives_its_port_back() {
     server.stop_within(Duration::from_millis(100));
     drop(TcpListener::bind(address).expect("free"));
     let again = bind(&[address], 1, &store).expect("free");
-    assert!(show(&udp_ask(address, &query("www.example.com", "A"))).starts_with("NOERROR aa"));
+    assert!(show(&udp_query(address, &query("www.example.com", "A"))).starts_with("NOERROR aa"));
     drop(again);
     UdpSocket::bind(address).expect("free");
 }
@@ -203,7 +203,7 @@ fn several_addresses_of_both_families_are_served() {
     let addresses = [ANY_PORT, (Ipv4Addr::new(127, 0, 0, 2), 0).into(), (Ipv6Addr::LOCALHOST, 0).into()];
     let server = bind(&addresses, 1, &store).expect("free ports");
     for &address in server.addresses() {
-        assert!(show(&udp_ask(address, &query("www.example.com", "A"))).starts_with("NOERROR aa"), "{address}");
+        assert!(show(&udp_query(address, &query("www.example.com", "A"))).starts_with("NOERROR aa"), "{address}");
         let mut stream = connect(address);
         stream.write_all(&framed(&query("www.example.com", "A"))).expect("sent");
         assert!(show(&read_framed(&mut stream)).starts_with("NOERROR aa"), "{address}");

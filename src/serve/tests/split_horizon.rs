@@ -1,4 +1,4 @@
-//! The views of `serve.views`.
+//! Split-horizon DNS: the source address selects one of the views in `serve.views`.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -53,12 +53,12 @@ fn a_client_is_answered_as_if_only_its_view_existed() {
     ] {
         for transport in [Transport::Udp, Transport::Tcp, Transport::Tls, Transport::Https, Transport::Quic] {
             for (request, source) in requests().iter().flat_map(|request| sources.map(|source| (request, source))) {
-                let mut ask = |snapshot: &Snapshot| {
+                let mut resolve = |snapshot: &Snapshot| {
                     let answer = responder.respond(snapshot, &Policy::default(), request, &from(source, transport));
                     show(reply(answer).expect("an answer").octets)
                 };
-                let answer = ask(&split);
-                assert_eq!(answer, view.map_or_else(|| "REFUSED".to_owned(), ask), "{source} {transport:?}");
+                let answer = resolve(&split);
+                assert_eq!(answer, view.map_or_else(|| "REFUSED".to_owned(), resolve), "{source} {transport:?}");
             }
         }
     }

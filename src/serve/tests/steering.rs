@@ -19,7 +19,7 @@ use proptest::prelude::*;
 use rstest::rstest;
 
 use crate::{
-    support::{ask, client, name, query, reply, snapshot, with_edns},
+    support::{client, name, query, reply, resolve, snapshot, with_edns},
     transfers::over_tcp,
 };
 
@@ -83,7 +83,8 @@ pub(crate) fn steer(snapshot: &mut Snapshot, owner: &str, selection: Selection, 
     snapshot.steering_mut().set(name(&format!("{owner}.example.com")), Some(Arc::new(steered)));
 }
 
-/// Adds a name at which the clients in `tokyo-2` get the answers of `own`, or no data, and all others those of `others`.
+/// Adds a name at which the clients in `tokyo-2` get the answers of `own`, or no data, and all others those of
+/// `others`.
 pub(crate) fn steer_by_cluster(snapshot: &mut Snapshot, owner: &str, own: Option<&str>, others: &str) {
     let get = |owner: &str| snapshot.steering().get(&name(&format!("{owner}.example.com"))).cloned().expect("steered");
     let by_cluster = [("tokyo-2".into(), own.map(get).unwrap_or_default())].into();
@@ -207,13 +208,13 @@ fn numbered_subnet(number: u32) -> [u8; 11] {
 #[case::empty_non_terminal("here", "A", "NOERROR aa; SOA")]
 #[case::sibling("not.here", "A", "NXDOMAIN aa; SOA")]
 #[case::wildcard("a.b.wild", "A", "NOERROR aa; answer a.b.wild 5 A 10.9.0.1")]
-#[case::beside_wildcard("own.wild", "A", "NOERROR aa; answer own.wild 180 A 192.0.2.5")]
-#[case::below_a_name_beside_wildcard("a.own.wild", "A", "NXDOMAIN aa; SOA")]
+#[case::next_to_wildcard("own.wild", "A", "NOERROR aa; answer own.wild 180 A 192.0.2.5")]
+#[case::below_a_name_next_to_wildcard("a.own.wild", "A", "NXDOMAIN aa; SOA")]
 #[case::wildcard_not_in_zone("a.new", "A", "NOERROR aa; answer a.new 5 A 10.9.0.1")]
 #[case::below_cut("a.child", "A", "NOERROR; authority child 180 NS ns.example.net.")]
 #[case::alias_loop("loop", "A", "NOERROR aa; answer loop 5 CNAME loop")]
 #[case::from_skydns("a.sky", "A", "NOERROR aa; answer a.sky 5 CNAME app; answer app 5 A 10.9.0.1")]
-fn the_local_view_overrides_the_zone(#[case] owner: &str, #[case] record_type: &str, #[case] expected: &str) {
+fn steering_overrides_the_zone(#[case] owner: &str, #[case] record_type: &str, #[case] expected: &str) {
     let mut server = Server::new().with("web.jp", ALL, "up 1 web").with("loop", ALL, "up 1 loop");
     for owner in ["app", "web.us", "only.here", "*.wild", "*.new", "a.child"] {
         server = server.with(owner, ALL, "ohio 1 10.9.0.1, tokyo 1 10.9.0.1");
@@ -221,7 +222,7 @@ fn the_local_view_overrides_the_zone(#[case] owner: &str, #[case] record_type: &
     let mut keys = Keys::new(Prefix::default());
     keys.put(b"/skydns/com/example/sky/a", br#"{"host":"app.example.com","ttl":5}"#, 1, 0);
     let sky = SkyDnsZone::new(&name("sky.example.com"), keys, Serial(1), LeaseLimits::default()).expect("a zone");
-    let answer = ask(&server.snapshot.with_other(Arc::new(sky)), &format!("{owner}.example.com"), record_type);
+    let answer = resolve(&server.snapshot.with_other(Arc::new(sky)), &format!("{owner}.example.com"), record_type);
     let lines = answer.lines().map(|line| if line.contains(" SOA ") { "SOA" } else { line });
     assert_eq!(lines.collect::<Vec<_>>().join("; ").replace(".example.com.", ""), expected);
 }
@@ -350,7 +351,7 @@ fn the_source_locates_a_client_and_additional_sections_never_do() {
     assert_eq!(server.data("app"), "10.0.0.1");
     server.client.address = "[::ffff:198.51.100.1]:53".parse().expect("an address");
     assert_eq!(server.data("app"), "10.0.0.2");
-    assert!(!ask(&server.snapshot, "mail.example.com", "MX").contains("additional"));
+    assert!(!resolve(&server.snapshot, "mail.example.com", "MX").contains("additional"));
 }
 
 #[test]
@@ -428,10 +429,10 @@ proptest! {
         percent in 1..100_u8,
     ) {
         let address = |unit: u8| format!("10.0.{}.{}", unit / 4, unit % 4 * 64);
-        let places = [(None, "ap-northeast-1"), (None, "us-west-2"), (Some("ohio-2"), "us-east-2"), (None, "moon")];
-        let networks = networks.into_iter().map(|(unit, prefix, place, label)| ClientNetwork {
+        let locations = [(None, "ap-northeast-1"), (None, "us-west-2"), (Some("ohio-2"), "us-east-2"), (None, "moon")];
+        let networks = networks.into_iter().map(|(unit, prefix, index, label)| ClientNetwork {
             availability_zone: label.map(Into::into),
-            ..network(&format!("{}/{prefix}", address(unit)), places[place].0, places[place].1)
+            ..network(&format!("{}/{prefix}", address(unit)), locations[index].0, locations[index].1)
         });
         let selection = Selection { proximity: true, ..if is_sticky { STICKY } else { ALL } };
         let pools = "gov 1 10.9.0.1, ohio 2 10.9.0.2, ohio-2 1 10.9.0.3, tokyo 1 10.9.0.4, tokyo-2 3 10.9.0.5";
@@ -439,8 +440,9 @@ proptest! {
         server.snapshot = server.snapshot.with_clients(map(networks.collect()));
         steer(&mut server.snapshot, "web.us", STICKY, &[(percent, "up 1 app"), (100 - percent, "ohio 1 10.9.0.1")]);
         for owner in ["web.us", "www"] {
-            let ask = |unit| server.scoped(owner, "A", &subnet(&address(unit), 26), &NSID[..usize::from(unit % 2) * 4]);
-            let answers: Vec<_> = (0..64).map(ask).collect();
+            let resolve =
+                |unit| server.scoped(owner, "A", &subnet(&address(unit), 26), &NSID[..usize::from(unit % 2) * 4]);
+            let answers: Vec<_> = (0..64).map(resolve).collect();
             for (unit, (data, scope)) in answers.iter().enumerate() {
                 prop_assert!(*scope <= 26 && (*scope >= 24 || !is_sticky));
                 let size = 1_usize << (26 - scope.max(&20));

@@ -1,4 +1,4 @@
-//! TCP and TLS with many, slow, and rude clients.
+//! TCP with pipelining, slow and stalled clients, and connection limits.
 
 use std::{
     io::{self, Read as _, Write as _},
@@ -15,7 +15,7 @@ use crate::support::{
 
 /// RFC 7766 section 6.2.1.1: a client may send many queries before it reads an answer.
 #[test]
-fn five_thousand_queries_in_one_go_are_answered_in_order() {
+fn five_thousand_pipelined_queries_are_answered_in_order() {
     let server = server(ListenerOptions::default());
     let mut stream = connect(&server);
     let mut sender = stream.try_clone().expect("a clone");
@@ -32,15 +32,15 @@ fn five_thousand_queries_in_one_go_are_answered_in_order() {
 }
 
 #[test]
-fn a_client_that_reads_nothing_holds_nobody_else_and_is_cut_off() {
+fn a_client_that_does_not_read_blocks_no_other_and_is_disconnected() {
     let server = server(ListenerOptions { idle: Duration::from_secs(2), ..ListenerOptions::default() });
-    let mut rude = connect(&server);
+    let mut stalled = connect(&server);
     let requests: Vec<u8> = (0..100).flat_map(|id| framed("big.example.com", "TXT", id)).collect();
     let start = Instant::now();
     let mut other = connect(&server);
     let cut_off = loop {
-        rude.set_write_timeout(Some(Duration::from_millis(200))).expect("a timeout");
-        match rude.write(&requests) {
+        stalled.set_write_timeout(Some(Duration::from_millis(200))).expect("a timeout");
+        match stalled.write(&requests) {
             Ok(_) => {}
             Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut) => {}
             Err(_) => break true,
@@ -57,7 +57,7 @@ fn a_client_that_reads_nothing_holds_nobody_else_and_is_cut_off() {
 }
 
 #[test]
-fn slow_senders_cost_others_nothing() {
+fn slow_senders_do_not_block_other_clients() {
     let server = server(ListenerOptions::default());
     let request = framed("www.example.com", "A", 1);
     let mut slow: Vec<TcpStream> = (0..50).map(|_| connect(&server)).collect();
@@ -74,11 +74,11 @@ fn slow_senders_cost_others_nothing() {
 }
 
 #[test]
-fn the_longest_idle_connection_goes_when_all_places_are_taken() {
+fn the_longest_idle_connection_is_evicted_at_the_limit() {
     let server = server(ListenerOptions { connections: 3, ..ListenerOptions::default() });
     let mut kept: Vec<TcpStream> = (0..3).map(|_| connect(&server)).collect();
-    for place in [1, 0, 2] {
-        assert!(is_answered(&mut kept[place]));
+    for index in [1, 0, 2] {
+        assert!(is_answered(&mut kept[index]));
     }
     let mut fourth = connect(&server);
     assert!(is_answered(&mut fourth));
@@ -98,27 +98,27 @@ fn a_client_past_its_own_limit_is_refused_and_counted() {
     drop(first);
     let freed = Instant::now();
     while !is_answered(&mut connect(&server)) {
-        assert!(freed.elapsed() < WAIT, "the place was not given back");
+        assert!(freed.elapsed() < WAIT, "the slot was not released");
     }
     assert!(is_answered(&mut second));
     assert!(server.counters().sum().tcp.connections_refused >= 1);
 }
 
 #[test]
-fn a_stop_answers_what_was_asked_and_ends_idle_connections_at_once() {
+fn shutdown_finishes_open_queries_and_closes_idle_connections() {
     let server = server(ListenerOptions::default());
     let mut idle = connect(&server);
     assert!(is_answered(&mut idle));
-    let mut asking = connect(&server);
-    assert!(is_answered(&mut asking));
+    let mut active = connect(&server);
+    assert!(is_answered(&mut active));
     let request = framed("www.example.com", "A", 3);
-    asking.write_all(&request[..10]).expect("sent");
+    active.write_all(&request[..10]).expect("sent");
     // Sent after this answer, so the octets above were read.
     assert!(is_answered(&mut idle));
     let stopping = std::thread::spawn(move || server.stop_within(WAIT));
     assert_eq!(idle.read(&mut [0]).expect("the end"), 0);
-    asking.write_all(&request[10..]).expect("sent");
-    assert!(show(&read(&mut asking).expect("an answer")).ends_with("192.0.2.1"));
-    assert_eq!(asking.read(&mut [0]).expect("the end"), 0);
+    active.write_all(&request[10..]).expect("sent");
+    assert!(show(&read(&mut active).expect("an answer")).ends_with("192.0.2.1"));
+    assert_eq!(active.read(&mut [0]).expect("the end"), 0);
     stopping.join().expect("stopped long before the time is over");
 }

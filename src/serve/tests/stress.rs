@@ -18,13 +18,13 @@ fn resident() -> usize {
     line.split_whitespace().nth(1).expect("a number").parse::<usize>().expect("a number") * 1024
 }
 
-/// Ten thousand if the system allows a process that many files, with both ends in this process.
+/// Opens fewer connections if the descriptor limit requires it; both ends are in this process.
 #[test]
 fn ten_thousand_idle_connections_are_cheap() {
     let limit = getrlimit(Resource::Nofile);
     let wanted = Rlimit { current: limit.maximum, maximum: limit.maximum };
     setrlimit(Resource::Nofile, wanted).expect("up to its maximum");
-    // Some are for the test program itself.
+    // Leave some descriptors for the test program itself.
     let files = limit.maximum.map_or(30_000, |most| usize::try_from(most).unwrap_or(30_000));
     let count = (files.saturating_sub(200) / 2).min(10_000);
     assert!(count >= 400, "the limit of open files is too low for any server");
@@ -48,8 +48,8 @@ fn ten_thousand_idle_connections_are_cheap() {
     }
     let each = resident().saturating_sub(before) / count;
     assert!(each < 3_000, "{each} octets for each of {count} connections");
-    let asked = Instant::now();
+    let start = Instant::now();
     assert!(is_answered(&mut connect(&server)));
-    assert!(asked.elapsed() < Duration::from_secs(5));
+    assert!(start.elapsed() < Duration::from_secs(5));
     assert_eq!(server.counters().sum().tcp.connections_refused, 0);
 }

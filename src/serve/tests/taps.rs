@@ -10,7 +10,7 @@ use crate::{
 };
 
 #[test]
-fn every_query_is_a_line_of_the_query_log_where_all_are_wanted() {
+fn a_sample_rate_of_one_logs_every_query() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("queries.json");
     let server = server();
@@ -27,13 +27,20 @@ fn every_query_is_a_line_of_the_query_log_where_all_are_wanted() {
     server.stop();
     assert_eq!(counters.taps().totals(), TapTotals { logged: 20, ..TapTotals::default() });
     let text = fs::read_to_string(&file).expect("the file");
-    let of = |words: &str| text.lines().filter(|line| line.contains(words)).count();
-    assert_eq!(of(r#""transport":"udp","name":"www.example.com.","class":"IN","type":"A","rcode":"NOERROR""#), 10);
-    assert_eq!(of(r#""transport":"tcp","name":"a\\032b\\034.example.com.","class":"IN","type":"HTTPS""#), 10, "{text}");
+    let count_lines = |fragment: &str| text.lines().filter(|line| line.contains(fragment)).count();
+    assert_eq!(
+        count_lines(r#""transport":"udp","name":"www.example.com.","class":"IN","type":"A","rcode":"NOERROR""#),
+        10
+    );
+    assert_eq!(
+        count_lines(r#""transport":"tcp","name":"a\\032b\\034.example.com.","class":"IN","type":"HTTPS""#),
+        10,
+        "{text}"
+    );
 }
 
 #[test]
-fn what_rate_limiting_sent_or_dropped_is_logged_and_copied_as_that() {
+fn rate_limited_queries_are_marked_in_the_log_and_in_dnstap() {
     let folder = tempfile::tempdir().expect("a folder");
     let request = query("www.example.com", "A");
     for (slip, sent) in [
@@ -45,8 +52,8 @@ fn what_rate_limiting_sent_or_dropped_is_logged_and_copied_as_that() {
         let text = fs::read_to_string(&file).expect("the file");
         assert!(limited > 0 && text.lines().count() == 50, "{text}");
         assert_eq!(text.matches(&sent).count(), limited, "{text}");
-        let whole = format!(r#""rcode":"NOERROR","flags":"aa,rd","size":{}"#, request.len() + 16);
-        assert_eq!(text.matches(&whole).count(), 50 - limited, "{text}");
+        let complete = format!(r#""rcode":"NOERROR","flags":"aa,rd","size":{}"#, request.len() + 16);
+        assert_eq!(text.matches(&complete).count(), 50 - limited, "{text}");
 
         let frames = fs::read(&tap).expect("the file");
         let marked = frames.windows(12).filter(|octets| octets == b"rate limited").count();
@@ -55,7 +62,7 @@ fn what_rate_limiting_sent_or_dropped_is_logged_and_copied_as_that() {
 }
 
 #[test]
-fn what_cannot_be_written_is_refused_and_what_was_in_force_stays() {
+fn an_unwritable_output_is_rejected_and_the_previous_settings_stay() {
     let folder = tempfile::tempdir().expect("a folder");
     let server = server();
     let taps = server.counters().taps();

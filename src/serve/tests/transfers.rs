@@ -19,11 +19,11 @@ use mcdns_serve::{
 use proptest::{collection::vec, prelude::*};
 
 use crate::{
-    fixtures::transfers::{APEX, large, of, open_policy, publish, publish_text, store},
+    fixtures::transfers::{APEX, large, open_policy, publish, publish_text, store, zone_of},
     support::{client, lines, name, query, show, snapshot, with_edns},
 };
 
-/// Owner, type, TTL and RDATA of one record, as a foreign parser reads it.
+/// Owner, type, TTL and RDATA of one record, as hickory-proto reads it.
 type Line = String;
 
 fn ixfr_request(serial: u32) -> Vec<u8> {
@@ -67,7 +67,7 @@ fn records(messages: &[Vec<u8>]) -> Vec<Line> {
 }
 
 /// Every record of the zone without its SOA, as AXFR gives it.
-fn whole(store: &SnapshotStore) -> BTreeSet<Line> {
+fn axfr_records(store: &SnapshotStore) -> BTreeSet<Line> {
     let all = over_tcp(store, &query(APEX, "AXFR"));
     assert_eq!(all.first(), all.last(), "an SOA at both ends");
     let inner: BTreeSet<Line> = all[1..all.len() - 1].iter().cloned().collect();
@@ -94,16 +94,16 @@ fn apply(held: &BTreeSet<Line>, answer: &[Line]) -> BTreeSet<Line> {
         if is_soa(line) {
             removing = !removing;
         } else if removing {
-            assert!(held.remove(line), "{line} goes and was not there");
+            assert!(held.remove(line), "{line} is removed, but was absent");
         } else {
-            assert!(held.insert(line.clone()), "{line} comes and was there");
+            assert!(held.insert(line.clone()), "{line} is added, but was present");
         }
     }
     held
 }
 
 #[test]
-fn a_whole_zone_is_sent_between_two_soas_with_its_empty_levels_as_records() {
+fn axfr_is_framed_by_soas_and_includes_fallback_cnames() {
     let store =
         store("@ NS ns1\nns1 A 192.0.2.1\nns1 AAAA 2001:db8::1\nweb A 192.0.2.2\nweb climb\nweb.us A 192.0.2.3");
     let (messages, streamed) = messages(&store, &query(APEX, "AXFR"), &client(Transport::Tcp), &open_policy());
@@ -132,7 +132,7 @@ fn a_whole_zone_is_sent_between_two_soas_with_its_empty_levels_as_records() {
 }
 
 #[test]
-fn messages_are_full_compressed_and_alike() {
+fn messages_are_full_compressed_and_have_the_same_header() {
     let store = large(20_000);
     let request = with_edns(query("eXample.com", "AXFR"), 1232, 0, 0, &[]);
     let (messages, _) = messages(&store, &request, &client(Transport::Tcp), &open_policy());
@@ -154,7 +154,7 @@ fn messages_are_full_compressed_and_alike() {
 }
 
 #[test]
-fn a_record_longer_than_a_message_should_be_has_one_for_itself() {
+fn an_oversized_record_gets_its_own_message() {
     let long = format!("\"{}\" ", "x".repeat(200)).repeat(250);
     let store = store(&format!("@ NS ns1\nns1 A 192.0.2.1\nlong TXT {long}"));
     let (messages, _) = messages(&store, &query(APEX, "AXFR"), &client(Transport::Tcp), &open_policy());
@@ -165,13 +165,13 @@ fn a_record_longer_than_a_message_should_be_has_one_for_itself() {
 #[test]
 fn differences_lead_from_any_serial_that_is_known_to_the_newest() {
     let store = large(500);
-    let mut held = vec![(2, whole(&store))];
+    let mut held = vec![(2, axfr_records(&store))];
     publish_text(&store, "new A 192.0.2.9\nnew TXT hello", &[]);
-    held.push((3, whole(&store)));
+    held.push((3, axfr_records(&store)));
     publish_text(&store, "new A 192.0.2.9\nnew A 192.0.2.10", &["svc1.ns1.svc.example.com"]);
-    held.push((4, whole(&store)));
+    held.push((4, axfr_records(&store)));
     publish_text(&store, "web A 192.0.2.1\nweb climb", &["new.example.com"]);
-    let newest = whole(&store);
+    let newest = axfr_records(&store);
     for (serial, held) in &held {
         let answer = over_tcp(&store, &ixfr_request(*serial));
         assert!(answer.len() < 40, "serial {serial}: differences and not the zone");
@@ -202,7 +202,7 @@ fn differences_lead_from_any_serial_that_is_known_to_the_newest() {
 /// RFC 1995 section 2: "If an IXFR query with the same or newer version number than that of the server is received, it
 /// is replied to with a single SOA record of the server's current version".
 #[test]
-fn who_is_up_to_date_gets_the_soa_alone_and_who_is_too_old_the_zone() {
+fn ixfr_returns_the_soa_for_a_current_serial_and_the_zone_for_an_unknown_serial() {
     let store = large(100);
     publish_text(&store, "new A 192.0.2.9", &[]);
     for serial in [3, 4, 1_000_000] {
@@ -211,7 +211,7 @@ fn who_is_up_to_date_gets_the_soa_alone_and_who_is_too_old_the_zone() {
     // The last is half the space away: neither older nor newer (RFC 1982 section 3.2).
     for serial in [0, u32::MAX, (1 << 31) + 3] {
         let answer = over_tcp(&store, &ixfr_request(serial));
-        assert_eq!(apply(&BTreeSet::new(), &answer), whole(&store), "serial {serial}");
+        assert_eq!(apply(&BTreeSet::new(), &answer), axfr_records(&store), "serial {serial}");
     }
     store.transfers().forget(&name(APEX), Serial(3));
     assert!(over_tcp(&store, &ixfr_request(2)).len() > 100);
@@ -223,7 +223,7 @@ fn who_is_up_to_date_gets_the_soa_alone_and_who_is_too_old_the_zone() {
 }
 
 #[test]
-fn over_udp_differences_come_if_they_fit_and_else_the_soa() {
+fn ixfr_over_udp_falls_back_to_the_soa_if_it_does_not_fit() {
     let store = large(500);
     let udp = |store: &SnapshotStore, request: &[u8]| {
         let (messages, streamed) = messages(store, request, &client(Transport::Udp), &open_policy());
@@ -241,7 +241,7 @@ fn over_udp_differences_come_if_they_fit_and_else_the_soa() {
 }
 
 #[test]
-fn an_soa_that_does_not_fit_into_a_datagram_is_asked_for_over_a_stream() {
+fn an_soa_that_does_not_fit_into_a_datagram_sets_tc() {
     let apex = [["a"; 60].concat(), ["b"; 60].concat(), ["c"; 60].concat()].join(".");
     let store = Arc::new(SnapshotStore::new(snapshot(&[(&*apex, "@ NS ns1")])));
     let mut request = query(&apex, "IXFR");
@@ -257,29 +257,29 @@ fn an_soa_that_does_not_fit_into_a_datagram_is_asked_for_over_a_stream() {
 }
 
 #[test]
-fn nobody_gets_a_zone_but_who_may() {
+fn unauthorized_and_invalid_transfers_are_refused() {
     let store = store("@ NS ns1\nns1 A 192.0.2.1");
-    let ask = |request: &[u8], transport, policy: &Policy| {
+    let resolve = |request: &[u8], transport, policy: &Policy| {
         let (messages, streamed) = messages(&store, request, &client(transport), policy);
         if streamed { "transfer".to_owned() } else { show(&messages[0]).lines().next().unwrap_or_default().to_owned() }
     };
     let loopback = ZonePolicy { transfer: AccessList::loopback(), notify: Vec::new() };
     let loopback = Policy { other_zones: loopback, ..Policy::default() };
     let axfr = query(APEX, "AXFR");
-    assert_eq!(ask(&axfr, Transport::Tcp, &open_policy()), "transfer");
-    assert_eq!(ask(&axfr, Transport::Quic, &open_policy()), "transfer");
-    assert_eq!(ask(&axfr, Transport::Tcp, &Policy::default()), "REFUSED");
-    assert_eq!(ask(&axfr, Transport::Tcp, &loopback), "REFUSED", "the client is somewhere else");
-    assert_eq!(ask(&ixfr_request(0), Transport::Udp, &loopback), "REFUSED");
-    assert_eq!(ask(&axfr, Transport::Udp, &open_policy()), "FORMERR", "AXFR is not defined over UDP");
-    assert_eq!(ask(&axfr, Transport::Https, &open_policy()), "REFUSED");
-    assert_eq!(ask(&query("example.org", "AXFR"), Transport::Tcp, &open_policy()), "NOTAUTH");
-    assert_eq!(ask(&query("ns1.example.com", "AXFR"), Transport::Tcp, &open_policy()), "NOTAUTH");
+    assert_eq!(resolve(&axfr, Transport::Tcp, &open_policy()), "transfer");
+    assert_eq!(resolve(&axfr, Transport::Quic, &open_policy()), "transfer");
+    assert_eq!(resolve(&axfr, Transport::Tcp, &Policy::default()), "REFUSED");
+    assert_eq!(resolve(&axfr, Transport::Tcp, &loopback), "REFUSED", "the client is somewhere else");
+    assert_eq!(resolve(&ixfr_request(0), Transport::Udp, &loopback), "REFUSED");
+    assert_eq!(resolve(&axfr, Transport::Udp, &open_policy()), "FORMERR", "AXFR is not defined over UDP");
+    assert_eq!(resolve(&axfr, Transport::Https, &open_policy()), "REFUSED");
+    assert_eq!(resolve(&query("example.org", "AXFR"), Transport::Tcp, &open_policy()), "NOTAUTH");
+    assert_eq!(resolve(&query("ns1.example.com", "AXFR"), Transport::Tcp, &open_policy()), "NOTAUTH");
     assert_eq!(store.transfers().totals().refused, 7);
 }
 
 #[test]
-fn transfers_under_way_are_limited_and_those_that_end_make_room() {
+fn concurrent_transfers_are_limited() {
     let store = store("@ NS ns1\nns1 A 192.0.2.1");
     let mut open = Vec::new();
     let status = loop {
@@ -295,18 +295,18 @@ fn transfers_under_way_are_limited_and_those_that_end_make_room() {
     assert_eq!(store.transfers().under_way(), 64);
     drop(open);
     assert_eq!(store.transfers().under_way(), 0);
-    assert_eq!(whole(&store).len(), 2);
+    assert_eq!(axfr_records(&store).len(), 2);
 }
 
 #[test]
 fn a_transfer_is_of_one_generation_whatever_is_published_meanwhile() {
     let store = large(5_000);
-    let before = whole(&store);
+    let before = axfr_records(&store);
     let mut responder = Responder::default().with_transfers(Arc::clone(store.transfers()));
     let snapshot = Arc::clone(&store.load());
     let answer = responder.respond(&snapshot, &open_policy(), &query(APEX, "AXFR"), &client(Transport::Tcp));
     let Answer::Transfer(mut transfer) = answer else { unreachable!("no transfer") };
-    let held = Arc::downgrade(of(&snapshot, APEX));
+    let held = Arc::downgrade(zone_of(&snapshot, APEX));
     drop(snapshot);
     let (mut all, mut message) = (Vec::new(), Vec::new());
     let mut number = 0;
@@ -319,7 +319,7 @@ fn a_transfer_is_of_one_generation_whatever_is_published_meanwhile() {
     assert_eq!(all[1..all.len() - 1].iter().cloned().collect::<BTreeSet<_>>(), before);
     assert!(held.upgrade().is_some(), "the generation is kept for the transfer");
     drop(transfer);
-    assert!(held.upgrade().is_none(), "and given back after it");
+    assert!(held.upgrade().is_none(), "the generation is freed after the transfer");
 }
 
 #[test]
@@ -354,11 +354,11 @@ proptest! {
     #[test]
     fn a_secondary_that_follows_random_changes_holds_the_zone(
         steps in vec(vec((0_u32..30, proptest::option::weighted(0.7, 0_u8..3)), 1..12), 1..12),
-        asks in vec(any::<bool>(), 12),
+        refreshes in vec(any::<bool>(), 12),
     ) {
         let store = large(20);
-        let (mut held, mut serial) = (whole(&store), Serial(2));
-        for (step, asks) in steps.into_iter().zip(asks) {
+        let (mut held, mut serial) = (axfr_records(&store), Serial(2));
+        for (step, refreshes) in steps.into_iter().zip(refreshes) {
             let names = step.into_iter().map(|(number, octet)| {
                 let owner = name(&format!("svc{number}.ns{}.svc.{APEX}", number % 7));
                 let entry = octet.map(|octet| Entry {
@@ -368,7 +368,7 @@ proptest! {
                 (owner, entry)
             });
             publish(&store, names.collect());
-            if asks {
+            if refreshes {
                 let size = |request: &[u8]| -> usize {
                     let (messages, _) = messages(&store, request, &client(Transport::Tcp), &open_policy());
                     messages.iter().map(Vec::len).sum()
@@ -376,8 +376,8 @@ proptest! {
                 let request = ixfr_request(serial.0);
                 prop_assert!(size(&request) <= size(&query(APEX, "AXFR")));
                 held = apply(&held, &over_tcp(&store, &request));
-                serial = of(&store.load(), APEX).soa().serial;
-                prop_assert_eq!(&held, &whole(&store));
+                serial = zone_of(&store.load(), APEX).soa().serial;
+                prop_assert_eq!(&held, &axfr_records(&store));
             }
         }
     }

@@ -18,7 +18,7 @@ use crate::support::{lines, name, query, reply, show, with_edns, zone};
 const WEB: &str = "web.shop.svc.clusterset.local";
 /// The cluster with index N has the clients in 10.N.0.0/16, and the address 192.0.2.N.
 const CLUSTERS: [&str; 3] = ["ohio", "paris", "tokyo"];
-/// A client subnet option for 10.1.0.0/24, and the same behind an NSID option, which takes another path.
+/// A client subnet option for 10.1.0.0/24, and the same after an NSID option, which takes another path.
 const SUBNET: [u8; 11] = [0, 8, 0, 7, 0, 1, 24, 0, 10, 1, 0];
 const NSID_AND_SUBNET: [u8; 15] = [0, 3, 0, 0, 0, 8, 0, 7, 0, 1, 24, 0, 10, 1, 0];
 
@@ -58,8 +58,8 @@ fn answer(snapshot: &Snapshot, source: &str, request: &[u8]) -> Vec<u8> {
     reply(responder.respond(snapshot, &Policy::default(), request, &from(source))).expect("an answer").octets.to_vec()
 }
 
-fn ask(snapshot: &Snapshot, source: &str, asked: &str, record_type: &str) -> String {
-    show(&answer(snapshot, source, &query(asked, record_type)))
+fn resolve(snapshot: &Snapshot, source: &str, qname: &str, record_type: &str) -> String {
+    show(&answer(snapshot, source, &query(qname, record_type)))
 }
 
 fn address(last: u8) -> String {
@@ -70,17 +70,17 @@ fn address(last: u8) -> String {
 fn a_client_gets_the_view_of_its_cluster_in_every_section() {
     let snapshot = served(&["ohio", "paris"]);
     for (source, last) in [("10.0.0.1", 0), ("203.0.113.1", 0), ("10.1.0.1", 1), ("::ffff:10.1.0.1", 1)] {
-        assert_eq!(ask(&snapshot, source, WEB, "A"), address(last), "{source}");
+        assert_eq!(resolve(&snapshot, source, WEB, "A"), address(last), "{source}");
         let expected = format!(
             "NOERROR aa
             answer {WEB}. 5 SRV 0 100 80 {WEB}.
             additional {WEB}. 5 A 192.0.2.{last}"
         );
-        assert_eq!(ask(&snapshot, source, WEB, "SRV"), lines(&expected));
-        assert!(ask(&snapshot, source, "www.example.com", "A").ends_with(&format!("A 192.0.2.{last}")));
+        assert_eq!(resolve(&snapshot, source, WEB, "SRV"), lines(&expected));
+        assert!(resolve(&snapshot, source, "www.example.com", "A").ends_with(&format!("A 192.0.2.{last}")));
         let denial = "NXDOMAIN aa
             authority clusterset.local. 5 SOA ns1.clusterset.local. hostmaster.clusterset.local. 1 3600 600 604800 5";
-        assert_eq!(ask(&snapshot, source, "db.shop.svc.clusterset.local", "A"), lines(denial));
+        assert_eq!(resolve(&snapshot, source, "db.shop.svc.clusterset.local", "A"), lines(denial));
     }
 }
 
@@ -100,12 +100,12 @@ fn a_client_subnet_selects_no_view_and_has_scope_0() {
 #[test]
 fn a_view_that_has_not_been_read_fails_and_leaves_the_others() {
     let snapshot = served(&["ohio", "paris"]);
-    assert_eq!(ask(&snapshot, "10.2.0.1", WEB, "A"), "SERVFAIL");
-    assert!(ask(&snapshot, "10.2.0.1", "dns-version.clusterset.local", "TXT").starts_with("NOERROR"));
+    assert_eq!(resolve(&snapshot, "10.2.0.1", WEB, "A"), "SERVFAIL");
+    assert!(resolve(&snapshot, "10.2.0.1", "dns-version.clusterset.local", "TXT").starts_with("NOERROR"));
     let snapshot = served(&["paris"]);
-    assert_eq!(ask(&snapshot, "10.1.0.1", WEB, "A"), address(1));
+    assert_eq!(resolve(&snapshot, "10.1.0.1", WEB, "A"), address(1));
     for source in ["10.0.0.1", "10.2.0.1", "203.0.113.1"] {
-        assert!(ask(&snapshot, source, WEB, "A").starts_with("SERVFAIL"), "{source}");
+        assert!(resolve(&snapshot, source, WEB, "A").starts_with("SERVFAIL"), "{source}");
     }
 }
 

@@ -2,32 +2,32 @@
 //!
 //! Every message begins with the question, so the apex is always at offset 12, and each owner takes at most its own
 //! labels and a pointer. Names written earlier in the same message are pointed to; they are remembered in a table with
-//! one place per hash, so that a record costs the same in a zone of any size.
+//! one slot per hash, so that a record costs the same in a zone of any size.
 
 use mcdns_dns::RecordType;
 
-use crate::{request::HEADER, wire::FARTHEST};
+use crate::{request::HEADER, wire::MAX_POINTER_OFFSET};
 
 /// Most names that are remembered in one message; a power of two. A message of 16 KB has about as many records.
-const PLACES: usize = 512;
+const SLOTS: usize = 512;
 /// Length of type, class and TTL, which precede RDLENGTH.
 const FIXED: usize = 8;
-/// An odd number without a pattern: the fraction of the golden ratio.
+/// The multiplier of Fibonacci hashing: 2⁶⁴ divided by the golden ratio.
 const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// Names of the message that is being written.
+/// The compression table of the message that is being written.
 #[derive(Debug)]
 pub(super) struct Names {
     apex: Box<[u8]>,
-    places: Vec<Place>,
+    slots: Vec<Slot>,
     /// The labels written so far, one name after the other.
     text: Vec<u8>,
-    /// Number of the current message; places of earlier ones are free.
+    /// Number of the current message; slots of earlier ones are free.
     message: u32,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-struct Place {
+struct Slot {
     message: u32,
     /// Offset in the message.
     at: u16,
@@ -37,9 +37,9 @@ struct Place {
 }
 
 impl Names {
-    /// For messages of a zone with this apex, in wire format, in the question.
+    /// A table for messages whose question name is `apex`, in wire format.
     pub(super) fn new(apex: &[u8]) -> Self {
-        Self { apex: apex.into(), places: vec![Place::default(); PLACES], text: Vec::new(), message: 1 }
+        Self { apex: apex.into(), slots: vec![Slot::default(); SLOTS], text: Vec::new(), message: 1 }
     }
 
     /// Starts a new message.
@@ -91,18 +91,18 @@ impl Names {
         let mut target = HEADER;
         while at < labels.len() {
             let rest = &labels[at..];
-            let place = &mut self.places[place_of(rest)];
-            if place.message == self.message
-                && self.text.get(place.start as usize..place.start as usize + usize::from(place.length)) == Some(rest)
+            let slot = &mut self.slots[slot_of(rest)];
+            if slot.message == self.message
+                && self.text.get(slot.start as usize..slot.start as usize + usize::from(slot.length)) == Some(rest)
             {
-                target = usize::from(place.at);
+                target = usize::from(slot.at);
                 break;
             }
             let here = out.len() + at;
             if let (true, Ok(here), Ok(start), Ok(length)) =
-                (here <= FARTHEST, u16::try_from(here), u32::try_from(text + at), u8::try_from(rest.len()))
+                (here <= MAX_POINTER_OFFSET, u16::try_from(here), u32::try_from(text + at), u8::try_from(rest.len()))
             {
-                *place = Place { message: self.message, at: here, start, length };
+                *slot = Slot { message: self.message, at: here, start, length };
             }
             at += 1 + usize::from(labels[at]);
         }
@@ -115,8 +115,8 @@ impl Names {
     }
 }
 
-/// The place of a name. Names that collide are merely not compressed.
-fn place_of(labels: &[u8]) -> usize {
+/// The slot of a name. Names that collide are merely not compressed.
+fn slot_of(labels: &[u8]) -> usize {
     let mut hash = labels.len() as u64;
     for chunk in labels.chunks(8) {
         let mut word = [0; 8];
@@ -124,5 +124,5 @@ fn place_of(labels: &[u8]) -> usize {
         hash = (hash ^ u64::from_le_bytes(word)).wrapping_mul(MULTIPLIER);
         hash ^= hash >> 32;
     }
-    (hash.wrapping_mul(MULTIPLIER) >> 32) as usize & (PLACES - 1)
+    (hash.wrapping_mul(MULTIPLIER) >> 32) as usize & (SLOTS - 1)
 }

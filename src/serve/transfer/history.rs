@@ -1,5 +1,4 @@
-//! State of transfers that all listeners share: the last differences of every zone, and the number of running
-//! transfers.
+//! The IXFR history of every zone and the number of running transfers, shared by all listeners.
 //!
 //! ```text
 //!   zone:  serial 7 ──► 8 ──► 9 ──► 12          a chain: each difference starts where the previous ended
@@ -11,9 +10,9 @@
 //! difference, whichever zone has changed, so that a zone that changes a lot leaves room for those that change little.
 //! If a difference is missing, the chain restarts after the gap, and secondaries from before it get the whole zone.
 //!
-//! Each serial of a chain stands for one content, so a chain spans less than half of all serials. If a zone changes without
-//! a later serial, a chain can only start at a serial that is later than all before: secondaries may have an earlier one
-//! with either content, and a difference would be wrong for some of them.
+//! Each serial of a chain stands for one content, so a chain spans less than half of all serials. If a zone changes
+//! without a later serial, a chain can only start at a serial that is later than all before: secondaries may have an
+//! earlier one with either content, and a difference would be wrong for some of them.
 //!
 //! Only transfer requests take a lock, for as long as it takes to copy a list of pointers.
 
@@ -73,10 +72,10 @@ pub struct TransferTotals {
 
 /// The answer to a transfer request.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Given {
-    Whole,
+pub(crate) enum TransferOutcome {
+    Full,
     Incremental,
-    IncrementalAsWhole,
+    IncrementalAsFull,
     UpToDate,
     Refused,
 }
@@ -94,7 +93,7 @@ struct Zones {
     by_size: BTreeSet<(usize, OwnerName)>,
     /// Octets of all chains.
     octets: usize,
-    /// Zones that changed without a later serial. Up to this one, a serial may stand for several contents.
+    /// Zones that changed without a serial increase, each with the highest serial that may have had several contents.
     ambiguous: BTreeMap<OwnerName, Serial>,
 }
 
@@ -122,7 +121,7 @@ impl TransferHistory {
         history
     }
 
-    /// Puts other limits in force. Differences beyond them are forgotten at once; running transfers continue.
+    /// Applies new limits. Differences beyond them are dropped at once; running transfers continue.
     pub fn set_limits(&self, limits: TransferLimits) {
         self.write().set_limits(limits);
     }
@@ -136,8 +135,8 @@ impl TransferHistory {
     }
 
     /// Adds the difference that led to `zone`, which is about to be served. If there is a gap before it, or the serial
-    /// did not move forward, the chain restarts. False if the difference must not be used, even after a restart, because its
-    /// first serial stands for several contents.
+    /// did not move forward, the chain restarts. False if the difference must not be used, even after a restart,
+    /// because its first serial stands for several contents.
     pub fn record(&self, difference: Arc<ZoneDifference>, zone: &AuthoritativeZone) -> bool {
         self.write().push(difference, Some(zone))
     }
@@ -152,7 +151,7 @@ impl TransferHistory {
     /// Forgets the differences of a zone, because it is no longer served or changed in an unknown way. `last` is its
     /// serial, which may come back with other content.
     pub fn forget(&self, apex: &OwnerName, last: Serial) {
-        self.write().break_off(apex, last);
+        self.write().invalidate(apex, last);
     }
 
     /// The differences from one serial to another, oldest first; `None` if they are not known.
@@ -160,23 +159,23 @@ impl TransferHistory {
         let zones = self.read();
         let chain = &zones.chains.get(apex)?.differences;
         let first = chain.iter().position(|(difference, _)| difference.from.serial == from)?;
-        let behind = first + chain.iter().skip(first).position(|(difference, _)| difference.to.serial == to)?;
-        Some(chain.range(first..=behind).map(|(difference, _)| Arc::clone(difference)).collect())
+        let end = first + chain.iter().skip(first).position(|(difference, _)| difference.to.serial == to)?;
+        Some(chain.range(first..=end).map(|(difference, _)| Arc::clone(difference)).collect())
     }
 
     /// The counts so far.
     pub fn totals(&self) -> TransferTotals {
-        let count = |given: Given| self.counts[given as usize].load(Relaxed);
+        let count = |outcome: TransferOutcome| self.counts[outcome as usize].load(Relaxed);
         TransferTotals {
-            whole: count(Given::Whole),
-            incremental: count(Given::Incremental),
-            incremental_as_whole: count(Given::IncrementalAsWhole),
-            up_to_date: count(Given::UpToDate),
-            refused: count(Given::Refused),
+            whole: count(TransferOutcome::Full),
+            incremental: count(TransferOutcome::Incremental),
+            incremental_as_whole: count(TransferOutcome::IncrementalAsFull),
+            up_to_date: count(TransferOutcome::UpToDate),
+            refused: count(TransferOutcome::Refused),
         }
     }
 
-    /// Zones whose transfers are of another generation than their answers.
+    /// The zone generations that are published for transfers.
     pub fn published(&self) -> &PublishedZones {
         &self.published
     }
@@ -186,8 +185,8 @@ impl TransferHistory {
         self.under_way.load(Relaxed)
     }
 
-    pub(crate) fn count(&self, given: Given) {
-        self.counts[given as usize].fetch_add(1, Relaxed);
+    pub(crate) fn count(&self, outcome: TransferOutcome) {
+        self.counts[outcome as usize].fetch_add(1, Relaxed);
     }
 
     /// Permission for one more transfer, unless there are too many.
@@ -217,9 +216,9 @@ impl Zones {
     fn push(&mut self, difference: Arc<ZoneDifference>, zone: Option<&AuthoritativeZone>) -> bool {
         let apex = difference.apex.clone();
         let from = difference.from.serial;
-        let moves = from < difference.to.serial;
-        if !moves {
-            self.break_off(&apex, from);
+        let advances = from < difference.to.serial;
+        if !advances {
+            self.invalidate(&apex, from);
             return true;
         }
         let is_unique = self.ambiguous.get(&apex).is_none_or(|&last| last < from);
@@ -301,8 +300,8 @@ impl Zones {
         }
     }
 
-    /// The zone goes on in an unknown way after this serial.
-    fn break_off(&mut self, apex: &OwnerName, last: Serial) {
+    /// Drops the history of a zone, and marks the serials up to `last` as ambiguous.
+    fn invalidate(&mut self, apex: &OwnerName, last: Serial) {
         self.forget(apex);
         let ambiguous = self.ambiguous.entry(apex.clone()).or_insert(last);
         if *ambiguous < last {
@@ -358,10 +357,10 @@ mod tests {
         add("a.example", 1);
         (1..=5).for_each(|serial| add("b.example", serial));
         assert_eq!((known("a.example"), known("b.example")), (vec![1], vec![1, 2, 3, 4, 5]));
-        // A zone that changes often pays for it itself,
+        // A zone that changes often evicts its own differences.
         (6..=9).for_each(|serial| add("b.example", serial));
         assert_eq!((known("a.example"), known("b.example")), (vec![1], vec![5, 6, 7, 8, 9]));
-        // and makes room for others.
+        // Other zones evict from the largest chain too.
         (2..=3).for_each(|serial| add("a.example", serial));
         assert_eq!((known("a.example"), known("b.example")), (vec![1, 2, 3], vec![7, 8, 9]));
         add("c.example", 1);
@@ -375,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn other_limits_count_at_once() {
+    fn new_limits_apply_at_once() {
         let history = TransferHistory::default();
         history.recover((1..=10).map(|serial| difference(serial, serial + 1)));
         let kept =
@@ -399,11 +398,11 @@ mod tests {
     }
 
     #[test]
-    fn no_difference_starts_from_a_serial_that_stood_for_several_contents() {
+    fn no_difference_starts_from_an_ambiguous_serial() {
         let history = TransferHistory::default();
         let apex = "example.com".parse().expect("a name");
         let known = |from: u32, to: u32| history.between(&apex, Serial(from), Serial(to)).is_some();
-        // An edit without a new serial at 5, and then a way back to 3, from where 4 and 5 come again.
+        // An edit that keeps serial 5, and then a rollback to 3, after which serials are reused.
         history.recover([(4, 5), (5, 5), (5, 6), (6, 7)].map(|(from, to)| difference(from, to)));
         assert!(!known(4, 7) && !known(5, 7) && known(6, 7));
         history.recover([(7, 3), (3, 7), (7, 8), (8, 9)].map(|(from, to)| difference(from, to)));
@@ -414,13 +413,13 @@ mod tests {
     }
 
     #[test]
-    fn a_serial_that_comes_again_after_a_whole_turn_stands_for_its_last_content() {
+    fn a_serial_reused_after_wraparound_refers_to_its_latest_content() {
         let history = TransferHistory::default();
         let serials = [1, 0x7fff_ffff, 0xfffe_0000, 1, 5];
         history.recover(serials.array_windows().map(|&[from, to]| difference(from, to)));
         let between = |from: u32| history.between(&"example.com".parse().expect("a name"), Serial(from), Serial(5));
         assert_eq!(between(1), Some(vec![difference(1, 5)]));
         assert_eq!(between(0xfffe_0000).map(|chain| chain.len()), Some(2));
-        assert_eq!(between(0x7fff_ffff), None, "more than half a turn ago");
+        assert_eq!(between(0x7fff_ffff), None, "more than half the serial space ago");
     }
 }

@@ -30,7 +30,7 @@ use records::Records;
 
 use crate::{clock::Clock, request::HEADER, tsig::Signer, wire::AA};
 
-pub(crate) use history::Given;
+pub(crate) use history::TransferOutcome;
 pub use history::{TransferHistory, TransferLimits, TransferTotals};
 pub use published::PublishedZones;
 
@@ -46,8 +46,8 @@ const SURELY_SHORTER: usize = 16;
 pub struct Transfer {
     /// Header and question of every message.
     head: Box<[u8]>,
-    /// The OPT record of every message. RFC 5936 section 2.2.5 asks for one in the first alone and allows it in the others;
-    /// dig complains of each that has none.
+    /// The OPT record of every message. RFC 5936 section 2.2.5 asks for one in the first alone and allows it in the
+    /// others; dig complains of each that has none.
     opt: Box<[u8]>,
     records: Records,
     names: Names,
@@ -58,13 +58,13 @@ pub struct Transfer {
 }
 
 /// The answer to an IXFR request.
-pub(crate) enum Increment {
+pub(crate) enum IxfrResponse {
     /// The SOA alone.
     UpToDate,
-    /// These, oldest first.
+    /// The differences, oldest first.
     Differences(Vec<Arc<ZoneDifference>>),
     /// The differences are not known, or longer than the zone.
-    Whole,
+    Full,
 }
 
 impl Transfer {
@@ -111,7 +111,7 @@ impl Transfer {
             fits
         });
         message[6..8].copy_from_slice(&count.to_be_bytes());
-        // A record that is nearly as long as a message goes without.
+        // The OPT record is omitted if a very long record leaves no space for it.
         if !self.opt.is_empty() && message.len() + self.opt.len() + reserve <= LONGEST {
             message[11] = 1;
             message.extend_from_slice(&self.opt);
@@ -125,7 +125,7 @@ impl Transfer {
             None => true,
         };
         if count == 0 || !is_covered {
-            // The transfer ends without its last SOA, so that nobody takes it for complete.
+            // The transfer ends without its last SOA, so that the client does not treat it as complete.
             tracing::warn!(zone = %self.records.zone().apex(), "records are too long for a signed transfer");
             message.clear();
             self.done = true;
@@ -145,21 +145,21 @@ impl fmt::Debug for Transfer {
 
 /// The answer for a client with this serial. Differences of more than `room` octets are no better than the whole zone:
 /// a datagram has room for neither, and a forged address must not make us measure megabytes.
-pub(crate) fn increment(
+pub(crate) fn ixfr_response(
     zone: &Arc<AuthoritativeZone>,
     history: &TransferHistory,
     serial: Serial,
     room: usize,
-) -> Increment {
+) -> IxfrResponse {
     let current = zone.soa().serial;
     if serial >= current {
-        return Increment::UpToDate;
+        return IxfrResponse::UpToDate;
     }
     match history.between(zone.apex(), serial, current) {
         Some(differences) if fits(zone, &differences, room) && is_shorter(zone, &differences) => {
-            Increment::Differences(differences)
+            IxfrResponse::Differences(differences)
         }
-        _ => Increment::Whole,
+        _ => IxfrResponse::Full,
     }
 }
 

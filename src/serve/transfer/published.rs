@@ -1,7 +1,7 @@
-//! Zones whose transfers are of another generation than their answers.
+//! The zone generations that transfers use, which may lag behind those that answer queries.
 //!
-//! If several servers of one zone must give the same content for the same serial, answers are always the newest, but
-//! transfers wait until a generation is published: it is kept here.
+//! Several servers of one zone must transfer the same content for the same serial. Queries always use the newest
+//! generation, but transfers use the last generation that was published here.
 
 use std::{
     collections::BTreeMap,
@@ -17,8 +17,8 @@ use mcdns_dns::OwnerName;
 /// Each zone in every view, or once without views. The list is empty while nothing is published.
 type Generations = BTreeMap<OwnerName, Vec<Arc<AuthoritativeZone>>>;
 
-/// The published generation of every zone that has its own. A transfer request takes a lock for as long as it takes to
-/// copy a pointer; nothing else does.
+/// The published generation of each zone. A transfer request holds the lock only to copy a pointer, and queries never
+/// take it.
 #[derive(Debug, Default)]
 pub struct PublishedZones {
     zones: RwLock<Generations>,

@@ -10,18 +10,18 @@ use crate::request::CLASS_IN;
 /// Length of the owner pointer of a stored record.
 const POINTER: usize = 2;
 
-/// What is left of a transfer.
+/// The records of a transfer that have not been sent yet.
 #[derive(Debug)]
 pub(super) struct Records {
     zone: Arc<AuthoritativeZone>,
     /// `None` for the whole zone.
     differences: Option<Vec<Arc<ZoneDifference>>>,
-    place: Place,
+    position: Position,
 }
 
-/// What comes next.
+/// The position of the next record.
 #[derive(Debug)]
-enum Place {
+enum Position {
     FirstSoa,
     /// The whole zone.
     Zone(ZoneCursor),
@@ -33,7 +33,7 @@ enum Place {
 
 impl Records {
     pub(super) fn new(zone: Arc<AuthoritativeZone>, differences: Option<Vec<Arc<ZoneDifference>>>) -> Self {
-        Self { zone, differences, place: Place::FirstSoa }
+        Self { zone, differences, position: Position::FirstSoa }
     }
 
     pub(super) fn zone(&self) -> &AuthoritativeZone {
@@ -43,29 +43,29 @@ impl Records {
     /// Calls `take` for one record after the other, with the owner's labels below the apex, and type to RDATA. If it
     /// returns false, the next call begins with that record. True once all were taken.
     pub(super) fn each(&mut self, mut take: impl FnMut(&[u8], &[u8]) -> bool) -> bool {
-        let Self { zone, differences, place } = self;
+        let Self { zone, differences, position } = self;
         let soa = &zone.soa_record().octets()[POINTER..];
         let mut record = Vec::new();
         loop {
-            match place {
-                Place::FirstSoa => {
+            match position {
+                Position::FirstSoa => {
                     if !take(&[], soa) {
                         return false;
                     }
-                    *place = match differences {
-                        None => Place::Zone(ZoneCursor::default()),
-                        Some(_) => Place::Difference(0, 0, 0, 0),
+                    *position = match differences {
+                        None => Position::Zone(ZoneCursor::default()),
+                        Some(_) => Position::Difference(0, 0, 0, 0),
                     };
                 }
-                Place::Zone(cursor) => {
+                Position::Zone(cursor) => {
                     if !zone.walk(cursor, |record| take(record.labels, record.octets)) {
                         return false;
                     }
-                    *place = Place::LastSoa;
+                    *position = Position::LastSoa;
                 }
-                Place::Difference(number, part, rrset, at) => {
+                Position::Difference(number, part, rrset, at) => {
                     let Some(difference) = differences.as_ref().and_then(|all| all.get(*number)) else {
-                        *place = Place::LastSoa;
+                        *position = Position::LastSoa;
                         continue;
                     };
                     let taken = match part {
@@ -80,13 +80,13 @@ impl Records {
                     (*rrset, *at) = (0, 0);
                     (*number, *part) = if *part == 3 { (*number + 1, 0) } else { (*number, *part + 1) };
                 }
-                Place::LastSoa => {
+                Position::LastSoa => {
                     if !take(&[], soa) {
                         return false;
                     }
-                    *place = Place::End;
+                    *position = Position::End;
                 }
-                Place::End => return true,
+                Position::End => return true,
             }
         }
     }
@@ -97,7 +97,7 @@ fn take_soa(soa: &Soa, record: &mut Vec<u8>, take: &mut impl FnMut(&[u8], &[u8])
     take(&[], record)
 }
 
-/// `at` is where to begin, and afterwards where to continue.
+/// Passes the records of `list` to `take`, starting at RRset `first` and record `at`, and advances both indices.
 fn take_list(
     list: &[(OwnerName, Rrset)],
     apex: &OwnerName,

@@ -8,9 +8,9 @@ use sha2::{Sha224, Sha256, Sha384, Sha512};
 use thiserror::Error;
 
 /// Longest MAC in octets, that of SHA-512.
-pub(super) const LONGEST_MAC: usize = 64;
+pub(super) const MAX_MAC_LENGTH: usize = 64;
 /// "the larger of 10 (octets) and half the length of the hash function in use" (section 5.2.2.1).
-const SHORTEST_MAC: usize = 10;
+const MIN_MAC_LENGTH: usize = 10;
 
 /// A TSIG algorithm (RFC 8945 section 6).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,17 +70,17 @@ impl Algorithm {
             Self::HmacSha224 => 28,
             Self::HmacSha256 | Self::HmacSha512_256 => 32,
             Self::HmacSha384 => 48,
-            Self::HmacSha512 => LONGEST_MAC,
+            Self::HmacSha512 => MAX_MAC_LENGTH,
         }
     }
 
     /// Allowed lengths of a MAC in a message; any other is a FORMERR (section 5.2.2.1).
     pub fn mac_lengths(self) -> RangeInclusive<usize> {
-        (self.whole().mac_length() / 2).max(SHORTEST_MAC)..=self.mac_length()
+        (self.untruncated().mac_length() / 2).max(MIN_MAC_LENGTH)..=self.mac_length()
     }
 
     /// The algorithm whose MAC this one truncates; itself if it truncates nothing.
-    pub(super) fn whole(self) -> Self {
+    pub(super) fn untruncated(self) -> Self {
         match self {
             Self::HmacSha256_128 => Self::HmacSha256,
             Self::HmacSha384_192 => Self::HmacSha384,
@@ -113,20 +113,20 @@ impl Algorithm {
 
     /// The MAC over these parts, one after the other.
     pub(super) fn mac(self, secret: &[u8], parts: &[&[u8]]) -> MacOctets {
-        match self.whole() {
+        match self.untruncated() {
             Self::HmacSha1 => mac::<Sha1>(secret, parts),
             Self::HmacSha224 => mac::<Sha224>(secret, parts),
             Self::HmacSha256 | Self::HmacSha256_128 => mac::<Sha256>(secret, parts),
             Self::HmacSha384 | Self::HmacSha384_192 => mac::<Sha384>(secret, parts),
             Self::HmacSha512 | Self::HmacSha512_256 => mac::<Sha512>(secret, parts),
         }
-        .cut(self.mac_length())
+        .truncate(self.mac_length())
     }
 
     /// True if `claimed`, which must have an allowed length, is the start of the MAC over these parts. Takes the same
     /// time wherever they differ.
     pub(super) fn verify(self, secret: &[u8], parts: &[&[u8]], claimed: &[u8]) -> bool {
-        match self.whole() {
+        match self.untruncated() {
             Self::HmacSha1 => verify::<Sha1>(secret, parts, claimed),
             Self::HmacSha224 => verify::<Sha224>(secret, parts, claimed),
             Self::HmacSha256 | Self::HmacSha256_128 => verify::<Sha256>(secret, parts, claimed),
@@ -156,15 +156,15 @@ impl FromStr for Algorithm {
 /// The octets of a MAC; never printed.
 #[derive(Clone)]
 pub(super) struct MacOctets {
-    octets: [u8; LONGEST_MAC],
+    octets: [u8; MAX_MAC_LENGTH],
     length: usize,
 }
 
 impl MacOctets {
     /// Copies these octets; anything beyond the longest MAC is cut off.
     pub(super) fn new(mac: &[u8]) -> Self {
-        let length = mac.len().min(LONGEST_MAC);
-        let mut octets = [0; LONGEST_MAC];
+        let length = mac.len().min(MAX_MAC_LENGTH);
+        let mut octets = [0; MAX_MAC_LENGTH];
         octets[..length].copy_from_slice(&mac[..length]);
         Self { octets, length }
     }
@@ -173,8 +173,8 @@ impl MacOctets {
         &self.octets[..self.length]
     }
 
-    /// Its first octets.
-    pub(super) fn cut(self, length: usize) -> Self {
+    /// Truncates the MAC to at most `length` octets.
+    pub(super) fn truncate(self, length: usize) -> Self {
         Self { length: self.length.min(length), ..self }
     }
 }
@@ -194,7 +194,7 @@ fn keyed<D: EagerHash>(secret: &[u8], parts: &[&[u8]]) -> Hmac<D> {
     let mut block = Block::<Hmac<D>>::default();
     match block.get_mut(..secret.len()) {
         Some(front) => front.copy_from_slice(secret),
-        None => D::digest(secret).iter().zip(block.iter_mut()).for_each(|(octet, place)| *place = *octet),
+        None => D::digest(secret).iter().zip(block.iter_mut()).for_each(|(octet, target)| *target = *octet),
     }
     let mut hmac = Hmac::<D>::new(&block);
     for part in parts {

@@ -1,4 +1,4 @@
-//! Counts and logs refused requests.
+//! Counts and logs requests that fail TSIG verification.
 
 use std::{
     net::SocketAddr,
@@ -7,8 +7,8 @@ use std::{
 
 use super::refusal::{Refusal, TsigError};
 
-/// Log lines per second: enough to see what is going on, but too few for a stranger to fill a disk.
-const LINES_A_SECOND: u64 = 5;
+/// Log lines per second: enough to see what is going on, but too few for an attacker to fill a disk.
+const LINES_PER_SECOND: u64 = 5;
 
 /// Refused signed requests: counted by error, and logged up to a limit.
 #[derive(Debug, Default)]
@@ -57,7 +57,7 @@ impl TsigFailures {
         if self.second.swap(now, Ordering::Relaxed) != now {
             self.lines.store(0, Ordering::Relaxed);
         }
-        if self.lines.fetch_add(1, Ordering::Relaxed) < LINES_A_SECOND {
+        if self.lines.fetch_add(1, Ordering::Relaxed) < LINES_PER_SECOND {
             Some(self.suppressed.swap(0, Ordering::Relaxed))
         } else {
             self.suppressed.fetch_add(1, Ordering::Relaxed);

@@ -5,7 +5,7 @@
 //!   request ──► KeyRing::verify ──┬─► Signer ──► sign every message of the answer
 //!                                 └─► Refusal ─► the answer that section 5.3.2 wants, and a line in the log
 //!
-//!   request of ours ──► Signer::for_request ── sign ──► AnswerCheck ──► check the one answer
+//!   outgoing request ──► AnswerCheck::sign ──► AnswerCheck::check verifies the response
 //! ```
 //!
 //! * A request is checked in the order of section 5.2: key, MAC, time, length of the MAC. An early failure reveals
@@ -48,7 +48,7 @@ pub struct Key {
     algorithm: Algorithm,
     secret: Box<[u8]>,
     /// Shortest MAC that is accepted, in octets.
-    least: usize,
+    min_mac_length: usize,
 }
 
 /// An invalid length for MACs of an algorithm (RFC 8945 section 5.2.2.1).
@@ -80,7 +80,7 @@ impl KeyRing {
 impl Key {
     /// A key from its parts, for full MACs only.
     pub fn new(name: OwnerName, algorithm: Algorithm, secret: impl Into<Box<[u8]>>) -> Self {
-        Self { name, algorithm, secret: secret.into(), least: algorithm.mac_length() }
+        Self { name, algorithm, secret: secret.into(), min_mac_length: algorithm.mac_length() }
     }
 
     /// The same key for MACs truncated to this many octets: shorter ones are refused (BADTRUNC), and our own have this
@@ -88,7 +88,7 @@ impl Key {
     pub fn with_mac_length(self, octets: usize) -> Result<Self, MacLengthError> {
         let lengths = self.algorithm.mac_lengths();
         if lengths.contains(&octets) {
-            return Ok(Self { least: octets, ..self });
+            return Ok(Self { min_mac_length: octets, ..self });
         }
         Err(MacLengthError { algorithm: self.algorithm, octets, least: *lengths.start(), most: *lengths.end() })
     }
@@ -109,11 +109,11 @@ impl Key {
         &self.secret
     }
 
-    /// True if a message with this algorithm may use this key: it must be the same, or the full one if ours truncates.
-    /// BIND writes `hmac-sha256` with 16 octets for what its settings call `hmac-sha256-128`, which the IANA registry
-    /// lists as a separate algorithm.
-    fn takes(&self, algorithm: Algorithm) -> bool {
-        algorithm == self.algorithm || algorithm == self.algorithm.whole()
+    /// True if a message with this algorithm may use this key: it must be the same, or the untruncated form of the
+    /// key's algorithm. BIND writes `hmac-sha256` with 16 octets for what its settings call `hmac-sha256-128`, which
+    /// the IANA registry lists as a separate algorithm.
+    fn accepts(&self, algorithm: Algorithm) -> bool {
+        algorithm == self.algorithm || algorithm == self.algorithm.untruncated()
     }
 }
 

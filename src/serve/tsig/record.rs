@@ -51,7 +51,7 @@ impl<'a> Record<'a> {
     /// name of the algorithm (RFC 3597 section 4).
     pub(super) fn read(message: &'a [u8], start: usize) -> Result<Self, Malformed> {
         let (key, at) = read_name(message, start).ok_or(Malformed)?;
-        let mut rest = Rest(message.get(at..).ok_or(Malformed)?);
+        let mut rest = Reader(message.get(at..).ok_or(Malformed)?);
         let head = [rest.number()?, rest.number()?, rest.number()?, rest.number()?];
         // "CLASS: This MUST be ANY. TTL: This MUST be 0."
         if head != [TSIG, CLASS_ANY, 0, 0] || usize::from(rest.number()?) != rest.0.len() {
@@ -132,7 +132,7 @@ pub(super) fn prior(mac: &MacOctets) -> Vec<u8> {
 
 /// Finds the TSIG record of a message: `None`, or the last record of its additional section.
 pub(super) fn find(message: &[u8]) -> Result<Option<usize>, Malformed> {
-    let mut rest = Rest(message);
+    let mut rest = Reader(message);
     let counts = [(); HEADER / 2].map(|()| rest.number());
     let [_, _, questions, answers, authorities, additionals] = counts;
     let mut at = HEADER;
@@ -141,24 +141,24 @@ pub(super) fn find(message: &[u8]) -> Result<Option<usize>, Malformed> {
     }
     let records = u32::from(answers?) + u32::from(authorities?);
     let last = records + u32::from(additionals?);
-    for place in 1..=last {
+    for index in 1..=last {
         let start = at;
         let head = skip_name(message, at).ok_or(Malformed)?;
-        let mut rest = Rest(message.get(head..).ok_or(Malformed)?);
+        let mut rest = Reader(message.get(head..).ok_or(Malformed)?);
         let record_type = rest.number()?;
         for _ in 0..3 {
             rest.number()?;
         }
         at = head + RECORD_HEAD + rest.octets()?.len();
         if record_type == TSIG {
-            let is_last = place == last && place > records && at == message.len();
+            let is_last = index == last && index > records && at == message.len();
             return if is_last { Ok(Some(start)) } else { Err(Malformed) };
         }
     }
     Ok(None)
 }
 
-/// Appends octets preceded by their number.
+/// Appends octets preceded by their length.
 fn put_octets(out: &mut Vec<u8>, octets: &[u8]) {
     out.extend_from_slice(&short(octets.len()).to_be_bytes());
     out.extend_from_slice(octets);
@@ -173,7 +173,7 @@ fn short(length: usize) -> u16 {
 /// (RFC 1035 section 4.1.4), so that reading ends.
 fn read_name(message: &[u8], start: usize) -> Option<(OwnerName, usize)> {
     let mut wire = Vec::new();
-    let (mut at, mut from, mut behind) = (start, start, None);
+    let (mut at, mut from, mut name_end) = (start, start, None);
     loop {
         let length = *message.get(at)?;
         match length {
@@ -184,12 +184,12 @@ fn read_name(message: &[u8], start: usize) -> Option<(OwnerName, usize)> {
                     return None;
                 }
                 if length == 0 {
-                    return Some((OwnerName::from_wire(&wire).ok()?, behind.unwrap_or(next)));
+                    return Some((OwnerName::from_wire(&wire).ok()?, name_end.unwrap_or(next)));
                 }
                 at = next;
             }
             0xc0.. => {
-                behind = behind.or(Some(at + 2));
+                name_end = name_end.or(Some(at + 2));
                 at = usize::from(u16::from_be_bytes([length & 0x3f, *message.get(at + 1)?]));
                 if at >= from {
                     return None;
@@ -202,16 +202,16 @@ fn read_name(message: &[u8], start: usize) -> Option<(OwnerName, usize)> {
 }
 
 /// The unread rest of a message.
-struct Rest<'a>(&'a [u8]);
+struct Reader<'a>(&'a [u8]);
 
-impl<'a> Rest<'a> {
+impl<'a> Reader<'a> {
     fn number(&mut self) -> Result<u16, Malformed> {
         let (&number, rest) = self.0.split_first_chunk().ok_or(Malformed)?;
         self.0 = rest;
         Ok(u16::from_be_bytes(number))
     }
 
-    /// Octets preceded by their number.
+    /// Octets preceded by their length.
     fn octets(&mut self) -> Result<&'a [u8], Malformed> {
         let length = usize::from(self.number()?);
         let (octets, rest) = self.0.split_at_checked(length).ok_or(Malformed)?;

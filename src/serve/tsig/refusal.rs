@@ -35,14 +35,14 @@ pub struct Refusal {
     error: TsigError,
     key: Option<OwnerName>,
     time: Option<u64>,
-    answer: Form,
+    answer: ResponseTsig,
     /// The algorithm of the key, if the request has used another.
     pub(super) expected: Option<Algorithm>,
 }
 
 /// The TSIG record of the answer.
 #[derive(Clone)]
-enum Form {
+enum ResponseTsig {
     /// No TSIG record.
     None,
     /// A record without a MAC: "It MUST NOT send back a signed error message" if the key or the MAC is wrong.
@@ -52,7 +52,7 @@ enum Form {
 }
 
 impl TsigError {
-    /// All of them.
+    /// All errors.
     pub const ALL: [Self; 5] = [Self::Malformed, Self::BadKey, Self::BadSignature, Self::BadTime, Self::BadTruncation];
 
     /// The mnemonic of the IANA registry (RFC 8945 section 3), for logs and metrics.
@@ -86,7 +86,7 @@ impl fmt::Display for TsigError {
 
 impl Refusal {
     pub(super) fn malformed(key: Option<OwnerName>) -> Self {
-        Self { error: TsigError::Malformed, key, time: None, answer: Form::None, expected: None }
+        Self { error: TsigError::Malformed, key, time: None, answer: ResponseTsig::None, expected: None }
     }
 
     /// Time and fudge are returned as they came, since nothing else is known to be valid.
@@ -94,7 +94,13 @@ impl Refusal {
         let Record { key, fields, .. } = record;
         let time = Some(fields.time);
         let fields = Fields { error: error.code(), other: Vec::new(), ..fields };
-        Self { error, key: Some(key.clone()), time, answer: Form::Unsigned(Box::new((key, fields))), expected: None }
+        Self {
+            error,
+            key: Some(key.clone()),
+            time,
+            answer: ResponseTsig::Unsigned(Box::new((key, fields))),
+            expected: None,
+        }
     }
 
     pub(super) fn signed(error: TsigError, record: Record<'_>, signer: Signer, now: u64) -> Self {
@@ -107,7 +113,13 @@ impl Refusal {
             TsigError::BadTime => Fields { error: error.code(), other: now.to_be_bytes()[2..].to_vec(), ..fields },
             _ => Fields { time: now, error: error.code(), other: Vec::new(), ..fields },
         };
-        Self { error, key: Some(key), time, answer: Form::Signed(Box::new(signer.saying(fields))), expected: None }
+        Self {
+            error,
+            key: Some(key),
+            time,
+            answer: ResponseTsig::Signed(Box::new(signer.with_error(fields))),
+            expected: None,
+        }
     }
 
     /// The key is unknown, or has the `expected` algorithm instead of the request's.
@@ -117,7 +129,7 @@ impl Refusal {
 
     /// The algorithm of a request that gets BADKEY.
     pub(super) fn algorithm(&self) -> Option<OwnerName> {
-        let Form::Unsigned(parts) = &self.answer else { return None };
+        let ResponseTsig::Unsigned(parts) = &self.answer else { return None };
         OwnerName::from_wire(&parts.1.algorithm).ok().filter(|_| self.error == TsigError::BadKey)
     }
 
@@ -144,9 +156,9 @@ impl Refusal {
     /// Octets that the answer must leave free for its TSIG record.
     pub fn reserve(&self) -> usize {
         match &self.answer {
-            Form::None => 0,
-            Form::Unsigned(parts) => parts.0.as_wire().len() + parts.1.algorithm.len() + FIXED,
-            Form::Signed(signer) => signer.reserve(),
+            ResponseTsig::None => 0,
+            ResponseTsig::Unsigned(parts) => parts.0.as_wire().len() + parts.1.algorithm.len() + FIXED,
+            ResponseTsig::Signed(signer) => signer.reserve(),
         }
     }
 
@@ -155,8 +167,8 @@ impl Refusal {
     /// ID and the question of the request and the RCODE of [`Refusal::rcode`].
     pub(crate) fn append_within(self, buffer: &mut [u8], length: usize, now: u64) -> Option<usize> {
         match self.answer {
-            Form::None => Some(length),
-            Form::Unsigned(parts) => {
+            ResponseTsig::None => Some(length),
+            ResponseTsig::Unsigned(parts) => {
                 let id = *buffer.get(..HEADER)?.first_chunk()?;
                 let record = parts.1.write(&parts.0, &[], id);
                 let end = length + record.len();
@@ -164,7 +176,7 @@ impl Refusal {
                 count_additional(buffer);
                 Some(end)
             }
-            Form::Signed(mut signer) => signer.sign_within(buffer, length, now),
+            ResponseTsig::Signed(mut signer) => signer.sign_within(buffer, length, now),
         }
     }
 }

@@ -32,16 +32,16 @@ pub struct Signer {
     mac_length: usize,
     /// The MAC that the next one is chained to; `None` for a request.
     previous: Option<MacOctets>,
-    place: Place,
-    /// Fields that replace the current time and "no error".
-    says: Option<Fields>,
+    position: Position,
+    /// For an error response: the TSIG fields to use instead of the defaults.
+    error_fields: Option<Fields>,
     /// Messages since the last signature, which the next MAC covers.
     unsigned: Vec<Box<[u8]>>,
 }
 
 /// Which message of an answer comes next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum Position {
     /// Signed with all variables.
     First,
     /// Signed with time and fudge only.
@@ -51,7 +51,7 @@ enum Place {
 impl Signer {
     /// Octets that a message must leave free for its TSIG record.
     pub fn reserve(&self) -> usize {
-        let other = self.says.as_ref().map_or(0, |fields| fields.other.len());
+        let other = self.error_fields.as_ref().map_or(0, |fields| fields.other.len());
         self.key.name.as_wire().len() + self.algorithm.wire_length() + FIXED + self.mac_length + other
     }
 
@@ -72,9 +72,9 @@ impl Signer {
         Some(end)
     }
 
-    /// Lets a message that is neither the first nor the last go without a signature. False if too many in a row have.
+    /// Leaves an intermediate message unsigned; the next MAC covers it. False if it must be signed.
     pub(crate) fn defer(&mut self, message: &[u8]) -> bool {
-        let may_defer = self.place == Place::Later && self.unsigned.len() < MAX_UNSIGNED;
+        let may_defer = self.position == Position::Later && self.unsigned.len() < MAX_UNSIGNED;
         if may_defer {
             self.unsigned.push(message.into());
         }
@@ -87,55 +87,57 @@ impl Signer {
     }
 
     /// Signs the answer to a request with this MAC. "The request MAC used when calculating the TSIG MAC for a reply
-    /// is the truncated request MAC" (section 5.2.2.1), and we cut ours no shorter.
+    /// is the truncated request MAC" (section 5.2.2.1), and the response MAC is at least as long.
     pub(super) fn for_answer(key: Arc<Key>, algorithm: Algorithm, request: MacOctets) -> Self {
-        let mac_length = key.least.max(request.as_slice().len());
+        let mac_length = key.min_mac_length.max(request.as_slice().len());
         Self {
             key,
             algorithm,
             mac_length,
             previous: Some(request),
-            place: Place::First,
-            says: None,
+            position: Position::First,
+            error_fields: None,
             unsigned: Vec::new(),
         }
     }
 
-    /// The same signer, but with these fields: an error.
-    pub(super) fn saying(self, fields: Fields) -> Self {
-        Self { says: Some(fields), ..self }
+    /// Makes the signer report the error in `fields`.
+    pub(super) fn with_error(self, fields: Fields) -> Self {
+        Self { error_fields: Some(fields), ..self }
     }
 
     /// Makes the record; `None` if the message has no complete header.
     fn record(&mut self, message: &[u8], now: u64) -> Option<Vec<u8>> {
         let id = *message.get(..HEADER)?.first_chunk()?;
-        let fields = self.says.clone().unwrap_or_else(|| {
+        let fields = self.error_fields.clone().unwrap_or_else(|| {
             let mut algorithm = Vec::with_capacity(self.algorithm.wire_length());
             self.algorithm.write(&mut algorithm);
             Fields { algorithm, time: now, fudge: FUDGE, error: 0, other: Vec::new() }
         });
         let previous = self.previous.as_ref().map(prior).unwrap_or_default();
-        let variables = match self.place {
-            Place::First => fields.variables(&self.key.name),
-            Place::Later => fields.timers().to_vec(),
+        let variables = match self.position {
+            Position::First => fields.variables(&self.key.name),
+            Position::Later => fields.timers().to_vec(),
         };
         let unsigned = std::mem::take(&mut self.unsigned).concat();
-        let mac =
-            self.algorithm.mac(&self.key.secret, &[&previous, &unsigned, message, &variables]).cut(self.mac_length);
+        let mac = self
+            .algorithm
+            .mac(&self.key.secret, &[&previous, &unsigned, message, &variables])
+            .truncate(self.mac_length);
         let record = fields.write(&self.key.name, mac.as_slice(), id);
         self.previous = Some(mac);
-        self.place = Place::Later;
+        self.position = Position::Later;
         Some(record)
     }
 }
 
 impl fmt::Debug for Signer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Signer").field("key", &self.key).field("place", &self.place).finish_non_exhaustive()
+        f.debug_struct("Signer").field("key", &self.key).field("position", &self.position).finish_non_exhaustive()
     }
 }
 
-/// What is needed to check the one answer to a request that we signed.
+/// Verifies the response to a request that this server signed.
 #[derive(Clone)]
 pub struct AnswerCheck {
     key: Arc<Key>,
@@ -181,19 +183,19 @@ impl AnswerCheck {
     /// `hmac-sha256-128`. This is what BIND writes and accepts for such a key; it does not know the registry's name for
     /// it.
     pub fn sign(key: &Arc<Key>, request: &mut Vec<u8>, now: u64) -> Self {
-        Self::sign_as(key, key.algorithm.whole(), request, now)
+        Self::sign_as(key, key.algorithm.untruncated(), request, now)
     }
 
     /// Like [`AnswerCheck::sign`], with another algorithm that the key allows.
     pub(super) fn sign_as(key: &Arc<Key>, algorithm: Algorithm, request: &mut Vec<u8>, now: u64) -> Self {
-        let (key, mac_length) = (Arc::clone(key), key.least);
+        let (key, mac_length) = (Arc::clone(key), key.min_mac_length);
         let mut signer = Signer {
             key,
             algorithm,
             mac_length,
             previous: None,
-            place: Place::First,
-            says: None,
+            position: Position::First,
+            error_fields: None,
             unsigned: Vec::new(),
         };
         signer.sign(request, now);
@@ -205,7 +207,7 @@ impl AnswerCheck {
     pub fn check(&self, answer: &[u8], now: u64) -> Result<(), AnswerError> {
         let start = find(answer).map_err(|_| AnswerError::Malformed)?.ok_or(AnswerError::Unsigned)?;
         let record = Record::read(answer, start).map_err(|_| AnswerError::Malformed)?;
-        let algorithm = Algorithm::from_wire(&record.fields.algorithm).filter(|&used| self.key.takes(used));
+        let algorithm = Algorithm::from_wire(&record.fields.algorithm).filter(|&used| self.key.accepts(used));
         let Some(algorithm) = algorithm.filter(|_| record.key == self.key.name) else {
             return Err(AnswerError::OtherKey(record.key));
         };
@@ -222,7 +224,7 @@ impl AnswerCheck {
         if !record.fields.is_timely(now) {
             return Err(AnswerError::BadTime { signed: record.fields.time, now });
         }
-        if record.mac.len() < self.key.least {
+        if record.mac.len() < self.key.min_mac_length {
             return Err(AnswerError::BadTruncation);
         }
         if error == 0 { Ok(()) } else { Err(AnswerError::Refused(error)) }

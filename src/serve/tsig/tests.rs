@@ -1,3 +1,5 @@
+//! Tests of TSIG signing and verification, with vectors from the RFCs and from dnspython.
+
 use proptest::{collection::vec, prelude::*, sample::select};
 
 use super::{
@@ -115,7 +117,7 @@ fn forged(mac_length: usize, change: impl FnOnce(&mut Fields)) -> Vec<u8> {
     change(&mut fields);
     let name: OwnerName = KEY.parse().expect("a name");
     let algorithm = Algorithm::from_wire(&fields.algorithm).unwrap_or(Algorithm::HmacSha256);
-    let mac = algorithm.mac(SECRET, &[QUERY, &fields.variables(&name)]).cut(mac_length);
+    let mac = algorithm.mac(SECRET, &[QUERY, &fields.variables(&name)]).truncate(mac_length);
     let mut request = QUERY.to_vec();
     request.extend(fields.write(&name, mac.as_slice(), [0x12, 0x34]));
     count_additional(&mut request);
@@ -128,19 +130,20 @@ fn hex(octets: &[u8]) -> String {
 
 fn mac_of(message: &[u8]) -> String {
     let start = find(message).expect("a message").expect("a TSIG record");
-    hex(record::Record::read(message, start).expect("a good one").mac)
+    hex(record::Record::read(message, start).expect("a valid record").mac)
 }
 
 fn error(ring: &KeyRing, request: &[u8], now: u64) -> TsigError {
     ring.verify(request, now).expect_err("refused").error()
 }
 
-/// RFC 2202 section 3 and RFC 4231 sections 4.3, 4.6 and 4.7: a short key, a cut MAC, and a key longer than a block.
+/// RFC 2202 section 3 and RFC 4231 sections 4.3, 4.6 and 4.7: a short key, a truncated MAC, and a key longer than a
+/// block.
 #[test]
-fn macs_are_those_of_the_rfcs() {
+fn macs_match_the_rfc_test_vectors() {
     use Algorithm::{HmacSha1, HmacSha224, HmacSha256, HmacSha256_128, HmacSha384, HmacSha512};
     let question: (&[u8], &[u8]) = (b"Jefe", b"what do ya want for nothing?");
-    let cut: (&[u8], &[u8]) = (&[0x0c; 20], b"Test With Truncation");
+    let truncated: (&[u8], &[u8]) = (&[0x0c; 20], b"Test With Truncation");
     let long: (&[u8], &[u8]) = (&[0xaa; 131], b"Test Using Larger Than Block-Size Key - Hash Key First");
     for (algorithm, (secret, data), mac) in [
         (HmacSha1, question, "effcdf6ae5eb2fa2d27416d5f184df9c259a7c79"),
@@ -157,7 +160,7 @@ fn macs_are_those_of_the_rfcs() {
             "164b7a7bfcf819e2e395fbe73b56e0a387bd64222e831fd610270cd7ea2505549758bf75c05a994a6d034f65f8f0e6fd\
              caeab1a34d4a6b4b636e070a38bce737",
         ),
-        (HmacSha256_128, cut, "a3b6167473100ee06e0c796c2955552b"),
+        (HmacSha256_128, truncated, "a3b6167473100ee06e0c796c2955552b"),
         (HmacSha256, long, "60e431591ee0b67f0d8a26aacbf5b77f8e0bc6213728c5140546040f0ee37f54"),
         (
             HmacSha384,
@@ -173,11 +176,11 @@ fn macs_are_those_of_the_rfcs() {
 }
 
 #[test]
-fn requests_and_streams_are_signed_as_another_program_signs_them() {
+fn request_and_stream_signatures_match_dnspython() {
     for (algorithm, macs) in VECTORS {
         let algorithm: Algorithm = algorithm.parse().expect("an algorithm");
         let key = key(algorithm);
-        // It has separate names for truncated algorithms, which we accept.
+        // dnspython uses the registry's names for truncated algorithms, which are accepted.
         let mut request = QUERY.to_vec();
         let check = AnswerCheck::sign_as(&Arc::new(key.clone()), algorithm, &mut request, NOW);
         assert_eq!(mac_of(&request), macs[0], "{algorithm}");
@@ -188,7 +191,7 @@ fn requests_and_streams_are_signed_as_another_program_signs_them() {
             signer.sign(&mut answer, NOW + seconds);
             assert_eq!((mac_of(&answer), answer.len()), ((*mac).to_owned(), length), "{algorithm} {seconds}");
             let is_first = seconds == 1;
-            assert_eq!(check.check(&answer, NOW).is_ok(), is_first, "the first alone is an answer by itself");
+            assert_eq!(check.check(&answer, NOW).is_ok(), is_first, "only the first message verifies on its own");
         }
     }
 }
@@ -227,11 +230,11 @@ fn macs_have_lengths_that_the_rfc_allows() {
         assert_eq!(error(&ring(key(Algorithm::HmacSha256)), &forged(length, |_| ()), NOW), expected, "{length}");
     }
     let longer = [forged(32, |_| ()), vec![0]].concat();
-    assert_eq!(error(&ring(key(Algorithm::HmacSha256)), &longer, NOW), TsigError::Malformed, "an octet behind");
+    assert_eq!(error(&ring(key(Algorithm::HmacSha256)), &longer, NOW), TsigError::Malformed, "a trailing octet");
 }
 
 #[test]
-fn a_key_for_cut_macs_takes_them_and_answers_with_no_shorter_ones() {
+fn a_response_mac_is_as_long_as_the_truncated_request_mac() {
     let lenient = || ring(key(Algorithm::HmacSha256).with_mac_length(20).expect("a good length"));
     assert_eq!(error(&lenient(), &forged(19, |_| ()), NOW), TsigError::BadTruncation);
     for length in [20, 25, 32] {
@@ -241,22 +244,22 @@ fn a_key_for_cut_macs_takes_them_and_answers_with_no_shorter_ones() {
         assert_eq!(mac_of(&answer).len(), 2 * length);
     }
     let (request, _) = signed(lenient().find(&KEY.parse().expect("a name")).expect("the key"));
-    assert_eq!(mac_of(&request).len(), 2 * 20, "requests of ours are cut as the key says");
+    assert_eq!(mac_of(&request).len(), 2 * 20, "outgoing requests use the key's MAC length");
 }
 
-/// BIND has no algorithm `hmac-sha256-128` on the wire: it cuts `hmac-sha256`.
+/// BIND has no algorithm `hmac-sha256-128` on the wire: it truncates `hmac-sha256`.
 #[test]
-fn a_key_of_a_cut_algorithm_takes_the_whole_one_cut_as_far() {
-    let cut = ring(key(Algorithm::HmacSha256_128));
-    let mut signer = cut.verify(&forged(16, |_| ()), NOW).expect("good").expect("signed");
+fn a_truncating_key_accepts_the_untruncated_algorithm_name() {
+    let truncated = ring(key(Algorithm::HmacSha256_128));
+    let mut signer = truncated.verify(&forged(16, |_| ()), NOW).expect("good").expect("signed");
     let mut answer = ANSWER.to_vec();
     signer.sign(&mut answer, NOW);
     assert_eq!(mac_of(&answer).len(), 2 * 16);
     assert!(answer.windows(13).any(|part| part == b"\x0bhmac-sha256\x00"), "in the name that was used");
-    assert!(cut.verify(&forged(32, |_| ()), NOW).is_ok());
+    assert!(truncated.verify(&forged(32, |_| ()), NOW).is_ok());
     let (request, check) = signed(&key(Algorithm::HmacSha256_128));
-    assert_eq!(request, forged(16, |_| ()), "requests of ours have that name too");
-    let mut signer = cut.verify(&request, NOW).expect("good").expect("signed");
+    assert_eq!(request, forged(16, |_| ()), "outgoing requests have that name too");
+    let mut signer = truncated.verify(&request, NOW).expect("good").expect("signed");
     let mut answer = ANSWER.to_vec();
     signer.sign(&mut answer, NOW);
     assert_eq!(check.check(&answer, NOW), Ok(()));
@@ -280,7 +283,7 @@ fn a_key_is_known_by_name_and_algorithm() {
 
 /// RFC 8945 section 5.2.3: the time may differ by the fudge, and not more.
 #[test]
-fn time_may_differ_by_what_the_request_says() {
+fn time_may_differ_by_the_fudge_of_the_request() {
     let ring = ring(key(Algorithm::HmacSha256));
     let request = forged(32, |fields| fields.fudge = 7);
     for (now, is_good) in [(NOW - 8, false), (NOW - 7, true), (NOW + 7, true), (NOW + 8, false), (0, false)] {
@@ -288,9 +291,9 @@ fn time_may_differ_by_what_the_request_says() {
     }
     assert_eq!(error(&ring, &request, NOW + 8), TsigError::BadTime);
     // The MAC is checked first, its length last.
-    let cut = forged(16, |fields| fields.fudge = 7);
-    assert_eq!(error(&ring, &cut, NOW + 8), TsigError::BadTime);
-    assert_eq!(error(&ring, &cut, NOW), TsigError::BadTruncation);
+    let truncated = forged(16, |fields| fields.fudge = 7);
+    assert_eq!(error(&ring, &truncated, NOW + 8), TsigError::BadTime);
+    assert_eq!(error(&ring, &truncated, NOW), TsigError::BadTruncation);
 }
 
 #[test]
@@ -354,11 +357,11 @@ fn a_record_that_is_not_the_last_or_not_the_only_one_is_malformed() {
         message[at] ^= 1;
         assert_eq!(error(&ring, &message, NOW), TsigError::Malformed, "{at}");
     }
-    assert!(ring.verify(QUERY, NOW).expect("no wrong signature").is_none(), "and an unsigned request is none");
+    assert!(ring.verify(QUERY, NOW).expect("no wrong signature").is_none(), "an unsigned request has no signer");
 }
 
 #[test]
-fn an_answer_is_believed_when_its_request_was_ours() {
+fn an_answer_verifies_only_against_its_own_request() {
     let (request, check) = signed(&key(Algorithm::HmacSha256));
     let (_, other_check) = {
         let mut request = QUERY.to_vec();
@@ -409,11 +412,11 @@ fn errors_about_key_and_mac_are_unsigned_and_others_signed() {
     assert_eq!((record.fields.time, record.fields.fudge), (NOW, 300));
     assert_eq!(record.fields.other, (NOW + 5000).to_be_bytes()[2..]);
 
-    let cut = ring.verify(&forged(16, |_| ()), NOW).expect_err("refused");
-    let cut = respond(cut, NOW);
+    let truncated = ring.verify(&forged(16, |_| ()), NOW).expect_err("refused");
+    let truncated = respond(truncated, NOW);
     let lenient = key(Algorithm::HmacSha256).with_mac_length(16).expect("a good length");
     let check = signed(&lenient).1;
-    assert_eq!(check.check(&cut, NOW), Err(AnswerError::Refused(22)));
+    assert_eq!(check.check(&truncated, NOW), Err(AnswerError::Refused(22)));
 }
 
 #[test]
@@ -424,7 +427,7 @@ fn secrets_and_macs_are_not_shown() {
     let refusal = ring.verify(&request, 0).expect_err("refused");
     let shown = format!("{ring:?} {signer:?} {check:?} {refusal:?}");
     assert!(shown.contains("transfer.key.example.") && shown.contains("HmacSha256"));
-    // As octets are printed: in a list, as text, or in base 16.
+    // Octets could be printed as a list, as text or in hexadecimal.
     let (secret, mac) = (String::from_utf8_lossy(SECRET), mac_of(&request));
     for text in ["[", &secret[..8], &mac[..8]] {
         assert!(!shown.contains(text), "{shown}");
@@ -432,7 +435,7 @@ fn secrets_and_macs_are_not_shown() {
 }
 
 proptest! {
-    /// But for the ID, which a forwarder may change, and the case of names.
+    /// The exceptions are the ID, which a forwarder may change, and the case of names.
     #[test]
     fn any_flipped_bit_makes_a_signature_wrong(
         algorithm in select(&Algorithm::ALL[..]),
@@ -451,7 +454,7 @@ proptest! {
             let start = find(&message).expect("a message").expect("signed");
             let name = start..start + KEY.len() + 2;
             names.push(name.clone());
-            names.push(name.end + 10..name.end + 10 + algorithm.whole().wire_length());
+            names.push(name.end + 10..name.end + 10 + algorithm.untruncated().wire_length());
             names
         };
         let bit = bit.index(message.len() * 8);
@@ -467,7 +470,7 @@ proptest! {
     }
 
     #[test]
-    fn any_octets_are_survived(
+    fn any_octets_cause_no_panic(
         message in vec(any::<u8>(), 0..200),
         has_algorithm in any::<bool>(),
         data in vec(prop_oneof![2 => Just(0), 1 => any::<u8>()], 0..80),
@@ -476,7 +479,7 @@ proptest! {
         let (_, check) = signed(&key(Algorithm::HmacSha256));
         prop_assert!(!matches!(ring.verify(&message, NOW), Ok(Some(_))));
         prop_assert!(check.check(&message, NOW).is_err());
-        // What looks like a TSIG record, behind a good query.
+        // A valid query, followed by a TSIG record with random data.
         let algorithm: &[u8] = if has_algorithm { b"\x0bhmac-sha256\x00" } else { b"" };
         let length = u8::try_from(algorithm.len() + data.len()).expect("short");
         let head = [&TSIG.to_be_bytes()[..], &[0, 255, 0, 0, 0, 0, 0, length]].concat();

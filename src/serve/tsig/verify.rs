@@ -27,7 +27,7 @@ impl KeyRing {
         // "If a non-forwarding server does not recognize the key or algorithm used by the client" (section 5.2.1).
         let algorithm = Algorithm::from_wire(&record.fields.algorithm);
         let named = self.find(&record.key);
-        let known = named.zip(algorithm).filter(|&(key, algorithm)| key.takes(algorithm));
+        let known = named.zip(algorithm).filter(|&(key, algorithm)| key.accepts(algorithm));
         let Some((key, algorithm)) = known else {
             return Err(Refusal::bad_key(record, named.map(|key| key.algorithm)));
         };
@@ -41,7 +41,7 @@ impl KeyRing {
         if !record.fields.is_timely(now) {
             return Err(Refusal::signed(TsigError::BadTime, record, signer, now));
         }
-        if record.mac.len() < key.least {
+        if record.mac.len() < key.min_mac_length {
             return Err(Refusal::signed(TsigError::BadTruncation, record, signer, now));
         }
         Ok(signer)

@@ -13,11 +13,11 @@ use crate::{packet_info, update::SendAnswer};
 
 /// The most datagrams in a batch.
 pub(super) const BATCH: usize = 32;
-/// The longest request that is read in full; queries are far shorter. It is no multiple of the page size, because the
-/// starts of all buffers would then compete for one set of the processor's cache.
-const LONGEST: usize = 4096 + 128;
-/// Asking for a batch costs more than asking for one datagram. After this many requests have arrived alone, only one
-/// call in this many asks for a batch.
+/// The longest request that is read in full; queries are far shorter. It is not a multiple of the page size, because
+/// the starts of all buffers would then compete for one set of the processor's cache.
+const MAX_REQUEST: usize = 4096 + 128;
+/// Receiving a batch costs more than receiving one datagram. After this many requests have arrived singly, only one
+/// call in this many tries a batch.
 #[cfg(linux)]
 const SINGLES: usize = 8;
 
@@ -52,7 +52,7 @@ impl<'s, A: Address> Requests<'s, A> {
             #[cfg(linux)]
             receiver: Some(Receiver::new(socket)),
             singles: 0,
-            buffers: vec![0; BATCH * LONGEST].into(),
+            buffers: vec![0; BATCH * MAX_REQUEST].into(),
             received: Vec::with_capacity(BATCH),
         }
     }
@@ -66,15 +66,15 @@ impl<'s, A: Address> Requests<'s, A> {
         if (self.singles < SINGLES || self.singles.is_multiple_of(SINGLES))
             && let Some(receiver) = &mut self.receiver
         {
-            let result = receiver.receive(self.buffers.chunks_exact_mut(LONGEST), wait, |index, length, route| {
-                self.received.push((index * LONGEST..index * LONGEST + length, route));
+            let result = receiver.receive(self.buffers.chunks_exact_mut(MAX_REQUEST), wait, |index, length, route| {
+                self.received.push((index * MAX_REQUEST..index * MAX_REQUEST + length, route));
             });
             match result {
                 Err(Errno::EINVAL | Errno::ENOSYS) => self.receiver = None,
                 _ => return result,
             }
         }
-        let (length, route) = datagram::receive(self.socket, self.is_wildcard, &mut self.buffers[..LONGEST], wait)?;
+        let (length, route) = datagram::receive(self.socket, self.is_wildcard, &mut self.buffers[..MAX_REQUEST], wait)?;
         self.received.extend(route.map(|route| (0..length, route)));
         Ok(())
     }
@@ -86,7 +86,7 @@ impl<'s, A: Address> Requests<'s, A> {
 
 impl<'s, A: Address> Answers<'s, A> {
     pub(super) fn new(socket: &'s UdpSocket) -> Self {
-        let (octets, pending) = (Vec::with_capacity(BATCH * LONGEST), Vec::with_capacity(BATCH));
+        let (octets, pending) = (Vec::with_capacity(BATCH * MAX_REQUEST), Vec::with_capacity(BATCH));
         Self {
             socket,
             #[cfg(linux)]
@@ -201,7 +201,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn answers_come_from_the_queried_address_and_a_refused_one_costs_no_other(
+        fn answers_come_from_the_queried_address_and_a_failed_send_affects_no_other(
             queries in prop::collection::vec((r"127\.0\.0\.(1|1|1|2|3)", prop::bool::weighted(0.1)), 1..3 * BATCH),
         ) {
             exchange::<SockaddrIn>("0.0.0.0:0", &queries);

@@ -1,4 +1,4 @@
-//! The system calls of Linux for several datagrams. They need no allocation.
+//! Batched UDP I/O on Linux with `recvmmsg` and `sendmmsg`, without allocation.
 
 use std::{
     io::{IoSlice, IoSliceMut},
@@ -31,7 +31,7 @@ pub(super) struct Receiver<'s, A> {
     headers: MultiHeaders<A>,
 }
 
-/// The room of a header must match its control message exactly, so each kind of source has its own.
+/// A header's control buffer must match its control message exactly, so each kind of source has its own headers.
 pub(super) struct Sender<'s, A> {
     socket: &'s UdpSocket,
     plain: MultiHeaders<A>,
@@ -83,7 +83,7 @@ impl<'s, A: Address> Sender<'s, A> {
     /// Sends the first of these parts of `octets`, and those that follow it with the same source, because nix gives all
     /// datagrams of a call one source. Returns how many were sent, or why the kernel refuses the first.
     #[inline]
-    pub(super) fn send<const MOST: usize>(
+    pub(super) fn send<const MAX: usize>(
         &mut self,
         octets: &[u8],
         answers: &[(Range<usize>, Route<A>)],
@@ -91,8 +91,8 @@ impl<'s, A: Address> Sender<'s, A> {
         #[cfg(test)]
         NEXT_ERROR.take().map_or(Ok(()), Err)?;
         let from = answers.first().and_then(|(_, route)| route.from);
-        let (mut datagrams, mut clients, mut count) = ([[IoSlice::new(&[])]; MOST], [None; MOST], 0);
-        for (range, route) in answers.iter().take(MOST).take_while(|(_, route)| route.from == from) {
+        let (mut datagrams, mut clients, mut count) = ([[IoSlice::new(&[])]; MAX], [None; MAX], 0);
+        for (range, route) in answers.iter().take(MAX).take_while(|(_, route)| route.from == from) {
             (datagrams[count], clients[count]) = ([IoSlice::new(&octets[range.clone()])], Some(route.to));
             count += 1;
         }

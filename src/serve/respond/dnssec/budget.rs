@@ -2,14 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-/// After a quiet time, the share of this period may be spent at once. The socket buffer holds what arrives meanwhile.
+/// After an idle time, the budget of this period may be spent in one burst. The socket buffer queues queries meanwhile.
 const PERIOD: Duration = Duration::from_millis(80);
 
-/// Allows work during one part of the elapsed time, so a slow or busy processor signs less.
+/// Limits signing to `1 / parts` of the elapsed time, so a slow or busy processor signs less.
 #[derive(Debug)]
 pub(super) struct Budget {
     parts: u32,
-    /// When the work done so far will have had its share of time.
+    /// The time at which the budget will have recovered from all work so far.
     paid_until: Option<Instant>,
 }
 

@@ -1,27 +1,28 @@
-//! The signatures that one responder has made.
+//! A per-responder cache of DNSSEC signatures.
 
 use std::{collections::HashMap, sync::Arc};
 
 /// How long a signature is reused, in seconds. It stays valid for at least twice as long.
 const REUSE: u64 = 12 * 3600;
-/// The estimated bytes that an entry takes beside its key and its signatures.
+/// The estimated bytes that an entry takes in addition to its key and its signatures.
 const OVERHEAD: usize = 160;
 
 /// The RDATA of the RRSIG records of one RRset.
 pub(super) type Signatures = Arc<[Box<[u8]>]>;
 
-/// A cache of two generations. When the young one is full, it replaces the old one; what is used moves back.
+/// A cache of two generations. When the young generation is full, it replaces the old generation. A hit in the old
+/// generation moves the entry to the young generation.
 #[derive(Debug)]
 pub(super) struct SignatureCache {
-    young: HashMap<Box<[u8]>, Entry>,
-    old: HashMap<Box<[u8]>, Entry>,
+    young: HashMap<Box<[u8]>, CachedSignatures>,
+    old: HashMap<Box<[u8]>, CachedSignatures>,
     /// Bytes in the young generation, and their limit.
     bytes: usize,
     capacity: usize,
 }
 
 #[derive(Debug)]
-struct Entry {
+struct CachedSignatures {
     signatures: Signatures,
     signed_at: u64,
 }
@@ -39,19 +40,19 @@ impl SignatureCache {
         now: u64,
         sign: impl FnOnce() -> Result<Vec<Box<[u8]>>, E>,
     ) -> Result<Signatures, E> {
-        let is_recent = |entry: &Entry| (entry.signed_at..entry.signed_at + REUSE).contains(&now);
+        let is_recent = |entry: &CachedSignatures| (entry.signed_at..entry.signed_at + REUSE).contains(&now);
         if let Some(entry) = self.young.get(key).filter(|entry| is_recent(entry)) {
             return Ok(Arc::clone(&entry.signatures));
         }
         let entry = match self.old.remove(key).filter(is_recent) {
             Some(entry) => entry,
-            None => Entry { signatures: sign()?.into(), signed_at: now },
+            None => CachedSignatures { signatures: sign()?.into(), signed_at: now },
         };
         if self.bytes >= self.capacity {
             (self.old, self.bytes) = (std::mem::take(&mut self.young), 0);
         }
         let signatures = Arc::clone(&entry.signatures);
-        self.bytes += OVERHEAD + key.len() + signatures.iter().map(|one| one.len()).sum::<usize>();
+        self.bytes += OVERHEAD + key.len() + signatures.iter().map(|signature| signature.len()).sum::<usize>();
         self.young.insert(key.into(), entry);
         Ok(signatures)
     }
@@ -72,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_takes_bounded_memory_and_keeps_what_is_in_use() {
+    fn a_flood_uses_bounded_memory_and_keeps_recently_used_entries() {
         let mut cache = SignatureCache::new(26_400);
         assert_eq!(signs(&mut cache, 0, 0), Ok(true));
         for key in 1..5000 {

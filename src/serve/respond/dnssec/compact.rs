@@ -12,7 +12,7 @@ const MAX_LABEL: usize = 63;
 const COMPUTED: [RecordType; 6] =
     [RecordType::A, RecordType::AAAA, RecordType::PTR, RecordType::MX, RecordType::TXT, RecordType::SRV];
 
-/// The types to list for a name that exists and lacks `asked`.
+/// The types to list for a name that exists and lacks `query_type`.
 ///
 /// Resolvers may deny every type that is not listed (RFC 8198). So the list includes what another client or the next
 /// query might get, although that need not exist.
@@ -21,7 +21,7 @@ pub(super) fn types_at(
     zone: &AuthoritativeZone,
     name: &QueryName,
     apex: usize,
-    asked: RecordType,
+    query_type: RecordType,
 ) -> Vec<RecordType> {
     let mut types: Vec<_> = zone.rrsets_for(name, apex).map(|rrset| rrset.record_type()).collect();
     if apex == 0 {
@@ -34,7 +34,7 @@ pub(super) fn types_at(
     } else if snapshot.steering().lookup(zone, name, apex, RecordType::A).is_some() {
         types.extend([RecordType::A, RecordType::AAAA]);
     }
-    types.retain(|&record_type| record_type != asked && record_type != RecordType::CNAME);
+    types.retain(|&record_type| record_type != query_type && record_type != RecordType::CNAME);
     types
 }
 
@@ -42,7 +42,7 @@ pub(super) fn types_at(
 pub(super) fn nsec_data(name: &QueryName, apex: usize, mut types: Vec<RecordType>) -> Vec<u8> {
     let is_delegation = apex > 0 && types.contains(&RecordType::NS);
     let mut data = if is_delegation || name.as_wire().len() + 2 > MAX_NAME {
-        next_beside(name, apex)
+        next_after_subtree(name, apex)
     } else {
         [&[1, 0], name.as_wire()].concat()
     };
@@ -63,7 +63,7 @@ pub(super) fn nsec_data(name: &QueryName, apex: usize, mut types: Vec<RecordType
 }
 
 /// The first name after `name` and everything below it, or else the apex (RFC 4471 section 3.1.2).
-fn next_beside(name: &QueryName, apex: usize) -> Vec<u8> {
+fn next_after_subtree(name: &QueryName, apex: usize) -> Vec<u8> {
     for index in 0..apex {
         let (own, parent) = (name.suffix(index), name.suffix(index + 1));
         let mut label = own[1..own.len() - parent.len()].to_vec();
@@ -72,7 +72,7 @@ fn next_beside(name: &QueryName, apex: usize) -> Vec<u8> {
         } else {
             while label.pop_if(|last| *last == u8::MAX).is_some() {}
             let Some(last) = label.last_mut() else { continue };
-            // Capital letters count as small ones.
+            // Skip upper-case letters, which sort as lower case.
             *last = if *last == b'A' - 1 { b'Z' + 1 } else { *last + 1 };
         }
         return [&[u8::try_from(label.len()).unwrap_or_default()], &label[..], parent].concat();
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn the_records_are_those_of_the_rfc() {
+    fn nsec_records_match_the_rfc_examples() {
         let shown = |name: &str, types: &[RecordType]| {
             let name = query_name(&name.parse().expect("a name"));
             display_rdata(RecordType::NSEC, &nsec_data(&name, 1, types.to_vec()))
@@ -111,7 +111,7 @@ mod tests {
         ) {
             let apex: OwnerName = "example".parse().expect("a name");
             let name = labels.iter().fold(apex.clone(), |name, label| name.child(label).unwrap_or(name));
-            let next = next_beside(&query_name(&name), name.label_count() - 1);
+            let next = next_after_subtree(&query_name(&name), name.label_count() - 1);
             let parsed = OwnerName::from_wire(&next).expect("a valid name");
             prop_assert_eq!(parsed.as_wire(), &next[..]);
             prop_assert!(parsed == apex || parsed > name && !parsed.is_below(&name) && parsed.is_below(&apex));

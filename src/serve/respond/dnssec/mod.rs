@@ -4,9 +4,10 @@
 //! answer is signed in the same way, and unsigned zones pay nothing for it. Signatures come from the zone's signer or
 //! from its master file. Signed answers have no additional section, except the glue of referrals.
 //!
-//! Random names need a new signature for every query. So that they cannot crowd out the names that exist, each [`Class`]
-//! of RRsets has its own cache and its own share of the thread's time. A UDP answer that needs a new signature is truncated
-//! if that share is spent, or if rate limiting would discard it. Streams cannot truncate; their connections take turns.
+//! Random names need a new signature for every query. So that they cannot crowd out the names that exist, each
+//! [`Class`] of RRsets has its own cache and its own share of the thread's time. A UDP answer that needs a new
+//! signature is truncated if that share is spent, or if rate limiting would discard it. Streams cannot truncate; their
+//! connections take turns.
 
 mod budget;
 mod cache;
@@ -32,7 +33,7 @@ use crate::{
     request::{HEADER, Question},
 };
 
-/// What an RRset says about its owner.
+/// The class of an RRset, which selects its signature cache and time budget.
 #[derive(Debug, Clone, Copy)]
 enum Class {
     /// Records or a denial at a name of the zone. Their number is limited, whichever types are asked for.
@@ -57,7 +58,7 @@ pub(super) struct Signing {
     limiter: Option<(Arc<RateLimiter>, Arc<ArcSwap<Policy>>)>,
     /// The current query was refused a signature, so further attempts to make its answer fit are useless.
     pub(super) is_refused: bool,
-    /// The records that are yet to be signed, and those of the RRset in hand.
+    /// The records that are yet to be signed, and those of the current RRset.
     unsigned: Vec<Written>,
     rrset: Vec<Written>,
     /// The canonical RDATA of that RRset, and where each record is in it.
@@ -69,7 +70,7 @@ pub(super) struct Signing {
 /// Why an answer is not signed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Failure {
-    /// The client has to ask over a stream.
+    /// The client has to retry over a stream.
     Truncated,
     NoKeys,
 }
@@ -77,11 +78,11 @@ enum Failure {
 type Result<T = ()> = std::result::Result<T, Failure>;
 
 /// An answer that is being signed.
-struct Securer<'s, 'm> {
+struct AnswerSigner<'s, 'm> {
     snapshot: &'s Snapshot,
     message: &'s mut Message<'m>,
     signing: &'s mut Signing,
-    /// The owner of the record in hand.
+    /// The owner of the current record.
     owner: &'s mut QueryName,
     /// The NSEC and NSEC3 records for the authority section.
     proofs: Vec<(&'s AuthoritativeZone, &'s OwnerName, EncodedRrset<'s>)>,
@@ -127,7 +128,7 @@ impl Chain<'_, '_> {
     fn secure_answer(
         &mut self,
         rcode: u16,
-        asked: RecordType,
+        query_type: RecordType,
         question_end: usize,
         transport: Transport,
         trusted: bool,
@@ -137,7 +138,7 @@ impl Chain<'_, '_> {
         }
         let (client, over_udp) = (self.source_address(), transport == Transport::Udp);
         let Self { snapshot, name, scratch: Scratch { extra, signing, clock, .. }, message, zone, source, .. } = self;
-        let last = if signing.is_refused { Err(Failure::Truncated) } else { signed_zone(snapshot, name, asked) };
+        let last = if signing.is_refused { Err(Failure::Truncated) } else { signed_zone(snapshot, name, query_type) };
         let has_alias = message.count(Section::Answer) > 0
             && matches!(message.written(question_end).record_type, RecordType::CNAME | RecordType::DNAME);
         if matches!(last, Ok(None)) && !has_alias {
@@ -147,16 +148,19 @@ impl Chain<'_, '_> {
         if is_missing {
             *source = Reply::MISSING_NAME;
         }
-        let reply = Reply { record_type: asked, zone: *zone, source: *source, trusted, ..Reply::new(&[], NOERROR) };
+        let reply =
+            Reply { record_type: query_type, zone: *zone, source: *source, trusted, ..Reply::new(&[], NOERROR) };
         let (now, owner, proofs) = (clock.now(), extra, Vec::new());
-        let mut securer =
-            Securer { snapshot, message, signing, owner, proofs, now, over_udp, client, reply, is_missing };
-        last.and_then(|last| securer.secure(rcode, name, asked, question_end, last)).unwrap_or_else(|failure| {
-            message.keep_question(question_end);
-            message.truncated = failure == Failure::Truncated;
-            message.authoritative &= message.truncated;
-            if message.truncated { NOERROR } else { SERVFAIL }
-        })
+        let mut answer_signer =
+            AnswerSigner { snapshot, message, signing, owner, proofs, now, over_udp, client, reply, is_missing };
+        last.and_then(|last| answer_signer.secure(rcode, name, query_type, question_end, last)).unwrap_or_else(
+            |failure| {
+                message.keep_question(question_end);
+                message.truncated = failure == Failure::Truncated;
+                message.authoritative &= message.truncated;
+                if message.truncated { NOERROR } else { SERVFAIL }
+            },
+        )
     }
 }
 
@@ -170,7 +174,7 @@ fn signed_zone<'s>(
         Some((Zone::Authoritative(zone), apex)) if zone.signer().is_some() || zone.is_presigned() => {
             Ok(Some((zone, apex)))
         }
-        // The zone that will have the keys at its apex is not served yet.
+        // The authoritative zone that holds the DNSKEY records of this apex is not served yet.
         Some((Zone::Other(zone), _)) if snapshot.signers().contains_key(zone.apex()) => Err(Failure::NoKeys),
         _ => Ok(None),
     }
@@ -180,19 +184,19 @@ fn fits(is_written: bool) -> Result {
     if is_written { Ok(()) } else { Err(Failure::Truncated) }
 }
 
-impl<'s> Securer<'s, '_> {
+impl<'s> AnswerSigner<'s, '_> {
     /// `name` is the last name of the chain, and `last` its zone if that is signed.
     fn secure(
         &mut self,
         mut rcode: u16,
         name: &QueryName,
-        asked: RecordType,
+        query_type: RecordType,
         question_end: usize,
         last: Option<(&'s AuthoritativeZone, usize)>,
     ) -> Result<u16> {
         let end = self.list(question_end, Section::Answer);
-        // These two types stand beside a CNAME, so it is not followed for them (RFC 4035 section 2.5).
-        if matches!(asked, RecordType::NSEC | RecordType::RRSIG)
+        // These two types coexist with a CNAME, so it is not followed for them (RFC 4035 section 2.5).
+        if matches!(query_type, RecordType::NSEC | RecordType::RRSIG)
             && let Some(&first) = self.signing.unsigned.first().filter(|one| one.record_type == RecordType::CNAME)
             && let Some((zone, apex)) = self.zone_of(first)?.filter(|(zone, _)| zone.signer().is_some())
         {
@@ -210,7 +214,7 @@ impl<'s> Securer<'s, '_> {
             && zone.is_hashed_name(name, apex)
         {
             self.message.keep_question(question_end);
-            rcode = self.deny(zone, name, apex, asked, NXDOMAIN)?;
+            rcode = self.deny(zone, name, apex, query_type, NXDOMAIN)?;
             return self.put_proofs().map(|()| rcode);
         }
         if last.is_none() && !self.has_signed_record()? {
@@ -220,9 +224,9 @@ impl<'s> Securer<'s, '_> {
         self.message.cut(end, 0);
         self.sign_answers()?;
         if let (Some(RecordType::SOA), Some((zone, apex))) = (authority, last) {
-            rcode = self.deny(zone, name, apex, asked, rcode)?;
+            rcode = self.deny(zone, name, apex, query_type, rcode)?;
         } else if authority == Some(RecordType::SOA) {
-            // The resolver asks the unsigned zone itself.
+            // The resolver queries the unsigned zone itself.
             rcode = NOERROR;
         }
         self.put_proofs().map(|()| rcode)
@@ -259,7 +263,7 @@ impl<'s> Securer<'s, '_> {
         Ok(false)
     }
 
-    /// Takes the records with the owner and type of `first` in hand.
+    /// Makes the records with the owner and type of `first` the current RRset.
     fn take_rrset(&mut self, first: Written) {
         let Signing { unsigned, rrset, .. } = self.signing;
         let belongs = |one: &mut Written| one.record_type == first.record_type && self.message.share_owner(first, *one);
@@ -310,7 +314,7 @@ impl<'s> Securer<'s, '_> {
         zone: &'s AuthoritativeZone,
         name: &QueryName,
         apex: usize,
-        asked: RecordType,
+        query_type: RecordType,
         rcode: u16,
     ) -> Result<u16> {
         if zone.signer().is_none() {
@@ -318,14 +322,14 @@ impl<'s> Securer<'s, '_> {
             self.prove(zone, zone.proof(name, apex, Claim::Denial));
             return Ok(if zone.is_hashed_name(name, apex) { NXDOMAIN } else { rcode });
         }
-        let types = match (asked, rcode) {
+        let types = match (query_type, rcode) {
             // RFC 9824 section 3.5.
             (compact::NXNAME, _) => return Ok(FORMERR),
             (_, NXDOMAIN) => vec![compact::NXNAME],
-            _ => compact::types_at(self.snapshot, zone, name, apex, asked),
+            _ => compact::types_at(self.snapshot, zone, name, apex, query_type),
         };
         // The NSEC record lists these two types, so it cannot deny them.
-        if matches!(asked, RecordType::NSEC | RecordType::RRSIG) {
+        if matches!(query_type, RecordType::NSEC | RecordType::RRSIG) {
             return self.put_nsec(zone, Section::Answer, name, apex, types).map(|()| NOERROR);
         }
         self.put_rrset(zone, zone.apex(), zone.negative_soa_record())?;
@@ -384,7 +388,7 @@ impl<'s> Securer<'s, '_> {
         self.sign(zone, section)
     }
 
-    /// Writes the signatures of the RRset in hand.
+    /// Writes the signatures of the current RRset.
     fn sign(&mut self, zone: &'s AuthoritativeZone, section: Section) -> Result {
         let Some(&first) = self.signing.rrset.first() else { return Ok(()) };
         if let Some(signer) = zone.signer() {
@@ -403,7 +407,7 @@ impl<'s> Securer<'s, '_> {
         Ok(())
     }
 
-    /// Classifies the RRset in hand.
+    /// Classifies the current RRset.
     fn class(&self, zone: &AuthoritativeZone, record_type: RecordType) -> Class {
         let apex = self.owner.labels() - zone.apex().label_count();
         let view = zone.seen_from(self.snapshot.clients(), self.client, self.owner, apex).unwrap_or(zone);
@@ -415,7 +419,7 @@ impl<'s> Securer<'s, '_> {
         }
     }
 
-    /// Signs the RRset in hand, unless the cache has its signatures. The order of the records does not matter.
+    /// Signs the current RRset, unless the cache has its signatures. The order of the records does not matter.
     fn signatures(
         &mut self,
         signer: &dyn ZoneSigner,

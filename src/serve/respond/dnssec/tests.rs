@@ -18,7 +18,7 @@ thread_local! {
     static SIGNATURES: Cell<u32> = const { Cell::new(0) };
 }
 
-/// Takes this long for a signature.
+/// A signer that advances the test clock by this duration for each signature.
 #[derive(Debug)]
 struct SlowSigner(Duration);
 
@@ -82,7 +82,7 @@ impl Fixture {
     }
 
     /// The answer to a query with the DO bit, unless it is truncated or rate limited.
-    fn ask(&mut self, relative: &str, kind: RecordType) -> Option<Vec<u8>> {
+    fn resolve(&mut self, relative: &str, kind: RecordType) -> Option<Vec<u8>> {
         let header = [0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 1];
         let opt = [0, 0, 41, 4, 0, 0, 0, 0x80, 0, 0, u8::try_from(self.options.len()).expect("short options")];
         let query = [&header, name(relative).as_wire(), &kind.0.to_be_bytes(), &[0, 1], &opt, &self.options].concat();
@@ -90,7 +90,7 @@ impl Fixture {
             panic!("no answer");
         };
         assert_eq!(reply.rcode, NOERROR);
-        let passes = |limit| self.limiter.judge(limit, self.client.address.ip(), &reply) == Verdict::Send;
+        let passes = |limit| self.limiter.decide(limit, self.client.address.ip(), &reply) == Verdict::Send;
         (self.policy.rate_limit.is_none_or(passes) && !reply.truncated).then(|| reply.octets.to_vec())
     }
 }
@@ -115,10 +115,10 @@ fn existing_names_are_signed_during_a_flood(
         // A socket buffer of Linux's default size holds about 500 queries.
         assert!(NOW.get() - arrival < Duration::from_secs(500) / 40_000, "query {number} waits too long");
         let (name, kind) = flood(number);
-        server.ask(&name, kind);
+        server.resolve(&name, kind);
         if number % 50 == 0 {
             let kind = if number % 100 == 0 { A } else { AAAA };
-            assert!(server.ask(&format!("host{}", number / 50), kind).is_some(), "after {number} queries");
+            assert!(server.resolve(&format!("host{}", number / 50), kind).is_some(), "after {number} queries");
         }
     }
 }
@@ -126,37 +126,37 @@ fn existing_names_are_signed_during_a_flood(
 #[test]
 fn a_spent_budget_truncates_only_new_signatures_of_its_class_over_udp() {
     let mut server = Fixture::new(100, Policy::default());
-    let complete = (0..1000).filter_map(|number| server.ask(&format!("r{number}"), A)).count();
+    let complete = (0..1000).filter_map(|number| server.resolve(&format!("r{number}"), A)).count();
     // 10 ms at once, and an eighth of the time that passes meanwhile.
     assert_eq!(complete, 115);
-    assert!(server.ask("r0", A).is_some() && server.ask("new", A).is_none());
-    assert!(server.ask("new.wild", A).is_some() && server.ask("new.wild", AAAA).is_some());
+    assert!(server.resolve("r0", A).is_some() && server.resolve("new", A).is_none());
+    assert!(server.resolve("new.wild", A).is_some() && server.resolve("new.wild", AAAA).is_some());
     server.client.transport = Transport::Tcp;
-    assert!(server.ask("new", A).is_some());
+    assert!(server.resolve("new", A).is_some());
     server.client.transport = Transport::Udp;
     NOW.set(NOW.get() + Duration::from_millis(1));
-    assert!(server.ask("later", A).is_some());
+    assert!(server.resolve("later", A).is_some());
 }
 
 #[test]
 fn a_pause_during_a_signature_does_not_spend_the_budget() {
     let mut server = Fixture::new(1_000_000, Policy::default());
-    assert!(server.ask("one", A).is_some() && server.ask("two", A).is_some());
+    assert!(server.resolve("one", A).is_some() && server.resolve("two", A).is_some());
 }
 
 #[test]
 fn random_names_do_not_evict_the_signatures_of_existing_ones() {
     let mut server = Fixture::new(0, Policy::default());
     server.responder.scratch.signing.classes.iter_mut().for_each(|(cache, _)| *cache = SignatureCache::new(4096));
-    server.ask("host0", A);
-    server.ask("host0", AAAA);
+    server.resolve("host0", A);
+    server.resolve("host0", AAAA);
     for number in 0..100 {
         for (parent, kind) in [("host1", A), ("wild", A), ("wild", AAAA)] {
-            assert!(server.ask(&format!("r{number}.{parent}"), kind).is_some());
+            assert!(server.resolve(&format!("r{number}.{parent}"), kind).is_some());
         }
     }
     SIGNATURES.set(0);
-    assert!(server.ask("host0", A).is_some() && server.ask("host0", AAAA).is_some());
+    assert!(server.resolve("host0", A).is_some() && server.resolve("host0", AAAA).is_some());
     assert_eq!(SIGNATURES.get(), 0);
 }
 
@@ -167,16 +167,16 @@ fn rate_limited_answers_are_not_signed_and_do_not_limit_existing_names(#[values(
         0,
         Policy { rate_limit, cookies: Some(CookieSecrets { current: [1; 16], other: None }), ..Policy::default() },
     );
-    assert!(server.ask("host0", AAAA).is_some());
+    assert!(server.resolve("host0", AAAA).is_some());
     SIGNATURES.set(0);
-    let sent = (0..1000).filter_map(|number| server.ask(&format!("r{number}.{parent}"), A)).count();
+    let sent = (0..1000).filter_map(|number| server.resolve(&format!("r{number}.{parent}"), A)).count();
     assert!(sent < 100 && SIGNATURES.get() < 100, "{sent} answers, {} signatures", SIGNATURES.get());
     server.options = [&[0, 10, 0, 8][..], &[7; 8]].concat();
-    let denial = server.ask("host2", AAAA).expect("the denial of a type is counted separately");
+    let denial = server.resolve("host2", AAAA).expect("the denial of a type is counted separately");
     // A valid server cookie exempts the client.
     server.options = denial[denial.len() - 28..].to_vec();
-    assert!(server.ask(&format!("cookie.{parent}"), A).is_some());
+    assert!(server.resolve(&format!("cookie.{parent}"), A).is_some());
     server.options.clear();
     server.client.address = ([198, 51, 100, 1], 53).into();
-    assert!(server.ask(&format!("elsewhere.{parent}"), A).is_some());
+    assert!(server.resolve(&format!("elsewhere.{parent}"), A).is_some());
 }

@@ -12,10 +12,10 @@ use bolero::{Driver, TypeGenerator, produce};
 use fuzzing::check;
 use mcdns_serve::{Answer, Client, Listener, Policy, PolicyStore, Responder, Server, SnapshotStore, Transport};
 
-use crate::fuzz::{exchange::Exchange, laws, words::Dice, world::World};
+use crate::fuzz::{exchange::Exchange, fixture::Fixture, generators::Random, invariants};
 
 /// Longer than any exchange takes on a busy machine.
-const LONG: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// What a client sends, and where it is split.
 #[derive(Debug)]
@@ -29,24 +29,24 @@ struct Stream {
 
 impl TypeGenerator for Stream {
     fn generate<D: Driver>(driver: &mut D) -> Option<Self> {
-        let count = 1 + Dice(driver).below(6)?;
+        let count = 1 + Random(driver).below(6)?;
         let messages = (0..count).map(|_| Some(Exchange::generate(driver)?.request)).collect::<Option<Vec<_>>>()?;
-        let mut dice = Dice(driver);
-        let rest = match dice.below(3)? {
-            0 => dice.octets(1)?,
-            1 => [&[1, 0][..], &dice.octets(40)?].concat(),
+        let mut random = Random(driver);
+        let rest = match random.below(3)? {
+            0 => random.octets(1)?,
+            1 => [&[1, 0][..], &random.octets(40)?].concat(),
             _ => Vec::new(),
         };
-        let most = *dice.pick(&[1, 3, 40, 400])?;
-        let pieces = (0..dice.below(12)?).map(|_| Some(1 + dice.below(most)?)).collect::<Option<_>>()?;
+        let most = *random.pick(&[1, 3, 40, 400])?;
+        let pieces = (0..random.below(12)?).map(|_| Some(1 + random.below(most)?)).collect::<Option<_>>()?;
         Some(Self { messages, rest, pieces })
     }
 }
 
 #[test]
-fn how_a_stream_is_cut_changes_no_answer() {
-    let world = World::new();
-    let snapshot = &world.snapshots[0].snapshot;
+fn splitting_a_stream_changes_no_answer() {
+    let fixture = Fixture::new();
+    let snapshot = &fixture.snapshots[0].snapshot;
     let store = Arc::new(SnapshotStore::new(snapshot.clone()));
     let policy = Policy::default();
     let listener = Listener::plain(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
@@ -64,9 +64,9 @@ fn how_a_stream_is_cut_changes_no_answer() {
                     expected.extend(u16::try_from(reply.octets.len()).expect("no longer than a message").to_be_bytes());
                     expected.extend(reply.octets);
                 }
-                // A client that sends something other than queries is no longer listened to.
+                // The server stops reading from a client that sends something other than queries.
                 Answer::Silence => break,
-                Answer::Transfer(_) => unreachable!("nobody may have a transfer"),
+                Answer::Transfer(_) => unreachable!("the policy allows no transfers"),
             }
         }
         assert_eq!(exchange(address, stream), expected);
@@ -82,7 +82,7 @@ fn exchange(address: SocketAddr, stream: &Stream) -> Vec<u8> {
         octets.extend(u16::try_from(message.len()).expect("a short message").to_be_bytes());
         octets.extend(message);
         // The connection ends here, and if something was left unread, answers would be lost with it.
-        if laws::is_silence(message) {
+        if invariants::expects_no_answer(message) {
             rest = &[];
             break;
         }
@@ -90,7 +90,7 @@ fn exchange(address: SocketAddr, stream: &Stream) -> Vec<u8> {
     octets.extend(rest);
     let mut connection = TcpStream::connect(address).expect("a connection");
     connection.set_nodelay(true).expect("set");
-    connection.set_read_timeout(Some(LONG)).expect("set");
+    connection.set_read_timeout(Some(TIMEOUT)).expect("set");
     let mut left = &octets[..];
     for piece in &stream.pieces {
         let (now, later) = left.split_at((*piece).min(left.len()));

@@ -1,22 +1,22 @@
-//! Fuzz targets of the server: nearly valid requests from strangers, and what must be true of every answer.
+//! Fuzz targets that send nearly valid requests to the server, and check the invariants of every answer.
 //!
 //! ```text
 //!   bolero ──► Exchange (a request, its listener, policy and transport) ──► Responder ──► answer
 //!                                                                               │
-//!        laws.rs: what an answer owes its request ◄── strict.rs, hickory-proto ◄┘
+//!        invariants.rs: the rules for each answer ◄── strict.rs, hickory-proto ◄┘
 //! ```
 //!
-//! Each target runs briefly here, with the same requests each time; `cargo xtask fuzz` runs it for as long as you like,
-//! with new ones. A finding of that names the seed that reproduces it.
+//! Each target runs briefly here, with fixed seeds. `cargo xtask fuzz` runs it for longer with new seeds, and prints
+//! the seed of any failure.
 
 use crate::support;
 
-mod checked;
 mod exchange;
+mod fixture;
 mod framing;
-mod laws;
+mod generators;
+mod harness;
+mod invariants;
 mod messages;
 pub(crate) mod signed;
 mod strict;
-mod words;
-mod world;

@@ -4,10 +4,10 @@
 
 use crate::support;
 
-mod checked;
+mod dnspython;
 mod exchange;
-mod foreign;
-mod laws;
+mod fixture;
+mod generators;
+mod harness;
+mod invariants;
 mod strict;
-mod words;
-mod world;

@@ -1,4 +1,4 @@
-//! Any request to zones that are signed online. hickory-proto computes what each signature must cover.
+//! Fuzzes zones that are signed online. hickory-proto computes the data that each signature must cover.
 
 use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc};
 
@@ -18,11 +18,11 @@ use sha2::{Digest as _, Sha512};
 
 use crate::fuzz::{
     exchange::Exchange,
-    laws, strict, support,
-    world::{SNAPSHOTS, World},
+    fixture::{Fixture, SNAPSHOTS},
+    invariants, strict, support,
 };
 
-/// Its signature is the digest of the signed data.
+/// A mock signer whose signature is the digest of the signed data.
 #[derive(Debug)]
 struct Digester(OwnerName);
 
@@ -59,13 +59,14 @@ pub(crate) fn signed(snapshot: &Snapshot) -> Snapshot {
 }
 
 /// The answer, if it is one message that hickory-proto can be expected to read.
-fn ask(world: &World, responder: &mut Responder, snapshot: &Snapshot, exchange: &Exchange) -> Option<Message> {
-    let (policy, client) = (&world.policies[exchange.policy], support::client(exchange.transport));
+fn resolve(fixture: &Fixture, responder: &mut Responder, snapshot: &Snapshot, exchange: &Exchange) -> Option<Message> {
+    let (policy, client) = (&fixture.policies[exchange.policy], support::client(exchange.transport));
     let Answer::Message(reply) = responder.respond(snapshot, policy, &exchange.request, &client) else { return None };
-    let limit = usize::from(world.listeners[exchange.listener].udp_payload);
+    let limit = usize::from(fixture.listeners[exchange.listener].udp_payload);
     assert!(exchange.transport != Transport::Udp || reply.octets.len() <= limit);
     let read = strict::read(reply.octets).expect("a well-formed answer");
-    (!laws::has_subnet_without_family(reply.octets, &read)).then(|| Message::from_vec(reply.octets).expect("a message"))
+    (!invariants::has_subnet_without_family(reply.octets, &read))
+        .then(|| Message::from_vec(reply.octets).expect("a message"))
 }
 
 /// Returns the types of the RRsets without a signature, and checks the signatures of the others.
@@ -88,15 +89,15 @@ pub(crate) fn unsigned_types(section: &[Record]) -> BTreeSet<Type> {
 
 #[test]
 fn a_signed_answer_has_the_same_records_and_a_signature_for_each_rrset() {
-    let world = World::new();
-    let snapshots: [Snapshot; SNAPSHOTS] = std::array::from_fn(|index| signed(&world.snapshots[index].snapshot));
-    let responders = world.responders();
-    let mut all = AssertUnwindSafe((world, snapshots, responders));
+    let fixture = Fixture::new();
+    let snapshots: [Snapshot; SNAPSHOTS] = std::array::from_fn(|index| signed(&fixture.snapshots[index].snapshot));
+    let responders = fixture.responders();
+    let mut all = AssertUnwindSafe((fixture, snapshots, responders));
     check!(10_000, produce::<Exchange>(), |exchange| {
-        let (world, snapshots, responders) = &mut *all;
+        let (fixture, snapshots, responders) = &mut *all;
         let responder = &mut responders[exchange.listener];
-        let answer = ask(world, responder, &snapshots[exchange.snapshot], exchange);
-        let plain = ask(world, responder, &world.snapshots[exchange.snapshot].snapshot, exchange);
+        let answer = resolve(fixture, responder, &snapshots[exchange.snapshot], exchange);
+        let plain = resolve(fixture, responder, &fixture.snapshots[exchange.snapshot].snapshot, exchange);
         let (Some(answer), Some(plain)) = (answer, plain) else { return };
         let [query] = &answer.queries[..] else { return };
         let is_special = matches!(u16::from(query.query_type()), 46 | 47 | 128 | 251 | 252);

@@ -1,6 +1,6 @@
-//! A second parser of messages, stricter than others: what it accepts leaves no room for interpretation.
+//! An independent, strict parser for the server's responses. It requires that:
 //!
-//! * The counts of the header are the records that are there, and nothing stands behind them.
+//! * The header counts match the records, and there are no trailing octets.
 //! * Pointers lead backwards, to the start of a label of this message, and names have at most 255 octets.
 //! * RDATA of known types is all used, and names in it are compressed only where RFC 3597 section 4 allows it.
 
@@ -12,7 +12,7 @@ const OPT: u16 = 41;
 pub(crate) const TSIG: u16 = 250;
 
 /// A message that is well-formed.
-pub(crate) struct Read {
+pub(crate) struct ParsedMessage {
     pub(crate) question: Option<Question>,
     pub(crate) answers: Vec<Record>,
     pub(crate) authorities: Vec<Record>,
@@ -31,7 +31,7 @@ pub(crate) struct Question {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-#[expect(clippy::struct_field_names, reason = "`type` is a word of the language")]
+#[expect(clippy::struct_field_names, reason = "`type` is a keyword")]
 pub(crate) struct Record {
     /// In lower case.
     pub(crate) owner: Vec<u8>,
@@ -54,7 +54,7 @@ pub(crate) struct Opt {
 }
 
 /// Reads a whole message.
-pub(crate) fn read(message: &[u8]) -> Result<Read, &'static str> {
+pub(crate) fn read(message: &[u8]) -> Result<ParsedMessage, &'static str> {
     if message.len() < HEADER {
         return Err("shorter than a header");
     }
@@ -68,7 +68,7 @@ pub(crate) fn read(message: &[u8]) -> Result<Read, &'static str> {
         }
         _ => return Err("more than one question"),
     };
-    let mut read = Read {
+    let mut read = ParsedMessage {
         question,
         answers: Vec::new(),
         authorities: Vec::new(),
@@ -91,7 +91,7 @@ pub(crate) fn read(message: &[u8]) -> Result<Read, &'static str> {
             }
         }
     }
-    if at == message.len() { Ok(read) } else { Err("something behind the last record") }
+    if at == message.len() { Ok(read) } else { Err("something after the last record") }
 }
 
 fn record(message: &[u8], at: usize) -> Result<Record, &'static str> {
@@ -109,19 +109,19 @@ fn record(message: &[u8], at: usize) -> Result<Record, &'static str> {
 /// Reads the data, and returns the name in it.
 fn target(message: &[u8], record_type: u16, data: &Range<usize>) -> Result<Vec<u8>, &'static str> {
     let length = data.len();
-    let whole = |(name, end)| if end == data.end { Ok(name) } else { Err("a name that does not fill its data") };
+    let exact = |(name, end)| if end == data.end { Ok(name) } else { Err("a name that does not fill its data") };
     match record_type {
         1 if length != 4 => Err("A has four octets"),
         28 if length != 16 => Err("AAAA has sixteen octets"),
-        2 | 5 | 12 => whole(name(message, data.start)?),
+        2 | 5 | 12 => exact(name(message, data.start)?),
         6 => {
             let (_, at) = name(message, data.start)?;
             let (_, at) = name(message, at)?;
-            if at + 20 == data.end { Ok(Vec::new()) } else { Err("SOA has five numbers behind its names") }
+            if at + 20 == data.end { Ok(Vec::new()) } else { Err("SOA has five numbers after its names") }
         }
-        15 => whole(name(message, data.start + 2)?),
-        33 => whole(plain_name(message, data.start + 6)?),
-        39 => whole(plain_name(message, data.start)?),
+        15 => exact(name(message, data.start + 2)?),
+        33 => exact(plain_name(message, data.start + 6)?),
+        39 => exact(plain_name(message, data.start)?),
         64 | 65 => {
             let (target, mut at) = plain_name(message, data.start + 2)?;
             while at < data.end {
@@ -157,7 +157,7 @@ fn opt(message: &[u8], record: &Record) -> Result<Opt, &'static str> {
     }
     let [extended, version, flags, rest] = record.ttl.to_be_bytes();
     if flags & 0x3f != 0 || rest != 0 {
-        return Err("flags of OPT that there are not");
+        return Err("undefined OPT flags");
     }
     Ok(Opt {
         payload: record.class,

@@ -1,29 +1,29 @@
-//! Encrypted transports as foreign clients see them: kdig, curl and openssl.
+//! Tests the encrypted transports with kdig, curl and openssl.
 
 use std::{fs, process::Stdio};
 
 use support::process::{Process, run, tool};
 
 use crate::{
-    fixtures::encrypted::{PATH, Place, Served, certify},
+    fixtures::encrypted::{Fixture, PATH, Protocol, write_certificate},
     support::{query, show, update, with_edns},
 };
 
-impl Served {
+impl Fixture {
     /// What kdig prints of the answer section.
-    fn kdig(&self, place: Place, arguments: &[&str]) -> String {
-        let port = self.port(place).to_string();
+    fn kdig(&self, protocol: Protocol, arguments: &[&str]) -> String {
+        let port = self.port(protocol).to_string();
         let options = ["@127.0.0.1", "-p", &port, "+noall", "+answer", "+header", "+retry=0", "+timeout=20"];
         run(tool("kdig").args(options).args(arguments)).expect_code(0).stdout
     }
 
     fn url(&self) -> String {
-        format!("https://ns1.example.com:{}{PATH}", self.port(Place::Https))
+        format!("https://ns1.example.com:{}{PATH}", self.port(Protocol::Https))
     }
 
     /// Status, headers in lower case, and body that curl got for `url`.
     fn curl(&self, url: &str, arguments: &[&str], body: &[u8]) -> (u16, String, Vec<u8>) {
-        let port = self.port(Place::Https);
+        let port = self.port(Protocol::Https);
         let [input, output] = ["request", "response"].map(|name| self.folder.path().join(name));
         fs::write(&input, body).expect("written");
         let mut curl = tool("curl");
@@ -61,8 +61,8 @@ fn base64url(octets: &[u8]) -> String {
     let mut text = String::new();
     for chunk in octets.chunks(3) {
         let bits = chunk.iter().fold(0_u32, |bits, &octet| bits << 8 | u32::from(octet)) << (8 * (3 - chunk.len()));
-        for place in 0..=chunk.len() {
-            text.push(char::from(ALPHABET[(bits >> (18 - 6 * place)) as usize & 63]));
+        for index in 0..=chunk.len() {
+            text.push(char::from(ALPHABET[(bits >> (18 - 6 * index)) as usize & 63]));
         }
     }
     text
@@ -78,34 +78,34 @@ fn openssl(port: u16, arguments: &[&str]) -> String {
 
 #[test]
 fn kdig_is_answered_over_every_encrypted_transport() {
-    let served = Served::new();
-    let certificate = served.folder.path().join("tls.crt");
+    let fixture = Fixture::new();
+    let certificate = fixture.folder.path().join("tls.crt");
     let authority = format!("+tls-ca={}", certificate.display());
-    let cases: [(Place, &[&str]); 6] = [
-        (Place::Tls, &["+tls"]),
-        (Place::Tls, &[&authority, "+tls-hostname=ns1.example.com"]),
-        (Place::Https, &["+https"]),
-        (Place::Https, &["+https-get"]),
-        (Place::Https, &[&authority, "+https=ns1.example.com/dns-query"]),
-        (Place::Quic, &["+quic"]),
+    let cases: [(Protocol, &[&str]); 6] = [
+        (Protocol::Tls, &["+tls"]),
+        (Protocol::Tls, &[&authority, "+tls-hostname=ns1.example.com"]),
+        (Protocol::Https, &["+https"]),
+        (Protocol::Https, &["+https-get"]),
+        (Protocol::Https, &[&authority, "+https=ns1.example.com/dns-query"]),
+        (Protocol::Quic, &["+quic"]),
     ];
-    for (place, arguments) in cases {
-        let small = served.kdig(place, &[arguments, &["www.example.com", "A"]].concat());
+    for (protocol, arguments) in cases {
+        let small = fixture.kdig(protocol, &[arguments, &["www.example.com", "A"]].concat());
         assert!(small.contains("NOERROR") && small.contains("192.0.2.1"), "{arguments:?}: {small}");
-        let large = served.kdig(place, &[arguments, &["big.example.com", "TXT"]].concat());
+        let large = fixture.kdig(protocol, &[arguments, &["big.example.com", "TXT"]].concat());
         assert_eq!(large.matches("text-number-").count(), 100, "{arguments:?}: {large}");
-        let none = served.kdig(place, &[arguments, &["nothing.example.com", "A"]].concat());
+        let none = fixture.kdig(protocol, &[arguments, &["nothing.example.com", "A"]].concat());
         assert!(none.contains("NXDOMAIN"), "{arguments:?}: {none}");
     }
 }
 
 #[test]
 fn kdig_keeps_a_connection_for_many_queries() {
-    let served = Served::new();
-    for (place, option) in [(Place::Tls, "+tls"), (Place::Https, "+https"), (Place::Quic, "+quic")] {
+    let fixture = Fixture::new();
+    for (protocol, option) in [(Protocol::Tls, "+tls"), (Protocol::Https, "+https"), (Protocol::Quic, "+quic")] {
         // More than the 100 after which some servers close a QUIC connection.
         let names: Vec<_> = std::iter::repeat_n("www.example.com", 150).collect();
-        let answers = served.kdig(place, &[&[option, "+keepopen"], &names[..]].concat());
+        let answers = fixture.kdig(protocol, &[&[option, "+keepopen"], &names[..]].concat());
         assert_eq!(answers.matches("192.0.2.1\n").count(), 150, "{option}");
     }
 }
@@ -113,13 +113,13 @@ fn kdig_keeps_a_connection_for_many_queries() {
 /// RFC 8484 sections 4 and 5.
 #[test]
 fn curl_gets_answers_by_get_and_post_over_both_versions_of_http() {
-    let served = Served::new();
+    let fixture = Fixture::new();
     let question = with_edns(query("www.example.com", "A"), 1232, 0, 0, &[]);
-    let get = format!("{}?dns={}", served.url(), base64url(&question));
+    let get = format!("{}?dns={}", fixture.url(), base64url(&question));
     let post = ["--header", "content-type: application/dns-message", "--data-binary", "@-"];
     for (version, line) in [("--http1.1", "http/1.1 200"), ("--http2", "http/2 200")] {
-        let by_get = served.curl(&get, &[version], &[]);
-        let by_post = served.curl(&served.url(), &[&[version], &post[..]].concat(), &question);
+        let by_get = fixture.curl(&get, &[version], &[]);
+        let by_post = fixture.curl(&fixture.url(), &[&[version], &post[..]].concat(), &question);
         for (status, header, body) in [by_get, by_post] {
             assert_eq!(status, 200, "{header}");
             assert!(header.starts_with(line), "{header}");
@@ -128,29 +128,29 @@ fn curl_gets_answers_by_get_and_post_over_both_versions_of_http() {
             assert!(header.contains(&format!("\r\ncontent-length: {}", body.len())), "{header}");
             assert_eq!(show(&body).matches("answer www.example.com. 180 A 192.0.2.").count(), 2);
         }
-        let (status, header, body) = served.curl(&get, &[version, "--head"], &[]);
+        let (status, header, body) = fixture.curl(&get, &[version, "--head"], &[]);
         assert_eq!((status, body), (200, Vec::new()), "{header}");
         assert!(header.contains("\r\ncontent-type: application/dns-message"), "{header}");
 
         // The negative TTL of the zone is 30; an error is not cached at all.
         let negative = base64url(&query("nothing.example.com", "A"));
-        let (_, header, body) = served.curl(&format!("{}?dns={negative}", served.url()), &[version], &[]);
+        let (_, header, body) = fixture.curl(&format!("{}?dns={negative}", fixture.url()), &[version], &[]);
         assert!(header.contains("\r\ncache-control: max-age=30"), "{header}");
         assert!(show(&body).starts_with("NXDOMAIN"));
-        for (asked, record_type) in [("example.net", "A"), ("example.com", "AXFR")] {
-            let refused = base64url(&query(asked, record_type));
-            let (status, header, body) = served.curl(&format!("{}?dns={refused}", served.url()), &[version], &[]);
+        for (qname, record_type) in [("example.net", "A"), ("example.com", "AXFR")] {
+            let refused = base64url(&query(qname, record_type));
+            let (status, header, body) = fixture.curl(&format!("{}?dns={refused}", fixture.url()), &[version], &[]);
             assert_eq!(status, 200, "{header}");
             assert!(header.contains("\r\ncache-control: no-store"), "{header}");
-            assert_eq!(show(&body), "REFUSED", "{asked} {record_type}");
+            assert_eq!(show(&body), "REFUSED", "{qname} {record_type}");
         }
     }
 }
 
 #[test]
-fn each_wrong_request_gets_the_status_that_says_what_is_wrong() {
-    let served = Served::new();
-    let url = served.url();
+fn each_invalid_request_gets_the_matching_http_status() {
+    let fixture = Fixture::new();
+    let url = fixture.url();
     let question = query("www.example.com", "A");
     let encoded = base64url(&question);
     let (large, long) = (vec![b'0'; 65_536], "A".repeat(20_000));
@@ -177,19 +177,19 @@ fn each_wrong_request_gets_the_status_that_says_what_is_wrong() {
     ];
     for version in ["--http1.1", "--http2"] {
         for (expected, url, arguments, body) in &cases {
-            let (status, header, _) = served.curl(url, &[&[version], *arguments].concat(), body);
+            let (status, header, _) = fixture.curl(url, &[&[version], *arguments].concat(), body);
             assert_eq!(status, *expected, "{version} {url:.100} {header}");
             assert_eq!(header.contains("\r\nallow: get, head, post"), status == 405, "{header}");
         }
-        let (status, ..) = served.curl(&format!("{url}?a=b&dns={encoded}&c"), &[version], &[]);
-        assert_eq!(status, 200, "other parameters are not our business");
+        let (status, ..) = fixture.curl(&format!("{url}?a=b&dns={encoded}&c"), &[version], &[]);
+        assert_eq!(status, 200, "other parameters are ignored");
     }
 }
 
 #[test]
-fn tls_1_2_and_1_3_are_spoken_sessions_resumed_and_foreign_protocols_refused() {
-    let served = Served::new();
-    let port = served.port(Place::Tls);
+fn tls_1_2_and_1_3_work_sessions_resume_and_other_protocols_are_refused() {
+    let fixture = Fixture::new();
+    let port = fixture.port(Protocol::Tls);
     for (version, name) in [("-tls1_2", "TLSv1.2"), ("-tls1_3", "TLSv1.3")] {
         let text = openssl(port, &[version, "-alpn", "dot"]);
         assert!(text.contains(&format!("New, {name}")), "{text}");
@@ -199,7 +199,7 @@ fn tls_1_2_and_1_3_are_spoken_sessions_resumed_and_foreign_protocols_refused() {
     let text = openssl(port, &["-tls1_2", "-reconnect"]);
     assert_eq!(text.matches("Reused, TLSv1.2").count(), 5, "{text}");
     assert!(openssl(port, &["-alpn", "h2"]).contains("no application protocol"), "HTTP is not spoken there");
-    let https = served.port(Place::Https);
+    let https = fixture.port(Protocol::Https);
     assert!(openssl(https, &["-alpn", "http/1.1,h2"]).contains("ALPN protocol: h2"), "HTTP/2 where both are offered");
     assert!(openssl(https, &["-alpn", "http/1.1"]).contains("ALPN protocol: http/1.1"));
     assert!(!openssl(port, &["-tls1_1"]).contains("Cipher is TLS"), "TLS 1.1 is refused");
@@ -207,26 +207,26 @@ fn tls_1_2_and_1_3_are_spoken_sessions_resumed_and_foreign_protocols_refused() {
 
 #[test]
 fn openssl_and_kdig_accept_a_reloaded_certificate() {
-    let served = Served::new();
-    let shown = |place| {
-        let text = openssl(served.port(place), &["-showcerts"]);
+    let fixture = Fixture::new();
+    let shown = |protocol| {
+        let text = openssl(fixture.port(protocol), &["-showcerts"]);
         let start = text.find("-----BEGIN CERTIFICATE-----").expect("a certificate");
         text[start..].split("-----END").next().expect("its end").replace('\n', "")
     };
     let written = || {
-        let text = fs::read_to_string(served.folder.path().join("tls.crt")).expect("a file");
+        let text = fs::read_to_string(fixture.folder.path().join("tls.crt")).expect("a file");
         text.split("-----END").next().expect("its end").replace(['\n', '\r'], "")
     };
-    assert_eq!((shown(Place::Tls), shown(Place::Https)), (written(), written()));
-    certify(served.folder.path(), "ns1.example.com");
-    assert!(served.server.reload_changed_certificates().is_empty());
-    assert_eq!((shown(Place::Tls), shown(Place::Https)), (written(), written()));
-    assert!(served.kdig(Place::Quic, &["+quic", "www.example.com"]).contains("192.0.2.1"));
+    assert_eq!((shown(Protocol::Tls), shown(Protocol::Https)), (written(), written()));
+    write_certificate(fixture.folder.path(), "ns1.example.com");
+    assert!(fixture.server.reload_changed_certificates().is_empty());
+    assert_eq!((shown(Protocol::Tls), shown(Protocol::Https)), (written(), written()));
+    assert!(fixture.kdig(Protocol::Quic, &["+quic", "www.example.com"]).contains("192.0.2.1"));
 }
 
 #[test]
 fn an_update_is_answered_over_https() {
-    let (served, (request, check)) = (Served::new(), update::request());
+    let (fixture, (request, check)) = (Fixture::new(), update::request());
     let arguments = ["--header", "content-type: application/dns-message", "--data-binary", "@-"];
-    check(&served.curl(&served.url(), &arguments, &request).2);
+    check(&fixture.curl(&fixture.url(), &arguments, &request).2);
 }

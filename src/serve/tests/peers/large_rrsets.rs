@@ -25,7 +25,7 @@ fn dig(server: &Server, question: &str) -> String {
 #[rstest]
 #[case::one_record(text(LIMIT))]
 #[case::many_records(addresses(LIMIT / 16))]
-fn the_largest_rrset_is_served_and_transferred_whole(#[case] rrset: Rrset) {
+fn the_largest_rrset_is_served_and_transferred_completely(#[case] rrset: Rrset) {
     let (record_type, count) = (rrset.record_type.to_string(), rrset.data().len());
     // The other records make the zone longer than the difference, so that IXFR is incremental.
     let store = Arc::new(SnapshotStore::new(zone_with(&["a", "b", "c", "d", "e"], &text(LIMIT)).expect("a zone")));

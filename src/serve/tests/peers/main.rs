@@ -11,11 +11,11 @@ mod samples;
 #[path = "../support/mod.rs"]
 mod support;
 
+mod edns;
 mod encrypted;
-mod followers;
-mod foreign;
 mod large_rrsets;
 mod record_types;
+mod secondaries;
 mod signatures;
 mod taps;
 mod transfers;

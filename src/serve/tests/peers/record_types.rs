@@ -23,20 +23,20 @@ const KNOT_LACKS: &[&str] = &[
 const BIND_REFUSES: &[&str] = &["MD", "MF"];
 
 #[test]
-fn what_we_write_is_what_bind_nsd_and_knot_read() {
+fn bind_nsd_and_knot_accept_the_presentation_format() {
     for (checker, lacks, refuses) in [
         ("named-checkzone", BIND_LACKS, BIND_REFUSES),
         ("nsd-checkzone", NSD_LACKS, &[]),
         ("kzonecheck", KNOT_LACKS, &[]),
     ] {
         check(checker, &write_zone(checker, lacks, false));
-        // The octets themselves are sound for all of them.
+        // Every checker also accepts the generic form of the data.
         check(checker, &write_zone(checker, refuses, true));
     }
 }
 
 #[test]
-fn what_bind_writes_is_the_data_that_it_read() {
+fn a_zone_dumped_by_bind_parses_to_the_same_data() {
     let file = write_zone("dumped", BIND_LACKS, false);
     let dump = file.with_extension("dump");
     run(tool("named-checkzone").args([
@@ -78,7 +78,7 @@ fn write_zone(checker: &str, without: &[&str], generic: bool) -> std::path::Path
         } else {
             ((*record_type).to_owned(), display_rdata(number, &octets))
         };
-        writeln!(zone, "r{index} {name} {data}").expect("a string takes everything");
+        writeln!(zone, "r{index} {name} {data}").expect("writing to a string cannot fail");
     }
     save(&format!("types-{checker}-{generic}.zone"), &zone)
 }
@@ -105,7 +105,7 @@ fn check(checker: &str, file: &Path) {
         let _ = writeln!(all, "{:>3} {line}", index + 1);
         all
     });
-    assert_eq!(output.code, Some(0), "{checker}: {}\n{numbered}", output.told());
+    assert_eq!(output.code, Some(0), "{checker}: {}\n{numbered}", output.summary());
 }
 
 fn text(path: &Path) -> &str {

@@ -26,13 +26,13 @@ use crate::{
 const SECRET_TEXT: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
 const ANY_PORT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
-/// A server at the time of the system with all keys.
+/// A server with all keys that uses the system clock.
 fn server() -> Server {
     let store = Arc::new(SnapshotStore::new(zone()));
     Server::bind(&[Listener::plain(ANY_PORT)], 1, &store, &PolicyStore::new(policy())).expect("a free port")
 }
 
-fn ask(program: &str, address: SocketAddr, key: &str, more: &[&str]) -> String {
+fn resolve(program: &str, address: SocketAddr, key: &str, more: &[&str]) -> String {
     let (server, port) = (format!("@{}", address.ip()), address.port().to_string());
     let output = run(tool(program).args(["-y", key, &server, "-p", &port, "+norec"]).args(more));
     output.stdout + &output.stderr
@@ -42,27 +42,27 @@ fn ask(program: &str, address: SocketAddr, key: &str, more: &[&str]) -> String {
 #[rstest]
 #[case("dig", &["hmac-sha1", "hmac-sha224", "hmac-sha256", "hmac-sha256-128", "hmac-sha384", "hmac-sha384-192", "hmac-sha512", "hmac-sha512-256"])]
 #[case("kdig", &["hmac-sha1", "hmac-sha224", "hmac-sha256", "hmac-sha384", "hmac-sha512"])]
-fn other_programs_are_believed_and_believe(#[case] program: &str, #[case] algorithms: &[&str]) {
+fn signatures_interoperate_with_dig_and_kdig(#[case] program: &str, #[case] algorithms: &[&str]) {
     let server = server();
     let address = server.addresses()[0];
-    let doubt = |text: &str| text.contains("verif") || text.contains("failed");
+    let has_error = |text: &str| text.contains("verif") || text.contains("failed");
     for algorithm in algorithms {
         for transport in [&[][..], &["+tcp"]] {
             let key = format!("{algorithm}:{algorithm}:{SECRET_TEXT}");
-            let text = ask(program, address, &key, &[transport, &["www.example.com", "A"]].concat());
-            assert!(text.contains("192.0.2.1") && text.contains("NOERROR") && !doubt(&text), "{text}");
+            let text = resolve(program, address, &key, &[transport, &["www.example.com", "A"]].concat());
+            assert!(text.contains("192.0.2.1") && text.contains("NOERROR") && !has_error(&text), "{text}");
             assert!(text.contains("TSIG"), "{text}");
             // First truncated over UDP, with a signature that must also be valid.
-            let text = ask(program, address, &key, &[transport, &["big.example.com", "TXT"]].concat());
-            assert!(text.contains("text-number-099") && !doubt(&text), "{text}");
+            let text = resolve(program, address, &key, &[transport, &["big.example.com", "TXT"]].concat());
+            assert!(text.contains("text-number-099") && !has_error(&text), "{text}");
         }
     }
     assert_eq!(TsigError::ALL.map(|error| server.vitals().tsig_failures().totals().of(error)), [0; 5]);
 
     let wrong = "d3Jvbmcgd3Jvbmcgd3Jvbmc=";
-    let text = ask(program, address, &format!("hmac-sha256:hmac-sha256:{wrong}"), &["www.example.com", "A"]);
+    let text = resolve(program, address, &format!("hmac-sha256:hmac-sha256:{wrong}"), &["www.example.com", "A"]);
     assert!(text.contains("BADSIG") && !text.contains("192.0.2.1"), "{text}");
-    let text = ask(program, address, &format!("hmac-sha256:nobody:{SECRET_TEXT}"), &["www.example.com", "A"]);
+    let text = resolve(program, address, &format!("hmac-sha256:nobody:{SECRET_TEXT}"), &["www.example.com", "A"]);
     assert!(text.contains("BADKEY") && !text.contains("192.0.2.1"), "{text}");
     let totals = server.vitals().tsig_failures().totals();
     // A program may ask again.
@@ -70,22 +70,22 @@ fn other_programs_are_believed_and_believe(#[case] program: &str, #[case] algori
 }
 
 #[test]
-fn dig_is_told_when_it_cuts_too_much() {
+fn dig_gets_badtrunc_for_a_short_mac() {
     let server = server();
     let address = server.addresses()[0];
-    let asked = ["www.example.com", "A"];
-    let text = ask("dig", address, &format!("hmac-sha256-160:cut:{SECRET_TEXT}"), &asked);
+    let question = ["www.example.com", "A"];
+    let text = resolve("dig", address, &format!("hmac-sha256-160:cut:{SECRET_TEXT}"), &question);
     assert!(text.contains("192.0.2.1") && !text.contains("WARNING"), "{text}");
     for key in ["hmac-sha256-152:cut", "hmac-sha256-248:hmac-sha256"] {
-        let text = ask("dig", address, &format!("{key}:{SECRET_TEXT}"), &asked);
+        let text = resolve("dig", address, &format!("{key}:{SECRET_TEXT}"), &question);
         assert!(text.contains("NOTAUTH") && text.contains("BADTRUNC"), "{text}");
     }
 }
 
-/// Answers over UDP with another clock, until it is dropped.
-struct Late(SocketAddr, Arc<AtomicBool>, Option<thread::JoinHandle<()>>);
+/// A UDP server whose clock is in the past. It stops on drop.
+struct SkewedServer(SocketAddr, Arc<AtomicBool>, Option<thread::JoinHandle<()>>);
 
-impl Late {
+impl SkewedServer {
     fn start() -> Self {
         let socket = UdpSocket::bind(ANY_PORT).expect("a socket");
         socket.set_read_timeout(Some(Duration::from_millis(100))).expect("a timeout");
@@ -105,7 +105,7 @@ impl Late {
     }
 }
 
-impl Drop for Late {
+impl Drop for SkewedServer {
     fn drop(&mut self) {
         self.1.store(true, Ordering::Relaxed);
         self.2.take().map(thread::JoinHandle::join);
@@ -115,10 +115,10 @@ impl Drop for Late {
 #[rstest]
 #[case("dig")]
 #[case("kdig")]
-fn other_programs_are_told_that_clocks_differ(#[case] program: &str) {
-    let late = Late::start();
+fn clock_skew_gets_badtime(#[case] program: &str) {
+    let skewed = SkewedServer::start();
     let key = format!("hmac-sha256:hmac-sha256:{SECRET_TEXT}");
-    let text = ask(program, late.0, &key, &["+notcp", "www.example.com", "A"]);
+    let text = resolve(program, skewed.0, &key, &["+notcp", "www.example.com", "A"]);
     // dig prints RCODE and error, kdig the error.
     assert!(text.contains("NOTAUTH") || program == "kdig", "{text}");
     assert!(text.contains("BADTIME") && !text.contains("BADSIG") && !text.contains("192.0.2.1"), "{text}");
@@ -128,7 +128,7 @@ fn other_programs_are_told_that_clocks_differ(#[case] program: &str) {
 #[rstest]
 #[case("dig")]
 #[case("kdig")]
-fn other_programs_believe_a_signed_stream(#[case] program: &str) {
+fn dig_and_kdig_verify_a_signed_transfer(#[case] program: &str) {
     for algorithm in [Algorithm::HmacSha1, Algorithm::HmacSha256, Algorithm::HmacSha512] {
         let listener = TcpListener::bind(ANY_PORT).expect("a port");
         let address = listener.local_addr().expect("an address");
@@ -141,11 +141,11 @@ fn other_programs_believe_a_signed_stream(#[case] program: &str) {
             let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
             let mut signer = policy().keys.verify(&request, now).expect("good").expect("signed");
             for record_type in ["SOA", "A", "SOA"] {
-                let asked = if record_type == "A" { "www.example.com" } else { "example.com" };
-                let mut message = respond(&zone(), &query(asked, record_type), Transport::Tcp).expect("an answer");
+                let qname = if record_type == "A" { "www.example.com" } else { "example.com" };
+                let mut message = respond(&zone(), &query(qname, record_type), Transport::Tcp).expect("an answer");
                 message[..2].copy_from_slice(&request[..2]);
                 // The question is that of the transfer.
-                let question_end = 12 + asked.len() + 2 + 4;
+                let question_end = 12 + qname.len() + 2 + 4;
                 message.splice(question_end - 4..question_end - 2, [0, 252]);
                 if record_type == "A" {
                     message.drain(12..question_end);
@@ -158,7 +158,7 @@ fn other_programs_believe_a_signed_stream(#[case] program: &str) {
             }
         });
         let key = format!("{algorithm}:{algorithm}:{SECRET_TEXT}");
-        let text = ask(program, address, &key, &["example.com", "AXFR"]);
+        let text = resolve(program, address, &key, &["example.com", "AXFR"]);
         thread.join().expect("no panic");
         assert!(text.contains("192.0.2.1") && text.matches("SOA").count() >= 2, "{text}");
         assert!(!text.contains("verif") && !text.contains("failed"), "{text}");
@@ -166,7 +166,7 @@ fn other_programs_believe_a_signed_stream(#[case] program: &str) {
 }
 
 #[test]
-fn the_other_program_does_look_at_signatures() {
+fn dig_reports_an_unsigned_answer() {
     // A control for the tests above: an unsigned answer is not accepted.
     let listener = UdpSocket::bind(ANY_PORT).expect("a socket");
     let address = listener.local_addr().expect("an address");
@@ -178,7 +178,7 @@ fn the_other_program_does_look_at_signatures() {
         listener.send_to(&answer, from).expect("sent");
     });
     let key = format!("hmac-sha256:hmac-sha256:{SECRET_TEXT}");
-    let text = ask("dig", address, &key, &["+notcp", "+tries=1", "+time=5", "www.example.com", "A"]);
+    let text = resolve("dig", address, &key, &["+notcp", "+tries=1", "+time=5", "www.example.com", "A"]);
     thread.join().expect("no panic");
     assert!(text.contains("Couldn't verify signature"), "{text}");
 }

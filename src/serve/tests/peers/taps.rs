@@ -9,7 +9,7 @@ use std::{
 use mcdns_serve::{Dnstap, DnstapOutput};
 use support::process::{Process, run, tool};
 
-use crate::fixtures::taps::{PATIENCE, dnstap, exceed_rate_limit, server, tcp, udp, wait_for};
+use crate::fixtures::taps::{TIMEOUT, dnstap, exceed_rate_limit, server, tcp, udp, wait_for};
 
 /// Captures what is sent to `socket` into `file`, which is complete after SIGTERM.
 fn capture(socket: &Path, file: &Path) -> Process {
@@ -22,7 +22,7 @@ fn read(arguments: &[&str], file: &Path) -> String {
 }
 
 #[test]
-fn what_a_receiver_captures_is_what_was_asked_and_answered() {
+fn a_receiver_captures_queries_and_responses() {
     let folder = tempfile::tempdir().expect("a folder");
     let (socket, file) = (folder.path().join("tap.sock"), folder.path().join("capture"));
     let server = server();
@@ -94,7 +94,7 @@ fn a_receiver_that_comes_back_is_served_again() {
 }
 
 #[test]
-fn a_file_of_dnstap_is_read_by_others_and_begun_anew_after_a_rename() {
+fn a_dnstap_file_is_readable_and_is_reopened_after_rotation() {
     let folder = tempfile::tempdir().expect("a folder");
     let (path, renamed) = (folder.path().join("tap"), folder.path().join("tap.1"));
     let server = server();
@@ -105,7 +105,7 @@ fn a_file_of_dnstap_is_read_by_others_and_begun_anew_after_a_rename() {
     wait_for("written", &counters, |totals| totals.tapped == 1);
     fs::rename(&path, &renamed).expect("renamed");
     counters.taps().reopen();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !path.exists() {
         assert!(Instant::now() < deadline, "no new file");
         std::thread::sleep(Duration::from_millis(5));
@@ -117,7 +117,7 @@ fn a_file_of_dnstap_is_read_by_others_and_begun_anew_after_a_rename() {
     let [before, after] = [&renamed, &path].map(|file| read(&[], file));
     assert!(before.contains(" AR ") && before.contains("www.example.com/IN/A") && before.lines().count() == 1);
     assert!(after.contains("other.example.com/IN/A") && after.lines().count() == 1, "{after}");
-    // Starting leaves existing content in place.
+    // At startup, an existing file is kept with the suffix `.old`.
     let again = crate::fixtures::taps::server();
     again.counters().taps().set(None, Some(&settings)).expect("the file is opened");
     again.stop();

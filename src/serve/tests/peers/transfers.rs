@@ -11,7 +11,7 @@ use crate::{
 };
 
 #[test]
-fn dig_and_kdig_take_whole_zones_and_differences_signed_and_not() {
+fn dig_and_kdig_accept_axfr_and_ixfr_with_and_without_tsig() {
     let store = large(3_000);
     let key = Key::new(name("transfer-key"), Algorithm::HmacSha256, *b"0123456789abcdef0123456789abcdef");
     let rules = vec![AccessRule { networks: Vec::new(), keys: vec![name("transfer-key")] }];
@@ -22,24 +22,24 @@ fn dig_and_kdig_take_whole_zones_and_differences_signed_and_not() {
     let server = Server::bind(&listener, 1, &store, &policies).expect("a free port");
     let port = server.addresses()[0].port().to_string();
     publish_text(&store, "new A 192.0.2.9", &[]);
-    let ask =
+    let resolve =
         |program: &str, arguments: &[&str]| run(tool(program).args(["@127.0.0.1", "-p", &port]).args(arguments)).stdout;
     let count = |program: &str, arguments: &[&str]| {
-        let text = ask(program, arguments);
+        let text = resolve(program, arguments);
         assert!(!text.contains("failed") && !text.contains("WARNING"), "{program} {arguments:?}: {text}");
         text.lines().filter(|line| !line.is_empty() && !line.starts_with(';')).count()
     };
     let secret = "hmac-sha256:transfer-key:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
-    let whole = 3_000 + 2 + 1 + 2;
-    assert_eq!(count("dig", &[APEX, "AXFR"]), whole);
-    assert_eq!(count("kdig", &[APEX, "AXFR"]), whole);
+    let zone_records = 3_000 + 2 + 1 + 2;
+    assert_eq!(count("dig", &[APEX, "AXFR"]), zone_records);
+    assert_eq!(count("kdig", &[APEX, "AXFR"]), zone_records);
     assert_eq!(count("dig", &[APEX, "IXFR=2"]), 5);
     assert_eq!(count("kdig", &["+tcp", APEX, "IXFR=2"]), 5);
     assert_eq!(count("dig", &["+notcp", APEX, "IXFR=2"]), 5);
     policies.store(by_key);
     // Each of the many messages is signed over the one before; dig and kdig verify them all.
-    assert!(count("dig", &["-y", secret, APEX, "AXFR"]) > whole + 2, "and a TSIG record for each message");
-    assert!(count("kdig", &["-y", secret, APEX, "AXFR"]) >= whole);
+    assert!(count("dig", &["-y", secret, APEX, "AXFR"]) > zone_records + 2, "and a TSIG record for each message");
+    assert!(count("kdig", &["-y", secret, APEX, "AXFR"]) >= zone_records);
     assert!(count("dig", &["-y", secret, APEX, "IXFR=2"]) >= 5);
-    assert!(ask("dig", &[APEX, "AXFR"]).contains("Transfer failed"));
+    assert!(resolve("dig", &[APEX, "AXFR"]).contains("Transfer failed"));
 }

@@ -6,9 +6,9 @@ use support::process::{run, tool};
 
 use crate::fixtures::wildcard::server;
 
-/// Otherwise dig complains of a "reply from unexpected source".
+/// If the source is not the queried address, dig reports a "reply from unexpected source".
 #[test]
-fn dig_takes_the_answers() {
+fn dig_accepts_answers_from_every_address() {
     let (_server, port) = server(Ipv4Addr::UNSPECIFIED.into());
     for address in ["127.0.0.2", "127.0.0.3"] {
         let server = format!("@{address}");

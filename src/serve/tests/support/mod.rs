@@ -1,4 +1,4 @@
-//! Zones and questions in presentation format.
+//! Test helpers that build zones and queries from text, and format responses.
 
 #![allow(dead_code, reason = "each test program uses its own part")]
 
@@ -25,7 +25,8 @@ pub(crate) fn name(text: &str) -> OwnerName {
     OwnerName::parse(text).expect("a good name")
 }
 
-/// A zone from lines `OWNER TYPE DATA` (TTL 180, names relative to the apex, `@` for the apex) and `OWNER climb`.
+/// A zone from lines `OWNER TYPE DATA` (TTL 180, names relative to the apex, `@` for the apex). `OWNER climb` gives the
+/// owner's region and availability zone names a fallback CNAME to the next wider name.
 pub(crate) fn zone(apex: &str, text: &str) -> (OwnerName, ZonePatch) {
     let apex = name(apex);
     let absolute = |text: &str| match text.strip_suffix('.') {
@@ -77,9 +78,9 @@ pub(crate) fn snapshot(zones: &[(&str, &str)]) -> Snapshot {
 }
 
 /// A query with RD and ID 0x1234; the name keeps its case.
-pub(crate) fn query(asked: &str, record_type: &str) -> Vec<u8> {
+pub(crate) fn query(qname: &str, record_type: &str) -> Vec<u8> {
     let mut message = vec![0x12, 0x34, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0];
-    for label in asked.split('.').filter(|label| !label.is_empty()) {
+    for label in qname.split('.').filter(|label| !label.is_empty()) {
         message.push(u8::try_from(label.len()).expect("a short label"));
         message.extend_from_slice(label.as_bytes());
     }
@@ -108,7 +109,7 @@ pub(crate) fn respond(snapshot: &Snapshot, request: &[u8], transport: Transport)
         .map(|reply| reply.octets.to_vec())
 }
 
-/// A client that asks over `transport`.
+/// A client that queries over `transport`.
 pub(crate) fn client(transport: Transport) -> Client {
     Client { address: ([192, 0, 2, 200], 5353).into(), transport }
 }
@@ -123,14 +124,14 @@ pub(crate) fn reply(answer: Answer<'_>) -> Option<Reply<'_>> {
 }
 
 /// The answer to a UDP query with EDNS: status, flags, sections, one record a line.
-pub(crate) fn ask(snapshot: &Snapshot, asked: &str, record_type: &str) -> String {
-    let request = with_edns(query(asked, record_type), 1232, 0, 0, &[]);
+pub(crate) fn resolve(snapshot: &Snapshot, qname: &str, record_type: &str) -> String {
+    let request = with_edns(query(qname, record_type), 1232, 0, 0, &[]);
     show(&respond(snapshot, &request, Transport::Udp).expect("an answer"))
 }
 
 pub(crate) fn show(octets: &[u8]) -> String {
-    let message = Message::from_vec(octets).expect("a message that a foreign parser reads");
-    // hickory-proto calls 16 by its name in TSIG.
+    let message = Message::from_vec(octets).expect("a message that hickory-proto reads");
+    // hickory-proto prints RCODE 16 as BADSIG, its meaning in TSIG records.
     let mut text = format!("{:?}", message.metadata.response_code).to_uppercase().replace("BADSIG", "BADVERS");
     for (flag, word) in [(message.metadata.authoritative, " aa"), (message.metadata.truncation, " tc")] {
         text.push_str(if flag { word } else { "" });

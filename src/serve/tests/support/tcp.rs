@@ -30,8 +30,8 @@ pub(crate) fn connect(server: &Server) -> TcpStream {
     stream
 }
 
-pub(crate) fn framed(asked: &str, record_type: &str, id: u16) -> Vec<u8> {
-    let mut request = query(asked, record_type);
+pub(crate) fn framed(qname: &str, record_type: &str, id: u16) -> Vec<u8> {
+    let mut request = query(qname, record_type);
     request[..2].copy_from_slice(&id.to_be_bytes());
     [&u16::try_from(request.len()).expect("short").to_be_bytes(), &request[..]].concat()
 }

@@ -14,9 +14,9 @@ use std::{
 /// UDP sockets that take turns in sending queries, so that the kernel spreads them among all sockets of the server.
 const CLIENTS: usize = 32;
 /// Time limit for an answer on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Asks until it is told to stop, and returns the numbers of queries and answers.
+/// Sends queries until the stop flag is set, and returns the numbers of queries and answers.
 type Work = fn(SocketAddr, &[u8], &AtomicBool, &AtomicUsize) -> io::Result<(usize, usize)>;
 
 /// 2,000 queries a second over UDP, and new TCP connections one after the other, with one query each.
@@ -33,7 +33,7 @@ impl Traffic {
             let (query, stop, answered) = (query.to_vec(), Arc::clone(&stop), Arc::clone(&answered));
             thread::spawn(move || work(server, &query, &stop, &answered))
         };
-        let threads = vec![run(ask_over_udp), run(ask_over_tcp)];
+        let threads = vec![run(query_over_udp), run(query_over_tcp)];
         Self { stop, answered, threads }
     }
 
@@ -41,7 +41,7 @@ impl Traffic {
     pub(crate) fn wait_for(&self, answers: usize) {
         let (start, wanted) = (Instant::now(), self.answered.load(Ordering::Relaxed) + answers);
         while self.answered.load(Ordering::Relaxed) < wanted {
-            assert!(start.elapsed() < PATIENCE, "answers stay out");
+            assert!(start.elapsed() < TIMEOUT, "timed out waiting for answers");
             thread::sleep(Duration::from_millis(5));
         }
     }
@@ -54,7 +54,7 @@ impl Traffic {
     }
 }
 
-fn ask_over_udp(
+fn query_over_udp(
     server: SocketAddr,
     query: &[u8],
     stop: &AtomicBool,
@@ -69,7 +69,7 @@ fn ask_over_udp(
     }
     let (start, mut sent, mut received, mut last) = (Instant::now(), 0, 0, Instant::now());
     let mut reply = [0; 512];
-    while !stop.load(Ordering::Relaxed) || (received < sent && last.elapsed() < PATIENCE) {
+    while !stop.load(Ordering::Relaxed) || (received < sent && last.elapsed() < TIMEOUT) {
         let due = usize::try_from(start.elapsed().as_millis()).unwrap_or(usize::MAX) * 2;
         while sent < due && !stop.load(Ordering::Relaxed) {
             sockets[sent % CLIENTS].send(query)?;
@@ -86,12 +86,12 @@ fn ask_over_udp(
     Ok((sent, received))
 }
 
-fn ask_over_tcp(server: SocketAddr, query: &[u8], stop: &AtomicBool, _: &AtomicUsize) -> io::Result<(usize, usize)> {
+fn query_over_tcp(server: SocketAddr, query: &[u8], stop: &AtomicBool, _: &AtomicUsize) -> io::Result<(usize, usize)> {
     let framed = [&u16::try_from(query.len()).unwrap_or(0).to_be_bytes()[..], query].concat();
     let (mut sent, mut received) = (0, 0);
     while !stop.load(Ordering::Relaxed) {
         let mut stream = TcpStream::connect(server)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
         sent += 1;
         let mut length = [0; 2];
         let exchange = stream.write_all(&framed).and_then(|()| stream.read_exact(&mut length));

@@ -1,4 +1,4 @@
-//! An update that only whoever reads the queue can answer.
+//! A signed dynamic update, and a mock consumer of the update queue that answers it with a distinctive RCODE.
 
 use std::{sync::Arc, thread};
 

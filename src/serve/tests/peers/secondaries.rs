@@ -30,8 +30,8 @@ const SECRET: &[u8] = b"0123456789abcdef0123456789abcdef";
 const SECRET_BASE64: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
 const WAIT: Duration = Duration::from_mins(1);
 
-/// All records that a server gives out, as dig prints them.
-fn whole(server: SocketAddr, algorithm: Algorithm) -> BTreeSet<String> {
+/// All records of a server's zone by AXFR, as dig prints them.
+fn axfr(server: SocketAddr, algorithm: Algorithm) -> BTreeSet<String> {
     let port = server.port().to_string();
     let key = format!("{algorithm}:transfer-key:{SECRET_BASE64}");
     let text =
@@ -40,7 +40,7 @@ fn whole(server: SocketAddr, algorithm: Algorithm) -> BTreeSet<String> {
     records.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
 }
 
-fn follow(
+fn check_replication(
     algorithm: Algorithm,
     settings: impl FnOnce(&str, u16, u16) -> String,
     command: impl FnOnce(&str) -> Command,
@@ -70,11 +70,16 @@ fn follow(
     let until_same = || {
         let end = Instant::now() + WAIT;
         loop {
-            let (ours, theirs) = (whole(primary, algorithm), whole(secondary, algorithm));
-            if ours == theirs && ours.len() > 2_000 {
+            let (expected, actual) = (axfr(primary, algorithm), axfr(secondary, algorithm));
+            if expected == actual && expected.len() > 2_000 {
                 return;
             }
-            assert!(Instant::now() < end, "{} records here, {} there", ours.len(), theirs.len());
+            assert!(
+                Instant::now() < end,
+                "{} records on the primary, {} on the secondary",
+                expected.len(),
+                actual.len()
+            );
             std::thread::sleep(Duration::from_millis(100));
         }
     };
@@ -100,13 +105,13 @@ fn follow(
     );
 }
 
-/// Its settings use names for truncated algorithms that differ from those on the wire.
+/// BIND's settings use names for truncated algorithms that differ from those on the wire.
 #[rstest::rstest]
 #[case(Algorithm::HmacSha256)]
 #[case(Algorithm::HmacSha256_128)]
 #[case(Algorithm::HmacSha384_192)]
 #[case(Algorithm::HmacSha512_256)]
-fn bind_follows_by_differences_signed(#[case] algorithm: Algorithm) {
+fn bind_replicates_by_signed_ixfr(#[case] algorithm: Algorithm) {
     let settings = |folder: &str, port: u16, primary: u16| {
         format!(
             "options {{\n  directory \"{folder}\";\n  pid-file none;\n  session-keyfile none;\n  \
@@ -118,7 +123,7 @@ fn bind_follows_by_differences_signed(#[case] algorithm: Algorithm) {
              allow-transfer {{ key transfer-key; }};\n  request-ixfr yes;\n}};\n"
         )
     };
-    follow(algorithm, settings, |file| {
+    check_replication(algorithm, settings, |file| {
         let mut bind = tool("named");
         bind.args(["-f", "-n", "1", "-c", file]);
         bind
@@ -126,7 +131,7 @@ fn bind_follows_by_differences_signed(#[case] algorithm: Algorithm) {
 }
 
 #[test]
-fn nsd_follows_by_differences_signed() {
+fn nsd_replicates_by_signed_ixfr() {
     let settings = |folder: &str, port: u16, primary: u16| {
         format!(
             "server:\n  ip-address: 127.0.0.1@{port}\n  username: \"\"\n  server-count: 1\n  zonesdir: \"{folder}\"\n  \
@@ -137,7 +142,7 @@ fn nsd_follows_by_differences_signed() {
              request-xfr: 127.0.0.1@{primary} transfer-key\n  provide-xfr: 127.0.0.1 transfer-key\n"
         )
     };
-    follow(Algorithm::HmacSha256, settings, |file| {
+    check_replication(Algorithm::HmacSha256, settings, |file| {
         let mut nsd = tool("nsd");
         nsd.args(["-d", "-c", file]);
         nsd
@@ -145,7 +150,7 @@ fn nsd_follows_by_differences_signed() {
 }
 
 #[test]
-fn knot_follows_by_differences_signed() {
+fn knot_replicates_by_signed_ixfr() {
     let settings = |folder: &str, port: u16, primary: u16| {
         format!(
             "server:\n  listen: 127.0.0.1@{port}\n  rundir: \"{folder}\"\n  pidfile: \"{folder}/knot.pid\"\n\
@@ -157,7 +162,7 @@ fn knot_follows_by_differences_signed() {
              zone:\n  - domain: {APEX}\n    storage: \"{folder}\"\n    master: primary\n    acl: all\n"
         )
     };
-    follow(Algorithm::HmacSha256, settings, |file| {
+    check_replication(Algorithm::HmacSha256, settings, |file| {
         let mut knot = tool("knotd");
         knot.args(["-c", file]);
         knot

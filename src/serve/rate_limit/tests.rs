@@ -1,3 +1,5 @@
+//! Tests of response rate limiting, including a comparison with NSD's algorithm.
+
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use proptest::prelude::*;
@@ -16,11 +18,11 @@ fn client(third: u8, last: u8) -> IpAddr {
 
 /// Number of answers out of `count` that are sent in this second.
 fn sent(limiter: &RateLimiter, now: u64, count: usize, client: IpAddr, reply: &Reply<'_>) -> usize {
-    (0..count).filter(|_| limiter.judge_at(now, LIMIT, client, reply) == Verdict::Send).count()
+    (0..count).filter(|_| limiter.decide_at(now, LIMIT, client, reply) == Verdict::Send).count()
 }
 
 #[test]
-fn a_flood_is_stopped_within_its_first_second_and_let_go_when_it_ends() {
+fn a_flood_is_limited_from_its_first_second_until_its_rate_decays() {
     let limiter = RateLimiter::new();
     let data = reply(0, 1, 77);
     // Twice the limit, because the rate settles at that.
@@ -35,7 +37,7 @@ fn a_flood_is_stopped_within_its_first_second_and_let_go_when_it_ends() {
 }
 
 #[test]
-fn who_stays_below_the_limit_is_never_limited() {
+fn a_client_below_the_limit_is_never_limited() {
     let limiter = RateLimiter::new();
     for now in 0..100 {
         assert_eq!(sent(&limiter, now, 9, client(2, 1), &reply(0, 1, 77)), 9, "second {now}");
@@ -54,7 +56,7 @@ fn a_network_shares_its_limit_and_other_networks_and_kinds_have_their_own() {
     let v6 = |third, last| IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, third, 0, 0, 0, last));
     assert_eq!(sent(&limiter, 0, 100, v6(1, 1), &reply(0, 1, 77)), 19);
     assert_eq!(sent(&limiter, 0, 1, v6(0xff, 9), &reply(0, 1, 77)), 0, "the same /56");
-    assert_eq!(sent(&limiter, 0, 1, v6(0x100, 1), &reply(0, 1, 77)), 1, "another one");
+    assert_eq!(sent(&limiter, 0, 1, v6(0x100, 1), &reply(0, 1, 77)), 1, "another /56");
 }
 
 #[test]
@@ -62,16 +64,16 @@ fn a_client_that_is_trusted_is_exempt() {
     let limiter = RateLimiter::new();
     let trusted = Reply { trusted: true, ..reply(0, 1, 77) };
     assert_eq!(sent(&limiter, 0, 1_000, client(2, 1), &trusted), 1_000);
-    assert_eq!(sent(&limiter, 0, 100, client(2, 1), &reply(0, 1, 77)), 19, "and does not count");
+    assert_eq!(sent(&limiter, 0, 100, client(2, 1), &reply(0, 1, 77)), 19, "trusted queries are not counted");
 }
 
 #[test]
-fn slip_says_how_many_of_the_limited_answers_are_sent() {
+fn slip_sets_the_share_of_limited_answers_that_are_sent() {
     for (slip, low, high) in [(0, 0, 0), (1, 1_000, 1_000), (2, 400, 600), (10, 50, 160)] {
         let limiter = RateLimiter::new();
         let limit = RateLimit { slip, ..LIMIT };
         for _ in 0..1_019 {
-            limiter.judge_at(0, limit, client(2, 1), &reply(0, 1, 77));
+            limiter.decide_at(0, limit, client(2, 1), &reply(0, 1, 77));
         }
         let totals = limiter.totals();
         assert_eq!((totals.limited, totals.slipped + totals.dropped), (1_000, 1_000));
@@ -80,12 +82,12 @@ fn slip_says_how_many_of_the_limited_answers_are_sent() {
 }
 
 #[test]
-fn a_flood_from_ever_new_networks_neither_grows_the_table_nor_washes_out_a_busy_bucket() {
+fn a_flood_from_many_networks_neither_grows_the_table_nor_evicts_a_busy_bucket() {
     let limiter = RateLimiter::new();
     assert_eq!(sent(&limiter, 0, 1_000, client(2, 1), &reply(0, 1, 77)), 19);
     for number in 0..400_000_u32 {
         let other = IpAddr::V4(Ipv4Addr::from_bits(0x0a00_0000 + (number << 8)));
-        limiter.judge_at(0, LIMIT, other, &reply(0, 1, 77));
+        limiter.decide_at(0, LIMIT, other, &reply(0, 1, 77));
     }
     assert_eq!(sent(&limiter, 0, 100, client(2, 1), &reply(0, 1, 77)), 0, "still known");
     assert_eq!(size_of_val(&limiter.lines.get().expect("made")[..]), 1 << 20);
@@ -103,7 +105,7 @@ fn threads_that_count_in_one_bucket_lose_no_answer() {
 }
 
 #[test]
-fn what_slips_has_tc_its_edns_and_no_more_octets_than_the_query() {
+fn a_slipped_answer_has_tc_and_edns_and_is_no_longer_than_the_query() {
     let question = b"\x03www\x07example\x03com\x00\x00\x01\x00\x01";
     let opt = b"\x00\x00\x29\x04\xd0\x00\x00\x00\x00\x00\x00";
     let header = |flags: [u8; 2], additional: u8| {

@@ -1,4 +1,4 @@
-//! Requests that are not plain queries: other opcodes, classes and types, options, signatures, and malformed messages.
+//! The slow path: requests with other opcodes, classes or types, EDNS options or TSIG, and malformed messages.
 //!
 //! ```text
 //!   BADVERS ◄── version of EDNS        (RFC 6891 section 6.1.3)
@@ -17,7 +17,7 @@
 use mcdns_answer::{Requester, Snapshot};
 use mcdns_dns::RecordType;
 
-use super::{Answer, Chain, Reply, Responder, is_for_itself};
+use super::{Answer, Chain, Reply, Responder, is_meta_type};
 use crate::{
     client::{Client, Transport},
     edns::{self, ReplyOptions, RequestOptions, Subnet, Verdict},
@@ -29,7 +29,8 @@ use crate::{
     wire::{OPCODE, QR},
 };
 
-/// Opcodes as they stand in the header (RFC 1035 section 4.1.1, RFC 1996 section 3.12, RFC 2136 section 1.3).
+/// Opcodes shifted to their position in the header (RFC 1035 section 4.1.1, RFC 1996 section 3.12, RFC 2136 section
+/// 1.3).
 const QUERY: u8 = 0;
 const NOTIFY: u8 = 4 << 3;
 const UPDATE: u8 = 5 << 3;
@@ -60,7 +61,7 @@ impl Responder {
     /// Answers anything that is not a plain query, or has no plain answer.
     #[cold]
     #[inline(never)]
-    pub(super) fn respond_unusual(&mut self, request: &Request<'_>) -> Answer<'_> {
+    pub(super) fn respond_slow(&mut self, request: &Request<'_>) -> Answer<'_> {
         if request.octets[2] & QR != 0 {
             return Answer::Silence;
         }
@@ -75,22 +76,22 @@ impl Responder {
     pub(super) fn unsigned(&mut self, request: &Request<'_>, parts: &Parts<'_>) -> Answer<'_> {
         let mut options = ReplyOptions::default();
         if parts.edns.is_some_and(|edns| edns.version > 0) {
-            return self.say(request, parts, BADVERS, &options);
+            return self.respond_empty(request, parts, BADVERS, &options);
         }
         if parts.malformed == Some(Malformed::Opt) {
-            return self.say(request, parts, FORMERR, &options);
+            return self.respond_empty(request, parts, FORMERR, &options);
         }
         let opcode = request.octets[2] & OPCODE;
         if !(matches!(opcode, QUERY | NOTIFY) || opcode == UPDATE && self.updates.is_some()) {
             options.error = Some(edns::NOT_SUPPORTED);
-            return self.say(request, parts, NOTIMP, &options);
+            return self.respond_empty(request, parts, NOTIMP, &options);
         }
         if parts.malformed.is_some() {
-            return self.say(request, parts, FORMERR, &options);
+            return self.respond_empty(request, parts, FORMERR, &options);
         }
         let verdict = match self.read_options(request, parts, &mut options) {
             Ok(verdict) => verdict,
-            Err(edns::BadOption) => return self.say(request, parts, FORMERR, &options),
+            Err(edns::BadOption) => return self.respond_empty(request, parts, FORMERR, &options),
         };
         let Some(question) = parts.question else {
             let rcode = match (number(request.octets, 4), opcode, verdict) {
@@ -99,14 +100,14 @@ impl Responder {
                 // RFC 9619 section 4: QDCOUNT above 1 is a FORMERR.
                 _ => FORMERR,
             };
-            return self.say(request, parts, rcode, &options);
+            return self.respond_empty(request, parts, rcode, &options);
         };
         if request.snapshot.is_split() {
             options.error = Some(edns::PROHIBITED);
-            return self.say(request, parts, REFUSED, &options);
+            return self.respond_empty(request, parts, REFUSED, &options);
         }
         if opcode == NOTIFY {
-            return self.notified(request, parts, options);
+            return self.respond_notify(request, parts, options);
         }
         if opcode == UPDATE {
             return self.update(request, parts, options);
@@ -115,25 +116,25 @@ impl Responder {
             || number(request.octets, 8) != 0 && question.record_type != RecordType::IXFR;
         match (question.class, question.record_type) {
             // OPT is not a type that can be asked for (RFC 6891 section 6.1.1).
-            (_, RecordType::OPT) => self.say(request, parts, FORMERR, &options),
-            _ if has_records => self.say(request, parts, FORMERR, &options),
+            (_, RecordType::OPT) => self.respond_empty(request, parts, FORMERR, &options),
+            _ if has_records => self.respond_empty(request, parts, FORMERR, &options),
             (CLASS_CH, _) => self.chaos(request, parts, options),
             (CLASS_IN, RecordType::AXFR | RecordType::IXFR) => self.transfer(request, parts, options),
             // TKEY, TSIG, MAILB, MAILA.
-            (CLASS_IN, record_type) if is_for_itself(record_type) => {
+            (CLASS_IN, record_type) if is_meta_type(record_type) => {
                 options.error = Some(edns::NOT_SUPPORTED);
-                self.say(request, parts, NOTIMP, &options)
+                self.respond_empty(request, parts, NOTIMP, &options)
             }
             (CLASS_IN, _) => self.look_up(request, parts, options),
             _ => {
                 options.error = Some(edns::NOT_AUTHORITATIVE);
-                self.say(request, parts, REFUSED, &options)
+                self.respond_empty(request, parts, REFUSED, &options)
             }
         }
     }
 
     /// An answer without records.
-    pub(super) fn say(
+    pub(super) fn respond_empty(
         &mut self,
         request: &Request<'_>,
         parts: &Parts<'_>,
@@ -210,29 +211,34 @@ impl Responder {
         options: &mut ReplyOptions<'a>,
     ) -> Result<Option<Verdict>, edns::BadOption> {
         let Request { policy, client, .. } = request;
-        let asked = RequestOptions::read(parts.options, client.transport, policy.cookies.is_some())?;
-        options.subnet = asked.subnet;
-        options.padding = asked.padding;
-        options.nsid = policy.nsid.as_deref().filter(|_| asked.nsid);
+        let requested = RequestOptions::read(parts.options, client.transport, policy.cookies.is_some())?;
+        options.subnet = requested.subnet;
+        options.padding = requested.padding;
+        options.nsid = policy.nsid.as_deref().filter(|_| requested.nsid);
         // RFC 7828 section 3.1: "in units of 100 milliseconds".
         options.keepalive =
-            asked.keepalive.then(|| u16::try_from(self.options.idle.as_millis() / 100).unwrap_or(u16::MAX));
-        let judged = policy
+            requested.keepalive.then(|| u16::try_from(self.options.idle.as_millis() / 100).unwrap_or(u16::MAX));
+        let verified = policy
             .cookies
             .as_ref()
-            .zip(asked.cookie)
-            .map(|(secrets, cookie)| secrets.judge(cookie, client.address.ip(), self.clock.now()));
-        options.cookie = judged.map(|(_, cookie)| cookie);
-        options.trusted = judged.is_some_and(|(verdict, _)| verdict == Verdict::Good);
-        Ok(judged.map(|(verdict, _)| verdict))
+            .zip(requested.cookie)
+            .map(|(secrets, cookie)| secrets.verify(cookie, client.address.ip(), self.clock.now()));
+        options.cookie = verified.map(|(_, cookie)| cookie);
+        options.trusted = verified.is_some_and(|(verdict, _)| verdict == Verdict::Good);
+        Ok(verified.map(|(verdict, _)| verdict))
     }
 
-    /// Answers a NOTIFY, whose sender takes us for a secondary: NOTAUTH for zones of others, as Knot does, and REFUSED
-    /// for ours, as NSD does if nobody is allowed to notify.
-    fn notified(&mut self, request: &Request<'_>, parts: &Parts<'_>, mut options: ReplyOptions<'_>) -> Answer<'_> {
-        let is_ours = request.snapshot.find_zone(&self.name, RecordType::SOA).is_some_and(|(_, apex)| apex == 0);
-        let (rcode, error) = if is_ours { (REFUSED, edns::PROHIBITED) } else { (NOTAUTH, edns::NOT_AUTHORITATIVE) };
+    /// Answers a NOTIFY, although this server is not a secondary: NOTAUTH for unknown zones, as Knot does, and REFUSED
+    /// for served zones, as NSD does if nobody is allowed to notify.
+    fn respond_notify(
+        &mut self,
+        request: &Request<'_>,
+        parts: &Parts<'_>,
+        mut options: ReplyOptions<'_>,
+    ) -> Answer<'_> {
+        let is_served = request.snapshot.find_zone(&self.name, RecordType::SOA).is_some_and(|(_, apex)| apex == 0);
+        let (rcode, error) = if is_served { (REFUSED, edns::PROHIBITED) } else { (NOTAUTH, edns::NOT_AUTHORITATIVE) };
         options.error = Some(error);
-        self.say(request, parts, rcode, &options)
+        self.respond_empty(request, parts, rcode, &options)
     }
 }

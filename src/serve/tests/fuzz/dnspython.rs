@@ -1,4 +1,4 @@
-//! dnspython reads every answer too.
+//! Checks that dnspython can parse the answers to fuzzed requests.
 
 use std::{cell::RefCell, io::Write as _, panic::AssertUnwindSafe, path::Path, process::Command};
 
@@ -6,7 +6,7 @@ use bolero::produce;
 use fuzzing::check;
 use support::process::run;
 
-use crate::fuzz::{checked::respond, exchange::Exchange, laws, strict, world::World};
+use crate::fuzz::{exchange::Exchange, fixture::Fixture, harness::respond, invariants, strict};
 
 /// Debian's Python, which has Debian's dnspython; elsewhere the one in PATH.
 const DEBIAN_PYTHON: &str = "/usr/bin/python3";
@@ -30,18 +30,18 @@ print('read', count)
 
 #[test]
 fn dnspython_reads_every_answer() {
-    let world = World::new();
-    let responders = world.responders();
+    let fixture = Fixture::new();
+    let responders = fixture.responders();
     let answers = RefCell::new(Vec::new());
-    let mut all = AssertUnwindSafe((world, responders, &answers));
+    let mut all = AssertUnwindSafe((fixture, responders, &answers));
     check!(3_000, produce::<Exchange>(), |exchange| {
-        let (world, responders, answers) = &mut *all;
-        let Some(reply) = respond(world, responders, exchange) else { return };
+        let (fixture, responders, answers) = &mut *all;
+        let Some(reply) = respond(fixture, responders, exchange) else { return };
         let read = strict::read(reply.octets).expect("a well-formed answer");
         // Without the request's MAC, dnspython reads no signed message, nor any with an unassigned opcode. Updates must
         // have more than a question (RFC 2136 section 2.3), which is all that we echo.
         let is_known = matches!(reply.octets[2] >> 3 & 15, 0 | 1 | 2 | 4);
-        if !read.tsig && is_known && !laws::has_subnet_without_family(reply.octets, &read) {
+        if !read.tsig && is_known && !invariants::has_subnet_without_family(reply.octets, &read) {
             answers.borrow_mut().push((reply.rcode, reply.octets.to_vec()));
         }
     });

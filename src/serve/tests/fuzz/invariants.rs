@@ -5,16 +5,16 @@ use mcdns_serve::{ListenerOptions, Reply, Transport};
 
 use crate::fuzz::{
     exchange::Exchange,
-    strict::{self, Read, Record},
-    world::NOW,
+    fixture::NOW,
+    strict::{self, ParsedMessage, Record},
 };
 
 /// RCODEs that we use.
 const RCODES: [u16; 10] = [0, 1, 2, 3, 4, 5, 6, 9, 16, 23];
-const REFERENCE: &str = "a message that a foreign parser reads";
+const REFERENCE: &str = "a message that hickory-proto reads";
 
 /// The parts of a request that its answer reflects, read independently of the server.
-pub(crate) struct Asked {
+pub(crate) struct ParsedRequest {
     /// Name, type, class, and where it ends; `None` unless exactly one question can be read.
     question: Option<strict::Question>,
     /// Payload size and DO of all OPT records; `None` if the message cannot be read to its end.
@@ -24,32 +24,32 @@ pub(crate) struct Asked {
 }
 
 /// True for requests that get no answer.
-pub(crate) fn is_silence(request: &[u8]) -> bool {
+pub(crate) fn expects_no_answer(request: &[u8]) -> bool {
     request.len() < 12 || request[2] & 0x80 != 0
 }
 
 /// True if a server that trusts the counts of the header finds a signature at the end.
 pub(crate) fn is_signed(request: &[u8]) -> bool {
-    Asked::read(request).signed
+    ParsedRequest::read(request).signed
 }
 
 /// Checks one answer against its request.
 pub(crate) fn check(exchange: &Exchange, options: &ListenerOptions, apexes: &[Vec<u8>], reply: &Reply<'_>) {
     let Exchange { request, transport, .. } = exchange;
-    let asked = Asked::read(request);
+    let query = ParsedRequest::read(request);
     let octets = reply.octets;
-    let limit = asked.limit(*transport, options);
+    let limit = query.limit(*transport, options);
     assert!(octets.len() <= limit, "{} octets where {limit} are allowed", octets.len());
     let read = strict::read(octets).expect("a well-formed answer");
     if !has_subnet_without_family(octets, &read) {
         Message::from_vec(octets).expect(REFERENCE);
     }
     check_header(request, octets, &read, reply);
-    check_question(&asked, request, octets, &read, reply);
-    check_opt(&asked, &read, options, *transport);
+    check_question(&query, request, octets, &read, reply);
+    check_opt(&query, &read, options, *transport);
     check_records(apexes, octets, &read, reply);
     if let Some(check) = &exchange.check
-        && asked.signed
+        && query.signed
     {
         // Refused, or signed: never an answer that cannot be trusted.
         match check.check(octets, NOW) {
@@ -61,12 +61,12 @@ pub(crate) fn check(exchange: &Exchange, options: &ListenerOptions, apexes: &[Ve
 
 /// True for a client subnet of family 0, which RFC 7871 section 7.1.2 has, and which hickory-proto and dnspython do not
 /// know.
-pub(crate) fn has_subnet_without_family(octets: &[u8], read: &Read) -> bool {
+pub(crate) fn has_subnet_without_family(octets: &[u8], read: &ParsedMessage) -> bool {
     let options = read.opt.iter().flat_map(|opt| &opt.options);
     options.into_iter().any(|(code, data)| *code == 8 && octets[data.clone()].starts_with(&[0, 0]))
 }
 
-fn check_header(request: &[u8], octets: &[u8], read: &Read, reply: &Reply<'_>) {
+fn check_header(request: &[u8], octets: &[u8], read: &ParsedMessage, reply: &Reply<'_>) {
     assert_eq!(octets[..2], request[..2], "the ID");
     assert_eq!(octets[2] & 0xf9, 0x80 | request[2] & 0x79, "QR, opcode and RD");
     assert_eq!(octets[3] & 0xf0, request[3] & 0x10, "CD, and nothing in RA, Z and AD");
@@ -78,29 +78,29 @@ fn check_header(request: &[u8], octets: &[u8], read: &Read, reply: &Reply<'_>) {
     assert_eq!(octets[2] & 2 != 0, reply.truncated, "TC");
 }
 
-fn check_question(asked: &Asked, request: &[u8], octets: &[u8], read: &Read, reply: &Reply<'_>) {
-    let Some(question) = &asked.question else {
+fn check_question(query: &ParsedRequest, request: &[u8], octets: &[u8], read: &ParsedMessage, reply: &Reply<'_>) {
+    let Some(question) = &query.question else {
         assert!(read.question.is_none(), "no question was read, and one is echoed");
         return;
     };
     assert_eq!(reply.record_type.0, question.record_type, "the type that is counted");
     if read.question.is_none() {
         // Names so long that not even the question fits before the signature.
-        assert!(reply.truncated && read.tsig && asked.signed, "the question is missing");
+        assert!(reply.truncated && read.tsig && query.signed, "the question is missing");
         return;
     }
     assert_eq!(octets[12..question.end], request[12..question.end], "the question as it was asked");
 }
 
-fn check_opt(asked: &Asked, read: &Read, options: &ListenerOptions, transport: Transport) {
-    if let Some(opts) = &asked.opts {
+fn check_opt(query: &ParsedRequest, read: &ParsedMessage, options: &ListenerOptions, transport: Transport) {
+    if let Some(opts) = &query.opts {
         let is_cut = read.question.is_none() && read.tsig;
-        assert!(read.opt.is_some() != opts.is_empty() || is_cut, "OPT for those who sent one");
+        assert!(read.opt.is_some() != opts.is_empty() || is_cut, "the response has OPT if the request has");
     }
     let Some(opt) = &read.opt else { return };
     assert_eq!((opt.payload, opt.version), (options.udp_payload, 0));
     assert!(!opt.compact_ok, "only a compact denial confirms CO");
-    if let Some([(_, dnssec_ok)]) = asked.opts.as_deref() {
+    if let Some([(_, dnssec_ok)]) = query.opts.as_deref() {
         assert_eq!(opt.dnssec_ok, *dnssec_ok, "DO is copied (RFC 3225 section 3)");
     }
     let mut once: Vec<u16> = opt.options.iter().map(|(code, _)| *code).collect();
@@ -112,20 +112,20 @@ fn check_opt(asked: &Asked, read: &Read, options: &ListenerOptions, transport: T
             3 | 8 | 10 | 15 => {}
             11 => assert!(matches!(transport, Transport::Tcp | Transport::Tls), "keepalive"),
             12 => assert!(transport.is_encrypted(), "padding"),
-            _ => assert_eq!(option, 0, "an option of ours"),
+            _ => assert_eq!(option, 0, "an unexpected option"),
         }
     }
 }
 
 /// Every name belongs to one of our zones and is related to the question.
-fn check_records(apexes: &[Vec<u8>], octets: &[u8], read: &Read, reply: &Reply<'_>) {
+fn check_records(apexes: &[Vec<u8>], octets: &[u8], read: &ParsedMessage, reply: &Reply<'_>) {
     let all = || read.answers.iter().chain(&read.authorities).chain(&read.additionals);
     let Some(question) = read.question.as_ref().filter(|_| matches!(reply.rcode, 0 | 3 | 6)) else {
         assert_eq!(all().count(), 0, "records with RCODE {}", reply.rcode);
         return;
     };
     for record in all() {
-        assert!(record.ttl <= 0x7fff_ffff, "a TTL past its end");
+        assert!(record.ttl <= 0x7fff_ffff, "a TTL above the maximum");
     }
     if question.class == 3 {
         assert!(read.authorities.is_empty() && read.additionals.is_empty());
@@ -133,12 +133,16 @@ fn check_records(apexes: &[Vec<u8>], octets: &[u8], read: &Read, reply: &Reply<'
         assert!(read.answers.iter().all(|record| record.owner == question.name));
         return;
     }
-    let is_ours = |name: &[u8]| apexes.iter().any(|apex| is_at_or_below(name, apex));
+    let is_served = |name: &[u8]| apexes.iter().any(|apex| is_at_or_below(name, apex));
     for record in all() {
         assert_eq!(record.class, 1, "class IN");
-        assert!(is_ours(&record.owner), "a name of somebody else: {:?}", String::from_utf8_lossy(&record.owner));
+        assert!(
+            is_served(&record.owner),
+            "a name outside the served zones: {:?}",
+            String::from_utf8_lossy(&record.owner)
+        );
     }
-    // Transfers over UDP contain any record of the zone, and those that come and go appear twice.
+    // An IXFR response may contain any record of the zone, twice if it was added and removed.
     if question.record_type == 251 {
         return;
     }
@@ -150,10 +154,10 @@ fn check_records(apexes: &[Vec<u8>], octets: &[u8], read: &Read, reply: &Reply<'
         assert!(is_at_or_below(last, &record.owner), "an authority for another name");
         assert!(record.record_type != 6 || apexes.contains(&record.owner), "an SOA below an apex");
     }
-    let targets: Vec<&[u8]> = all().map(led_to).collect();
+    let targets: Vec<&[u8]> = all().map(target_name).collect();
     for record in &read.additionals {
         assert!(matches!(record.record_type, 1 | 28 | 64 | 65), "type {} as additional data", record.record_type);
-        assert!(targets.contains(&&*record.owner), "additional data that nothing asks for");
+        assert!(targets.contains(&&*record.owner), "unreferenced additional data");
     }
     let has = |record_type: u16| read.authorities.iter().any(|record| record.record_type == record_type);
     if reply.truncated {
@@ -171,7 +175,7 @@ fn check_records(apexes: &[Vec<u8>], octets: &[u8], read: &Read, reply: &Reply<'
 }
 
 /// Follows the chain of the answer section, which must contain nothing else; returns the last name.
-fn follow<'r>(read: &'r Read, question: &'r strict::Question) -> &'r [u8] {
+fn follow<'r>(read: &'r ParsedMessage, question: &'r strict::Question) -> &'r [u8] {
     let mut name: &[u8] = &question.name;
     let mut ended = false;
     for record in &read.answers {
@@ -181,7 +185,7 @@ fn follow<'r>(read: &'r Read, question: &'r strict::Question) -> &'r [u8] {
         }
         assert!(record.owner == name, "an answer for another name");
         if record.record_type == 5 && !matches!(question.record_type, 5 | 255) {
-            assert!(!ended, "an alias beside data");
+            assert!(!ended, "a CNAME with other data");
             name = &record.target;
         } else {
             assert!(record.record_type == question.record_type || question.record_type == 255, "another type");
@@ -192,12 +196,12 @@ fn follow<'r>(read: &'r Read, question: &'r strict::Question) -> &'r [u8] {
 }
 
 /// The name whose addresses are added.
-fn led_to(record: &Record) -> &[u8] {
+fn target_name(record: &Record) -> &[u8] {
     if matches!(record.record_type, 64 | 65) && record.target == [0] { &record.owner } else { &record.target }
 }
 
 /// No record occurs twice in a message (RFC 2181 section 5), and the records of an RRset have one TTL.
-fn check_duplicates(octets: &[u8], read: &Read) {
+fn check_duplicates(octets: &[u8], read: &ParsedMessage) {
     let sections = [&read.answers, &read.authorities, &read.additionals];
     let mut seen: Vec<(&[u8], u16, u32, &[u8])> = Vec::new();
     for record in sections.into_iter().flatten() {
@@ -213,7 +217,7 @@ fn check_duplicates(octets: &[u8], read: &Read) {
     }
 }
 
-/// Of names in lower case.
+/// True if `name` is `ancestor` or a subdomain of it. Both must be in lower case.
 fn is_at_or_below(name: &[u8], ancestor: &[u8]) -> bool {
     let mut rest = name;
     loop {
@@ -221,54 +225,54 @@ fn is_at_or_below(name: &[u8], ancestor: &[u8]) -> bool {
             return true;
         }
         match rest {
-            [length @ 1..=63, behind @ ..] => rest = &behind[usize::from(*length)..],
+            [length @ 1..=63, remainder @ ..] => rest = &remainder[usize::from(*length)..],
             _ => return false,
         }
     }
 }
 
-impl Asked {
+impl ParsedRequest {
     fn read(request: &[u8]) -> Self {
         let number = |at: usize| Some(u16::from_be_bytes([*request.get(at)?, *request.get(at + 1)?]));
-        let mut asked = Self { question: None, opts: None, signed: false };
-        let (mut at, mut whole) = (12, true);
+        let mut query = Self { question: None, opts: None, signed: false };
+        let (mut at, mut is_complete) = (12, true);
         for _ in 0..number(4).unwrap_or(0) {
             let Some(end) = skip(request, at).filter(|end| end + 4 <= request.len()) else {
-                whole = false;
+                is_complete = false;
                 break;
             };
             // Nothing precedes a question that its name could point to.
             let is_plain = request[end - 1] == 0;
             if let (Ok((name, _)), true) = (strict::name(request, at), number(4) == Some(1) && is_plain) {
                 let (record_type, class) = (number(end).unwrap_or(0), number(end + 2).unwrap_or(0));
-                asked.question = Some(strict::Question { name, record_type, class, end: end + 4 });
+                query.question = Some(strict::Question { name, record_type, class, end: end + 4 });
             }
-            whole &= number(4) != Some(1) || asked.question.is_some();
+            is_complete &= number(4) != Some(1) || query.question.is_some();
             at = end + 4;
         }
         let records: u32 = [6, 8, 10].map(|at| u32::from(number(at).unwrap_or(0))).iter().sum();
         let early = u32::from(number(6).unwrap_or(0)) + u32::from(number(8).unwrap_or(0));
         let (mut opts, mut signatures) = (Vec::new(), 0);
-        for place in 0..records {
-            let head = skip(request, at).filter(|_| whole);
+        for index in 0..records {
+            let head = skip(request, at).filter(|_| is_complete);
             let Some((head, length)) = head.and_then(|head| Some((head, number(head + 8)?))) else {
-                return asked;
+                return query;
             };
             at = head + 10 + usize::from(length);
             if at > request.len() {
-                return asked;
+                return query;
             }
             match number(head) {
-                Some(41) if place >= early => {
+                Some(41) if index >= early => {
                     opts.extend(number(head + 2).zip(number(head + 6).map(|flags| flags & 0x8000 != 0)));
                 }
                 Some(250) => signatures += 1,
                 _ => {}
             }
         }
-        asked.opts = Some(opts).filter(|_| whole);
-        asked.signed = signatures == 1 && whole;
-        asked
+        query.opts = Some(opts).filter(|_| is_complete);
+        query.signed = signatures == 1 && is_complete;
+        query
     }
 
     /// Largest answer in octets.

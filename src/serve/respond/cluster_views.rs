@@ -19,20 +19,20 @@ impl Chain<'_, '_> {
 
     /// Writes the answer of the client's view. The SOA and the rotation are those of the zone.
     #[inline(never)]
-    pub(super) fn step_viewed(
+    pub(super) fn step_cluster_view(
         &mut self,
         zone: &AuthoritativeZone,
         apex: usize,
-        place: usize,
+        offset: usize,
         record_type: RecordType,
     ) -> Step {
         let Some(view) = zone.seen_from(self.snapshot.clients(), self.source_address(), self.name, apex) else {
-            if place == HEADER {
+            if offset == HEADER {
                 self.zone = zone.tag();
             }
             return Step::Done(SERVFAIL);
         };
-        self.step_by(&view.lookup(self.name, apex, record_type), zone, apex, place, record_type)
+        self.step_by(&view.lookup(self.name, apex, record_type), zone, apex, offset, record_type)
     }
 
     /// Writes the answer of the client's own view, if it has one, in a zone whose default view has not been read.
@@ -40,11 +40,11 @@ impl Chain<'_, '_> {
         &mut self,
         views: &Views,
         apex: usize,
-        place: usize,
+        offset: usize,
         record_type: RecordType,
     ) -> Option<Step> {
         match views.select(self.snapshot.clients(), self.source_address(), self.name, apex) {
-            ClientView::Own(view) => Some(self.step_viewed(view, apex, place, record_type)),
+            ClientView::Own(view) => Some(self.step_cluster_view(view, apex, offset, record_type)),
             ClientView::Default | ClientView::Unread => None,
         }
     }

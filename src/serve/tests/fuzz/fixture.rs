@@ -1,4 +1,4 @@
-//! The zones, policies, listeners and keys that requests meet.
+//! The zones, policies, listeners and keys that the fuzz targets use.
 
 use std::{
     collections::BTreeMap,
@@ -60,7 +60,7 @@ pub(crate) const LABELS: &[&str] = &[
     "far-0123456789012345678901234567890123456789",
     "c",
 ];
-/// Names to ask for, relative to `example.com`: existing ones, and names at, below and beside them.
+/// Names to ask for, relative to `example.com`: existing ones, and names below or next to them.
 pub(crate) const NAMES: &[&str] = &[
     "",
     "",
@@ -130,7 +130,7 @@ pub(crate) const APEXES: &[&[u8]] = &[
     b"\x07version\x04bind\0",
     b"\x02id\x06server\0",
 ];
-/// The number of each in a [`World`].
+/// The numbers of snapshots, policies and listeners in a [`Fixture`].
 pub(crate) const SNAPSHOTS: usize = 3;
 pub(crate) const POLICIES: usize = 5;
 pub(crate) const LISTENERS: usize = 4;
@@ -149,20 +149,20 @@ pub(crate) static KEYS: LazyLock<Vec<Arc<Key>>> = LazyLock::new(|| {
 });
 
 /// Everything that decides an answer except the request.
-pub(crate) struct World {
-    pub(crate) snapshots: Vec<Served>,
+pub(crate) struct Fixture {
+    pub(crate) snapshots: Vec<ServedZones>,
     pub(crate) policies: Vec<Policy>,
     pub(crate) listeners: Vec<ListenerOptions>,
     history: Arc<TransferHistory>,
 }
 
 /// A snapshot with its apexes in wire format.
-pub(crate) struct Served {
+pub(crate) struct ServedZones {
     pub(crate) snapshot: Snapshot,
     pub(crate) apexes: Vec<Vec<u8>>,
 }
 
-impl World {
+impl Fixture {
     pub(crate) fn new() -> Self {
         let history = Arc::<TransferHistory>::default();
         let snapshots = vec![
@@ -187,7 +187,7 @@ const OTHER: &str = "@ NS ns1\n*.d A 192.0.2.7\nwww.a CNAME dark.www.us-a.us.exa
 const BELOW: &str = "@ NS ns.b.example.com.\n* CNAME a.b.us.example.com.\nwww A 192.0.2.8\nwww HTTPS 1 .";
 const ROOT: &str = "com NS ns.com\nns.com A 192.0.2.90\nns.com AAAA 2001:db8::90\n";
 
-/// A zone with something of everything.
+/// A zone with many record types, wildcards, aliases and delegations.
 fn example() -> String {
     let mut zone = String::from(
         "@ NS ns1\n@ NS ns.d\n@ MX 10 mail7.d\nns1 A 192.0.2.53\nns1 AAAA 2001:db8::53\nwww A 192.0.2.1\nwww AAAA 2001:db8::1\n\
@@ -207,7 +207,7 @@ fn example() -> String {
         let _ = writeln!(zone, "far TXT \"{n:03} {}\"", "t".repeat(240));
     }
     zone.push_str("many.far CNAME far\nfar MX 1 www\n");
-    // A chain as long as we follow, and longer.
+    // A CNAME chain that is longer than the server follows.
     for n in 0..20 {
         let _ = writeln!(zone, "c{n}.c CNAME c{}.c", n + 1);
     }
@@ -216,7 +216,7 @@ fn example() -> String {
 }
 
 /// The zones, each at serial 4 with the differences that led there from 1.
-fn served(zones: &[(&str, &str)], history: &TransferHistory) -> Served {
+fn served(zones: &[(&str, &str)], history: &TransferHistory) -> ServedZones {
     let apexes = zones.iter().map(|(apex, _)| support::name(apex).as_wire().to_vec()).collect();
     let mut snapshot = support::snapshot(zones);
     for (apex, _) in zones {
@@ -234,7 +234,7 @@ fn served(zones: &[(&str, &str)], history: &TransferHistory) -> Served {
             history.record(Arc::new(ZoneDifference::between(&before, &after)), &after);
         }
     }
-    Served { snapshot, apexes }
+    ServedZones { snapshot, apexes }
 }
 
 fn zone_of(snapshot: &Snapshot, apex: &OwnerName) -> Arc<AuthoritativeZone> {

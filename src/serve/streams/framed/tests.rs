@@ -1,4 +1,4 @@
-//! Conversations over a pipe in memory, with a handler whose answers are known.
+//! Tests of length-prefixed connections, over an in-memory pipe with an echo handler.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ use crate::{
     counters::{Cells, Counters},
     policy::ListenerOptions,
     respond::{Answer, Reply},
-    streams::account::Account,
-    streams::places::{Limits, Room},
+    streams::memory::MemoryBudget,
+    streams::slots::{ConnectionTable, Limits},
 };
 
 /// Echoes queries; a message of two octets is answered with as many octets as it says, and `boom` panics.
@@ -24,7 +24,7 @@ struct Echo(Vec<u8>);
 
 impl Handler for Echo {
     fn handle(&mut self, request: &[u8], _: &Client) -> Answer<'_> {
-        assert_ne!(request, b"boom", "this panic is what is tried");
+        assert_ne!(request, b"boom", "deliberate panic");
         self.0 = match *request {
             [high, low] => vec![b'x'; usize::from(u16::from_be_bytes([high, low]))],
             _ => request.to_vec(),
@@ -35,57 +35,57 @@ impl Handler for Echo {
 
 /// A transfer of this many messages of 16 KB, each starting with its number.
 #[derive(Debug)]
-struct Numbers {
+struct MockTransfer {
     next: u32,
     end: u32,
     /// Panics at this message.
-    fault: u32,
+    panic_at: u32,
 }
 
-const NUMBERED: usize = 16 * 1024;
+const MESSAGE_LENGTH: usize = 16 * 1024;
 
-impl Messages for Numbers {
+impl Messages for MockTransfer {
     fn next_message(&mut self, message: &mut Vec<u8>) -> bool {
-        assert_ne!(self.next, self.fault, "this panic is what is tried");
+        assert_ne!(self.next, self.panic_at, "deliberate panic");
         message.clear();
         if self.next == self.end {
             return false;
         }
         message.extend_from_slice(&self.next.to_be_bytes());
-        message.resize(NUMBERED, 0);
+        message.resize(MESSAGE_LENGTH, 0);
         self.next += 1;
         true
     }
 }
 
-struct Held {
-    desk: Rc<Desk<Echo>>,
-    room: Rc<Room>,
+struct Fixture {
+    dispatcher: Rc<Dispatcher<Echo>>,
+    table: Rc<ConnectionTable>,
     counters: Counters,
-    account: Rc<Account>,
+    listener_budget: Rc<MemoryBudget>,
 }
 
-impl Held {
+impl Fixture {
     fn new(options: ListenerOptions) -> Self {
         let mut counters = Counters::default();
         let cells: Arc<Cells> = counters.add_thread(Transport::Tcp);
-        let room = Room::new(Arc::new(Limits::new(&options)));
-        let desk = Rc::new(Desk::new(Echo(Vec::new()), cells, options, FRONT + READ));
-        Self { desk, room, counters, account: Rc::default() }
+        let table = ConnectionTable::new(Arc::new(Limits::new(&options)));
+        let dispatcher = Rc::new(Dispatcher::new(Echo(Vec::new()), cells, options, HEADROOM + READ_SIZE));
+        Self { dispatcher, table, counters, listener_budget: Rc::default() }
     }
 
-    /// The client's end of a new conversation with these transfers, over a pipe that holds `room` octets.
-    fn open(&self, room: usize, transfers: Vec<Numbers>) -> (DuplexStream, JoinHandle<io::Result<()>>) {
-        let (ours, theirs) = duplex(room);
+    /// Opens a connection with these transfers over a pipe of `capacity` octets, and returns the client's end.
+    fn open(&self, capacity: usize, transfers: Vec<MockTransfer>) -> (DuplexStream, JoinHandle<io::Result<()>>) {
+        let (server_end, client_end) = duplex(capacity);
         let client = Client { address: ([192, 0, 2, 1], 5353).into(), transport: Transport::Tcp };
-        let (desk, share) = (Rc::clone(&self.desk), Share::new(&self.account));
-        let place = self.room.enter(client.address.ip()).expect("a place");
+        let (dispatcher, budget) = (Rc::clone(&self.dispatcher), ConnectionBudget::new(&self.listener_budget));
+        let slot = self.table.acquire(client.address.ip()).expect("a slot");
         let task = spawn_local(async move {
-            let mut conversation = Conversation::new(ours, client, true, &*desk, &share, &place);
-            conversation.transfers.extend(transfers.into_iter().map(|one| Box::new(one) as Box<dyn Messages>));
-            conversation.run().await
+            let mut connection = FramedConnection::new(server_end, client, true, &*dispatcher, &budget, &slot);
+            connection.transfers.extend(transfers.into_iter().map(|one| Box::new(one) as Box<dyn Messages>));
+            connection.run().await
         });
-        (theirs, task)
+        (client_end, task)
     }
 }
 
@@ -115,13 +115,13 @@ async fn rest(stream: &mut DuplexStream) -> Vec<u8> {
 #[test]
 fn a_connection_with_a_backlog_lets_others_take_their_turn() {
     run(async {
-        let held = Held::new(ListenerOptions::default());
-        let (mut busy, _task) = held.open(100 * GATHER, Vec::new());
+        let fixture = Fixture::new(ListenerOptions::default());
+        let (mut busy, _task) = fixture.open(100 * WRITE_BATCH, Vec::new());
         busy.write_all(&framed(&[0xff, 0xff]).repeat(64)).await.expect("sent");
-        let (mut other, _task) = held.open(64, Vec::new());
+        let (mut other, _task) = fixture.open(64, Vec::new());
         other.write_all(&framed(b"one")).await.expect("sent");
         assert_eq!(next(&mut other).await, b"one");
-        assert!(held.counters.sum().tcp.queries <= 5, "{:?}", held.counters.sum().tcp);
+        assert!(fixture.counters.sum().tcp.queries <= 5, "{:?}", fixture.counters.sum().tcp);
         for _ in 0..64 {
             assert_eq!(next(&mut busy).await.len(), 0xffff);
         }
@@ -129,14 +129,15 @@ fn a_connection_with_a_backlog_lets_others_take_their_turn() {
 }
 
 #[test]
-fn messages_cut_at_any_place_get_the_same_answers() {
+fn messages_split_at_any_offset_get_the_same_answers() {
     run(async {
-        let long = vec![7; 3 * READ];
-        let messages: Vec<&[u8]> = vec![b"", b"one", &long, b"three", &[1; FRONT + 1], b"five", b"", &long[..READ]];
+        let long = vec![7; 3 * READ_SIZE];
+        let messages: Vec<&[u8]> =
+            vec![b"", b"one", &long, b"three", &[1; HEADROOM + 1], b"five", b"", &long[..READ_SIZE]];
         let sent: Vec<u8> = messages.iter().flat_map(|message| framed(message)).collect();
-        for size in [1, 2, 3, 100, FRONT, FRONT + 2, READ - 1, READ, READ + 1, sent.len()] {
-            let held = Held::new(ListenerOptions::default());
-            let (client, _task) = held.open(size.max(64), Vec::new());
+        for size in [1, 2, 3, 100, HEADROOM, HEADROOM + 2, READ_SIZE - 1, READ_SIZE, READ_SIZE + 1, sent.len()] {
+            let fixture = Fixture::new(ListenerOptions::default());
+            let (client, _task) = fixture.open(size.max(64), Vec::new());
             let (mut reader, mut writer) = tokio::io::split(client);
             let pieces = sent.clone();
             spawn_local(async move {
@@ -153,11 +154,11 @@ fn messages_cut_at_any_place_get_the_same_answers() {
 }
 
 #[test]
-fn a_query_behind_a_transfer_is_answered_between_its_messages() {
+fn a_query_during_a_transfer_is_answered_between_its_messages() {
     run(async {
-        let held = Held::new(ListenerOptions::default());
-        let transfers = [(0, 100), (100, 200)].map(|(next, end)| Numbers { next, end, fault: u32::MAX });
-        let (mut client, task) = held.open(GATHER, transfers.into());
+        let fixture = Fixture::new(ListenerOptions::default());
+        let transfers = [(0, 100), (100, 200)].map(|(next, end)| MockTransfer { next, end, panic_at: u32::MAX });
+        let (mut client, task) = fixture.open(WRITE_BATCH, transfers.into());
         client.write_all(&framed(b"a question")).await.expect("sent");
         // Half closed: answers in progress still arrive.
         client.shutdown().await.expect("closed");
@@ -166,73 +167,77 @@ fn a_query_behind_a_transfer_is_answered_between_its_messages() {
             seen.push(next(&mut client).await);
         }
         assert_eq!(rest(&mut client).await, b"");
-        let place = seen.iter().position(|message| message == b"a question").expect("an answer");
-        assert!(place < 20, "the answer came behind {place} messages");
-        seen.remove(place);
+        let index = seen.iter().position(|message| message == b"a question").expect("an answer");
+        assert!(index < 20, "the answer came after {index} messages");
+        seen.remove(index);
         for (number, message) in (0_u32..).zip(&seen) {
             assert_eq!(message[..4], number.to_be_bytes(), "one transfer after the other");
         }
-        task.await.expect("no panic").expect("a good end");
+        task.await.expect("no panic").expect("a clean close");
     });
 }
 
 #[test]
 fn a_transfer_that_breaks_ends_the_connection_and_is_counted() {
     run(async {
-        let held = Held::new(ListenerOptions::default());
-        let (mut client, task) = held.open(GATHER, vec![Numbers { next: 0, end: 100, fault: 50 }]);
+        let fixture = Fixture::new(ListenerOptions::default());
+        let (mut client, task) = fixture.open(WRITE_BATCH, vec![MockTransfer { next: 0, end: 100, panic_at: 50 }]);
         let got = rest(&mut client).await;
-        assert!(got.len() <= 50 * (2 + NUMBERED), "{} octets", got.len());
-        task.await.expect("no panic here").expect_err("the client must not take it for whole");
-        assert_eq!(held.counters.sum().tcp.panics, 1);
+        assert!(got.len() <= 50 * (2 + MESSAGE_LENGTH), "{} octets", got.len());
+        task.await.expect("no panic here").expect_err("the client must not treat the transfer as complete");
+        assert_eq!(fixture.counters.sum().tcp.panics, 1);
     });
 }
 
 #[test]
-fn a_panic_costs_one_query_and_earlier_answers_are_sent() {
+fn a_panic_loses_one_query_and_earlier_answers_are_sent() {
     run(async {
-        let held = Held::new(ListenerOptions::default());
-        let (mut client, _task) = held.open(GATHER, Vec::new());
+        let fixture = Fixture::new(ListenerOptions::default());
+        let (mut client, _task) = fixture.open(WRITE_BATCH, Vec::new());
         let sent = [framed(b"good"), framed(b"boom"), framed(b"late")].concat();
         client.write_all(&sent).await.expect("sent");
         assert_eq!(rest(&mut client).await, framed(b"good"));
-        let totals = held.counters.sum().tcp;
+        let totals = fixture.counters.sum().tcp;
         assert_eq!((totals.queries, totals.panics), (2, 1));
     });
 }
 
 #[test]
-fn a_client_that_does_not_read_is_cut_off_and_keeps_little() {
+fn a_client_that_does_not_read_uses_bounded_memory_and_times_out() {
     run(async {
-        let held = Held::new(ListenerOptions::default());
-        let (mut client, task) = held.open(1024, Vec::new());
+        let fixture = Fixture::new(ListenerOptions::default());
+        let (mut client, task) = fixture.open(1024, Vec::new());
         let large = framed(&60_000_u16.to_be_bytes());
         let mut sent = 0;
-        // It keeps asking for as long as the server listens.
+        // The client keeps sending for as long as the server reads.
         while tokio::time::timeout(Duration::from_secs(1), client.write_all(&large)).await.is_ok() {
             sent += 1;
-            assert!(held.account.kept() <= GATHER + 65_537 + READ, "{} octets wait", held.account.kept());
+            assert!(
+                fixture.listener_budget.used() <= WRITE_BATCH + 65_537 + READ_SIZE,
+                "{} octets wait",
+                fixture.listener_budget.used()
+            );
         }
-        assert!(sent < 1_000, "the server stopped to read");
-        assert!(held.account.kept() > 0);
+        assert!(sent < 1_000, "the server stopped reading");
+        assert!(fixture.listener_budget.used() > 0);
         let before = Instant::now();
         assert_eq!(task.await.expect("no panic").expect_err("cut off").kind(), io::ErrorKind::TimedOut);
-        assert!(before.elapsed() <= held.desk.options.idle);
-        assert_eq!(held.account.kept(), 0);
+        assert!(before.elapsed() <= fixture.dispatcher.options.idle);
+        assert_eq!(fixture.listener_budget.used(), 0);
     });
 }
 
 #[test]
-fn silence_and_octets_one_by_one_end_at_the_idle_limit_and_queries_do_not() {
+fn only_complete_messages_reset_the_idle_timeout() {
     run(async {
         let idle = Duration::from_secs(10);
-        let held = Held::new(ListenerOptions { idle, ..ListenerOptions::default() });
-        let (mut silent, _task) = held.open(1024, Vec::new());
+        let fixture = Fixture::new(ListenerOptions { idle, ..ListenerOptions::default() });
+        let (mut silent, _task) = fixture.open(1024, Vec::new());
         let before = Instant::now();
         assert_eq!(rest(&mut silent).await, b"");
         assert_eq!(before.elapsed().as_secs(), 10);
 
-        let (mut slow, task) = held.open(1024, Vec::new());
+        let (mut slow, task) = fixture.open(1024, Vec::new());
         let before = Instant::now();
         while !task.is_finished() {
             let _ = slow.write_all(&[200]).await;
@@ -240,22 +245,22 @@ fn silence_and_octets_one_by_one_end_at_the_idle_limit_and_queries_do_not() {
         }
         assert!((10..=12).contains(&before.elapsed().as_secs()), "{:?}", before.elapsed());
 
-        let (mut lively, task) = held.open(1024, Vec::new());
+        let (mut active, task) = fixture.open(1024, Vec::new());
         for _ in 0..20 {
             tokio::time::sleep(Duration::from_secs(9)).await;
-            lively.write_all(&framed(b"a question")).await.expect("open");
-            assert_eq!(next(&mut lively).await, b"a question");
+            active.write_all(&framed(b"a question")).await.expect("open");
+            assert_eq!(next(&mut active).await, b"a question");
         }
         assert!(!task.is_finished());
     });
 }
 
 #[test]
-fn a_connection_ends_with_its_life_time_and_a_transfer_is_finished_first() {
+fn a_connection_closes_after_its_lifetime_but_finishes_its_transfer() {
     run(async {
         let lifetime = Duration::from_secs(30);
-        let held = Held::new(ListenerOptions { lifetime, ..ListenerOptions::default() });
-        let (mut client, task) = held.open(1024, Vec::new());
+        let fixture = Fixture::new(ListenerOptions { lifetime, ..ListenerOptions::default() });
+        let (mut client, task) = fixture.open(1024, Vec::new());
         let before = Instant::now();
         while !task.is_finished() {
             let _ = client.write_all(&framed(b"a question")).await;
@@ -263,23 +268,23 @@ fn a_connection_ends_with_its_life_time_and_a_transfer_is_finished_first() {
         }
         assert!((30..=32).contains(&before.elapsed().as_secs()), "{:?}", before.elapsed());
 
-        let (mut client, task) = held.open(1024, vec![Numbers { next: 0, end: 60, fault: u32::MAX }]);
+        let (mut client, task) = fixture.open(1024, vec![MockTransfer { next: 0, end: 60, panic_at: u32::MAX }]);
         for _ in 0..60 {
             tokio::time::sleep(Duration::from_secs(1)).await;
             next(&mut client).await;
         }
         assert_eq!(rest(&mut client).await, b"");
-        task.await.expect("no panic").expect("a good end");
+        task.await.expect("no panic").expect("a clean close");
     });
 }
 
 #[test]
 fn a_stop_waits_for_a_first_query_and_for_the_rest_of_a_message() {
     run(async {
-        let held = Held::new(ListenerOptions::default());
-        let (mut fresh, _one) = held.open(1024, Vec::new());
-        let (mut partial, _two) = held.open(1024, Vec::new());
-        let (mut idle, _three) = held.open(1024, Vec::new());
+        let fixture = Fixture::new(ListenerOptions::default());
+        let (mut fresh, _one) = fixture.open(1024, Vec::new());
+        let (mut partial, _two) = fixture.open(1024, Vec::new());
+        let (mut idle, _three) = fixture.open(1024, Vec::new());
         let question = framed(b"a question");
         for stream in [&mut partial, &mut idle] {
             stream.write_all(&question).await.expect("sent");
@@ -287,28 +292,28 @@ fn a_stop_waits_for_a_first_query_and_for_the_rest_of_a_message() {
         }
         partial.write_all(&question[..5]).await.expect("sent");
         tokio::task::yield_now().await;
-        held.room.dismiss_all();
+        fixture.table.shut_down();
         assert_eq!(rest(&mut idle).await, b"");
         fresh.write_all(&question).await.expect("open");
         partial.write_all(&question[5..]).await.expect("open");
         assert_eq!(rest(&mut fresh).await, question);
         assert_eq!(rest(&mut partial).await, question);
-        held.room.empty().await;
+        fixture.table.empty().await;
     });
 }
 
 #[test]
 fn idle_connections_make_room_for_new_ones() {
     run(async {
-        let held = Held::new(ListenerOptions { connections: 2, ..ListenerOptions::default() });
-        let (mut first, _one) = held.open(1024, Vec::new());
-        let (mut second, _two) = held.open(1024, Vec::new());
+        let fixture = Fixture::new(ListenerOptions { connections: 2, ..ListenerOptions::default() });
+        let (mut first, _one) = fixture.open(1024, Vec::new());
+        let (mut second, _two) = fixture.open(1024, Vec::new());
         for stream in [&mut second, &mut first] {
             stream.write_all(&framed(b"a question")).await.expect("sent");
             next(stream).await;
         }
-        let (mut third, _three) = held.open(1024, Vec::new());
-        assert_eq!(rest(&mut second).await, b"", "the longest idle one");
+        let (mut third, _three) = fixture.open(1024, Vec::new());
+        assert_eq!(rest(&mut second).await, b"", "the longest idle connection is evicted");
         for stream in [&mut first, &mut third] {
             stream.write_all(&framed(b"still here")).await.expect("open");
             assert_eq!(next(stream).await, b"still here");
@@ -317,17 +322,17 @@ fn idle_connections_make_room_for_new_ones() {
 }
 
 #[test]
-fn a_connection_that_ends_makes_room_too_if_its_client_does_not_read() {
+fn a_closing_connection_is_evicted_if_its_client_does_not_read() {
     run(async {
-        let held = Held::new(ListenerOptions { connections: 1, ..ListenerOptions::default() });
-        let (mut client, task) = held.open(1024, Vec::new());
+        let fixture = Fixture::new(ListenerOptions { connections: 1, ..ListenerOptions::default() });
+        let (mut client, task) = fixture.open(1024, Vec::new());
         // Nothing more is read after the second message.
         let messages = [framed(&60_000_u16.to_be_bytes()), framed(b"boom")].concat();
         client.write_all(&messages).await.expect("sent");
         tokio::time::sleep(Duration::from_secs(3)).await;
         assert!(!task.is_finished(), "it has an answer to deliver");
         let before = Instant::now();
-        let (mut second, _task) = held.open(1024, Vec::new());
+        let (mut second, _task) = fixture.open(1024, Vec::new());
         assert_eq!(task.await.expect("no panic").expect_err("cut off").kind(), io::ErrorKind::TimedOut);
         assert_eq!(before.elapsed(), Duration::ZERO);
         second.write_all(&framed(b"a question")).await.expect("open");

@@ -12,19 +12,19 @@ use crate::{
     update::PendingUpdate,
 };
 
-/// Answers for one listener on one thread, with buffers that its connections share: they are used only between two
-/// waits, so an idle connection has none.
-pub(crate) struct Desk<H> {
+/// Passes requests to the handler of one listener on one thread. Connections share its buffers and never hold them
+/// across an await, so an idle connection needs no buffer.
+pub(crate) struct Dispatcher<H> {
     handler: RefCell<H>,
     pub(crate) cells: Arc<Cells>,
     pub(crate) options: ListenerOptions,
-    /// What is read at a time.
+    /// The read buffer.
     pub(crate) input: RefCell<Box<[u8]>>,
-    /// Answers that are gathered into one write.
+    /// Answers that are buffered into one write.
     pub(crate) output: RefCell<Vec<u8>>,
 }
 
-/// What came of a message.
+/// The result of handling a message.
 #[derive(Debug)]
 pub(crate) enum Outcome {
     /// The answer was appended to the output.
@@ -36,10 +36,10 @@ pub(crate) enum Outcome {
     /// No answer, deliberately.
     Silence,
     /// Answering panicked, and there is no answer.
-    Lost,
+    Panicked,
 }
 
-/// An answer of several messages, each made once the previous one was taken.
+/// An answer of several messages, which are generated on demand.
 pub(crate) trait Messages: fmt::Debug {
     /// Replaces `message` by the next message, without a length prefix; false after the last.
     fn next_message(&mut self, message: &mut Vec<u8>) -> bool;
@@ -51,7 +51,7 @@ impl Messages for Transfer {
     }
 }
 
-impl<H: Handler> Desk<H> {
+impl<H: Handler> Dispatcher<H> {
     /// `input` is how many octets are read at a time.
     pub(crate) fn new(handler: H, cells: Arc<Cells>, options: ListenerOptions, input: usize) -> Self {
         let input = RefCell::new(vec![0; input].into_boxed_slice());
@@ -84,12 +84,12 @@ impl<H: Handler> Desk<H> {
         }));
         handled.unwrap_or_else(|_| {
             output.truncate(start);
-            self.lost(client);
-            Outcome::Lost
+            self.report_panic(client);
+            Outcome::Panicked
         })
     }
 
-    /// Like [`Desk::answer`], but waits for the answer to an update.
+    /// Like [`Dispatcher::answer`], but waits for the answer to an update.
     pub(crate) async fn answer_fully(
         &self,
         client: &Client,
@@ -111,30 +111,30 @@ impl<H: Handler> Desk<H> {
         transfer: &mut dyn Messages,
         message: &mut Vec<u8>,
         output: &mut Vec<u8>,
-    ) -> Result<bool, Broken> {
+    ) -> Result<bool, TransferAborted> {
         let Ok(more) = catch_unwind(AssertUnwindSafe(|| transfer.next_message(message))) else {
-            self.lost(client);
-            return Err(Broken);
+            self.report_panic(client);
+            return Err(TransferAborted);
         };
         if !more {
             return Ok(false);
         }
         match frame(message, output) {
             Outcome::Answered => Ok(true),
-            _ => Err(Broken),
+            _ => Err(TransferAborted),
         }
     }
 
     #[cold]
-    fn lost(&self, client: &Client) {
+    fn report_panic(&self, client: &Client) {
         self.cells.count_panic();
         tracing::error!(transport = client.transport.name(), "a query caused a panic and was lost");
     }
 }
 
-/// A transfer that cannot continue: the client must not take it for complete.
+/// A transfer failed midway. The client must not treat it as complete.
 #[derive(Debug)]
-pub(crate) struct Broken;
+pub(crate) struct TransferAborted;
 
 #[inline]
 pub(super) fn frame(message: &[u8], output: &mut Vec<u8>) -> Outcome {

@@ -1,4 +1,4 @@
-//! Hands samples from serving threads to a writer, without ever waiting for it.
+//! A bounded, non-blocking queue of samples from the serving threads to a writer thread.
 
 use std::{
     sync::{
@@ -13,66 +13,65 @@ use std::{
 use super::TapError;
 
 /// Samples that may wait for a writer: all answers of a fast core in a tenth of a second.
-const WAITING: usize = 16_384;
+const MAX_SAMPLES: usize = 16_384;
 /// Octets of copied messages that may wait, so that large answers do not fill the memory.
-const WAITING_OCTETS: usize = 16 << 20;
+const MAX_OCTETS: usize = 16 << 20;
 
-/// Counts of all feeds of one purpose since the start.
+/// Counters of the query log or of dnstap. They persist when the queue is replaced.
 #[derive(Debug, Default)]
-pub(crate) struct FeedCounts {
-    taken: AtomicU64,
+pub(crate) struct QueueCounts {
+    written: AtomicU64,
     dropped: AtomicU64,
 }
 
-/// The serving threads' end.
+/// The sending side, used by the serving threads.
 #[derive(Debug)]
-pub(crate) struct Feed<T> {
+pub(crate) struct SampleQueue<T> {
     sender: SyncSender<(usize, T)>,
     shared: Arc<Shared>,
 }
 
-/// The writer's end.
+/// The receiving side, used by the writer thread.
 #[derive(Debug)]
-pub(crate) struct Outlet<T> {
+pub(crate) struct SampleReceiver<T> {
     receiver: Receiver<(usize, T)>,
     shared: Arc<Shared>,
 }
 
-/// Tells when a writer has ended.
+/// A handle for waiting until a writer thread has exited.
 #[derive(Debug)]
-pub(crate) struct End(Arc<Shared>);
+pub(crate) struct WriterHandle(Arc<Shared>);
 
-/// What a writer is to do next.
+/// The result of polling the queue.
 #[derive(Debug)]
 pub(crate) enum Next<T> {
-    /// Write this.
+    /// A sample to write.
     Item(T),
-    /// There is nothing to write now.
+    /// The queue is empty.
     Idle,
-    /// There will never be anything again.
+    /// The queue is closed and empty.
     End,
 }
 
 #[derive(Debug)]
 struct Shared {
-    counts: Arc<FeedCounts>,
+    counts: Arc<QueueCounts>,
     octets: AtomicUsize,
-    /// False while the writer could only discard what it gets.
+    /// False while the writer has no usable output.
     ready: AtomicBool,
     reopen: AtomicBool,
     ended: AtomicBool,
 }
 
-/// Starts a thread that runs `write` until the feed is dropped. What is offered while the writer is not ready is
-/// dropped.
-pub(crate) fn feed<T: Send + 'static>(
+/// Starts a thread that runs `write` until the queue is dropped. Samples are discarded while the writer is not ready.
+pub(crate) fn spawn_writer<T: Send + 'static>(
     name: &str,
     purpose: &'static str,
-    counts: &Arc<FeedCounts>,
+    counts: &Arc<QueueCounts>,
     is_ready: bool,
-    write: impl FnOnce(&Outlet<T>) + Send + 'static,
-) -> Result<Feed<T>, TapError> {
-    let (sender, receiver) = sync_channel(WAITING);
+    write: impl FnOnce(&SampleReceiver<T>) + Send + 'static,
+) -> Result<SampleQueue<T>, TapError> {
+    let (sender, receiver) = sync_channel(MAX_SAMPLES);
     let shared = Arc::new(Shared {
         counts: Arc::clone(counts),
         octets: AtomicUsize::new(0),
@@ -80,20 +79,20 @@ pub(crate) fn feed<T: Send + 'static>(
         reopen: AtomicBool::new(false),
         ended: AtomicBool::new(false),
     });
-    let outlet = Outlet { receiver, shared: Arc::clone(&shared) };
+    let samples = SampleReceiver { receiver, shared: Arc::clone(&shared) };
     let run = move || {
-        let ended = EndOnDrop(Arc::clone(&outlet.shared));
-        write(&outlet);
+        let ended = EndOnDrop(Arc::clone(&samples.shared));
+        write(&samples);
         drop(ended);
     };
     let thread = thread::Builder::new().name(name.to_owned()).spawn(run);
     thread.map_err(|source| TapError::Thread { purpose, source })?;
-    Ok(Feed { sender, shared })
+    Ok(SampleQueue { sender, shared })
 }
 
-impl FeedCounts {
-    pub(crate) fn taken(&self) -> u64 {
-        self.taken.load(Ordering::Relaxed)
+impl QueueCounts {
+    pub(crate) fn written(&self) -> u64 {
+        self.written.load(Ordering::Relaxed)
     }
 
     pub(crate) fn dropped(&self) -> u64 {
@@ -101,12 +100,12 @@ impl FeedCounts {
     }
 }
 
-impl<T> Feed<T> {
-    /// Hands over the result of `make`, of about `octets` octets, if there is room for it.
+impl<T> SampleQueue<T> {
+    /// Queues the sample that `make` builds, of about `octets` octets. If the queue is full, counts it as dropped.
     pub(crate) fn offer(&self, octets: usize, make: impl FnOnce() -> T) {
         let shared = &*self.shared;
         let waiting = shared.octets.load(Ordering::Relaxed);
-        let has_room = shared.ready.load(Ordering::Relaxed) && waiting.saturating_add(octets) <= WAITING_OCTETS;
+        let has_room = shared.ready.load(Ordering::Relaxed) && waiting.saturating_add(octets) <= MAX_OCTETS;
         if has_room {
             shared.octets.fetch_add(octets, Ordering::Relaxed);
             if self.sender.try_send((octets, make())).is_ok() {
@@ -117,7 +116,7 @@ impl<T> Feed<T> {
         shared.counts.dropped.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Whether the writer has anything to write to.
+    /// Whether the writer has a usable output.
     pub(crate) fn is_ready(&self) -> bool {
         self.shared.ready.load(Ordering::Relaxed)
     }
@@ -128,13 +127,13 @@ impl<T> Feed<T> {
     }
 
     /// A handle for waiting until the writer has ended.
-    pub(crate) fn end(&self) -> End {
-        End(Arc::clone(&self.shared))
+    pub(crate) fn end(&self) -> WriterHandle {
+        WriterHandle(Arc::clone(&self.shared))
     }
 }
 
-impl<T> Outlet<T> {
-    /// What to do next; waits up to `wait` for it.
+impl<T> SampleReceiver<T> {
+    /// Waits up to `wait` for the next sample.
     pub(crate) fn next(&self, wait: Duration) -> Next<T> {
         let received = match self.receiver.try_recv() {
             Err(TryRecvError::Empty) if !wait.is_zero() => match self.receiver.recv_timeout(wait) {
@@ -154,19 +153,19 @@ impl<T> Outlet<T> {
         }
     }
 
-    /// Sets whether the writer has anything to write to.
+    /// Sets whether the writer has a usable output.
     pub(crate) fn set_ready(&self, ready: bool) {
         self.shared.ready.store(ready, Ordering::Relaxed);
     }
 
-    /// True once after each call of [`Feed::reopen`].
-    pub(crate) fn shall_reopen(&self) -> bool {
+    /// True once after each call of [`SampleQueue::reopen`].
+    pub(crate) fn take_reopen_request(&self) -> bool {
         self.shared.reopen.load(Ordering::Relaxed) && self.shared.reopen.swap(false, Ordering::Relaxed)
     }
 
     /// Counts items that were written.
-    pub(crate) fn count_taken(&self, count: u64) {
-        self.shared.counts.taken.fetch_add(count, Ordering::Relaxed);
+    pub(crate) fn count_written(&self, count: u64) {
+        self.shared.counts.written.fetch_add(count, Ordering::Relaxed);
     }
 
     /// Counts items that could not be written.
@@ -175,7 +174,7 @@ impl<T> Outlet<T> {
     }
 }
 
-impl End {
+impl WriterHandle {
     pub(crate) fn wait_until(&self, deadline: Instant) {
         // Polled, because this happens only once, at the end of the program, and needs nothing from the writers.
         while !self.0.ended.load(Ordering::Acquire) && Instant::now() < deadline {
@@ -201,44 +200,37 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_writer_that_stands_still_costs_samples_and_no_time() {
+    fn a_stalled_writer_drops_samples_without_blocking() {
         let counts = Arc::default();
         let (go, wait) = channel::<()>();
-        let feed = feed("test", "a test", &counts, true, move |outlet: &Outlet<usize>| {
-            wait.recv().expect("the word to go");
-            while let Next::Item(_) = outlet.next(Duration::from_secs(10)) {
-                outlet.count_taken(1);
+        let queue = spawn_writer("test", "a test", &counts, true, move |samples: &SampleReceiver<usize>| {
+            wait.recv().expect("the start signal");
+            while let Next::Item(_) = samples.next(Duration::from_secs(10)) {
+                samples.count_written(1);
             }
         });
-        let feed = feed.expect("a thread");
-        for number in 0..WAITING + 100 {
-            feed.offer(1, || number);
+        let queue = queue.expect("a thread");
+        for number in 0..MAX_SAMPLES + 100 {
+            queue.offer(1, || number);
         }
-        assert_eq!((counts.taken(), counts.dropped()), (0, 100));
-        feed.offer(WAITING_OCTETS, || unreachable!("too large beside what waits"));
+        assert_eq!((counts.written(), counts.dropped()), (0, 100));
+        queue.offer(MAX_OCTETS, || unreachable!("the sample exceeds the octet limit"));
         assert_eq!(counts.dropped(), 101);
         go.send(()).expect("the writer waits");
-        let end = feed.end();
-        drop(feed);
+        let end = queue.end();
+        drop(queue);
         end.wait_until(Instant::now() + Duration::from_secs(30));
-        assert_eq!((counts.taken(), counts.dropped()), (WAITING as u64, 101), "all that waited was written");
+        assert_eq!((counts.written(), counts.dropped()), (MAX_SAMPLES as u64, 101), "all queued samples were written");
     }
 
     #[test]
     fn a_writer_that_is_not_ready_is_offered_nothing() {
         let counts = Arc::default();
-        let feed =
-            feed(
-                "test",
-                "a test",
-                &counts,
-                false,
-                move |outlet: &Outlet<()>| {
-                    while !matches!(outlet.next(Duration::from_secs(10)), Next::End) {}
-                },
-            );
-        let feed = feed.expect("a thread");
-        feed.offer(1, || unreachable!("not made in vain"));
-        assert_eq!((counts.dropped(), feed.is_ready()), (1, false));
+        let queue = spawn_writer("test", "a test", &counts, false, move |samples: &SampleReceiver<()>| {
+            while !matches!(samples.next(Duration::from_secs(10)), Next::End) {}
+        });
+        let queue = queue.expect("a thread");
+        queue.offer(1, || unreachable!("a dropped sample must not be built"));
+        assert_eq!((counts.dropped(), queue.is_ready()), (1, false));
     }
 }

@@ -1,8 +1,8 @@
-//! Requests with a TSIG record (RFC 8945): answered like others, but with room for a signature, or refused.
+//! Verifies requests that have a TSIG record (RFC 8945), and signs their responses.
 
 use std::sync::Arc;
 
-use super::{Answer, Reply, Responder, unusual::Request};
+use super::{Answer, Reply, Responder, slow_path::Request};
 use crate::{
     edns::ReplyOptions,
     rcode::NOERROR,
@@ -22,17 +22,23 @@ impl Responder {
     pub(super) fn signed(&mut self, request: &Request<'_>, parts: &Parts<'_>, tsig: usize) -> Answer<'_> {
         let now = self.clock.now();
         match request.policy.keys.verify_at(request.octets, tsig, now) {
-            Ok(signer) => self.believed(request, parts, signer, now),
+            Ok(signer) => self.respond_verified(request, parts, signer, now),
             Err(refusal) => self.refused(request, parts, refusal, now),
         }
     }
 
     /// Answers a request that was signed with a known key.
-    fn believed(&mut self, request: &Request<'_>, parts: &Parts<'_>, mut signer: Signer, now: u64) -> Answer<'_> {
+    fn respond_verified(
+        &mut self,
+        request: &Request<'_>,
+        parts: &Parts<'_>,
+        mut signer: Signer,
+        now: u64,
+    ) -> Answer<'_> {
         let request = Request { reserve: signer.reserve(), signer: Some(&signer), ..*request };
         let limit = self.limit_of(&request, parts).octets;
         let (reply, length) = match self.unsigned(&request, parts) {
-            // A transfer signs its messages itself, and silence needs no signature.
+            // A transfer signs its own messages, and a dropped request needs no signature.
             Answer::Message(reply) => (Reply { octets: &[], ..reply }, reply.octets.len()),
             Answer::Silence => return Answer::Silence,
             Answer::Transfer(transfer) => return Answer::Transfer(transfer),
@@ -48,12 +54,12 @@ impl Responder {
         Answer::Message(Reply { octets: &self.out[..length], rcode: NOERROR, truncated: true, ..reply })
     }
 
-    /// Answers a request that anyone could have sent.
+    /// Answers a request that failed verification.
     fn refused(&mut self, request: &Request<'_>, parts: &Parts<'_>, refusal: Refusal, now: u64) -> Answer<'_> {
         self.failures.note(&refusal, request.client.address, now);
         let request = Request { reserve: refusal.reserve(), ..*request };
         let limit = self.limit_of(&request, parts).octets;
-        let answer = self.say(&request, parts, refusal.rcode(), &ReplyOptions::default());
+        let answer = self.respond_empty(&request, parts, refusal.rcode(), &ReplyOptions::default());
         let Answer::Message(reply) = answer else { return Answer::Silence };
         let (reply, length) = (Reply { octets: &[], ..reply }, reply.octets.len());
         // If the names in the request leave no room for a TSIG record, the RCODE has to suffice.

@@ -1,8 +1,7 @@
-//! Answers of zones that have an answer function of their own ([`OtherZone`]).
+//! Answers from zones that compute their records for each query ([`OtherZone`]), such as SkyDNS zones.
 //!
-//! Such a zone writes its answer to a buffer, which is then copied to the message: complete, or with TC if the answer
-//! section does not fit. The zone itself follows aliases to other zones, by asking for their answers ([`Elsewhere`]);
-//! so its answer ends a chain.
+//! Such a zone writes its answer to a buffer, which is then copied to the message, with TC if the answer section does
+//! not fit. The zone follows aliases into other zones itself, through [`Elsewhere`], so its answer ends a chain.
 
 use std::net::IpAddr;
 
@@ -24,31 +23,31 @@ use crate::{
     wire::MAX_NAME,
 };
 
-/// How many zones of other kinds an answer may pass through. CoreDNS calls itself up to ten times; each zone on the way
+/// How many computed zones an answer may pass through. CoreDNS calls itself up to ten times; each zone on the way
 /// has aliases of its own, and resolvers follow no more than this.
 const MAX_DEPTH: usize = 8;
 
 impl Chain<'_, '_> {
-    /// Writes the answer of a zone of another kind for the name, which is in the message at `place`.
+    /// Writes the answer of a computed zone for the name, which is in the message at `offset`.
     #[cold]
     #[inline(never)]
-    pub(super) fn step_other(
+    pub(super) fn step_computed(
         &mut self,
         zone: &dyn OtherZone,
         apex: usize,
-        place: usize,
+        offset: usize,
         record_type: RecordType,
     ) -> Step {
-        if let Some(step) = zone.views().and_then(|views| self.step_own_view(views, apex, place, record_type)) {
+        if let Some(step) = zone.views().and_then(|views| self.step_own_view(views, apex, offset, record_type)) {
             return step;
         }
-        if place == HEADER {
+        if offset == HEADER {
             self.zone = tag(self.snapshot, zone);
             self.message.authoritative = true;
         }
-        let verdict = self.ask_other(zone, record_type);
+        let verdict = self.query_computed(zone, record_type);
         let rcode = match verdict {
-            Verdict::Positive => return self.put_records(place),
+            Verdict::Positive => return self.put_records(offset),
             Verdict::NoData => NOERROR,
             Verdict::NxDomain => NXDOMAIN,
             Verdict::Failure => SERVFAIL,
@@ -57,29 +56,29 @@ impl Chain<'_, '_> {
         let data = soa.data();
         let ttl: Ttl = soa.ttl.min(soa.negative_ttl);
         let record = RecordRef { owner: zone.apex().as_wire(), record_type: RecordType::SOA, ttl, data: &data };
-        let owner = Owner::within(place, self.name, apex);
+        let owner = Owner::within(offset, self.name, apex);
         if self.message.put_record(Section::Authority, &record, owner) { Step::Done(rcode) } else { Step::Full }
     }
 
-    /// Like [`Chain::step_other`], for a name that the authoritative zone at the same apex does not have. `None` if
+    /// Like [`Chain::step_computed`], for a name that the authoritative zone at the same apex does not have. `None` if
     /// this zone does not have it either.
     #[cold]
     #[inline(never)]
-    pub(super) fn step_behind(
+    pub(super) fn step_fallback(
         &mut self,
         other: &dyn OtherZone,
         zone: &AuthoritativeZone,
         apex: usize,
-        place: usize,
+        offset: usize,
         record_type: RecordType,
     ) -> Option<Step> {
         // The SOA belongs to the authoritative zone, and exists only at the apex.
-        let asked = if record_type == RecordType::SOA { RecordType::ANY } else { record_type };
-        match self.ask_other(other, asked) {
+        let query_type = if record_type == RecordType::SOA { RecordType::ANY } else { record_type };
+        match self.query_computed(other, query_type) {
             Verdict::NxDomain => None,
-            Verdict::Positive => Some(self.put_records(place)),
+            Verdict::Positive => Some(self.put_records(offset)),
             verdict => {
-                let owner = Owner::within(place, self.name, apex);
+                let owner = Owner::within(offset, self.name, apex);
                 let rcode = if verdict == Verdict::NoData { NOERROR } else { SERVFAIL };
                 let put = self.message.put(Section::Authority, zone.negative_soa_record(), owner);
                 Some(put.map_or(Step::Full, |_| Step::Done(rcode)))
@@ -87,7 +86,8 @@ impl Chain<'_, '_> {
         }
     }
 
-    /// True if a question for addresses at a name without any must fail, because the zone behind may yet have some.
+    /// True if an address query for a name without addresses must fail, because the computed zone at the same apex may
+    /// still load some.
     #[cold]
     pub(super) fn awaits_addresses(
         &self,
@@ -101,7 +101,7 @@ impl Chain<'_, '_> {
             && other.awaits_addresses(self.name)
     }
 
-    fn ask_other(&mut self, zone: &dyn OtherZone, record_type: RecordType) -> Verdict {
+    fn query_computed(&mut self, zone: &dyn OtherZone, record_type: RecordType) -> Verdict {
         let source = self.source_address();
         let Self { name, scratch: Scratch { records, clock, steering, .. }, snapshot, message, requester, .. } = self;
         records.start(message.room());
@@ -109,17 +109,17 @@ impl Chain<'_, '_> {
         let question = OtherQuestion { name, record_type, part: Part::Answer, now };
         zone.answer(
             &question,
-            &mut Others { snapshot, steering, requester: *requester, source, now, depth: 0 },
+            &mut AliasResolver { snapshot, steering, requester: *requester, source, now, depth: 0 },
             records,
         )
     }
 
     /// Copies all records into the message. Additional records that do not fit are left out: the client can ask for
     /// them.
-    fn put_records(&mut self, place: usize) -> Step {
+    fn put_records(&mut self, offset: usize) -> Step {
         let Self { name, scratch: Scratch { records, .. }, message, source, .. } = self;
-        let known = Owner::within(place, name, 0);
-        // Answers for the same name count as answers of one kind.
+        let known = Owner::within(offset, name, 0);
+        // Rate limiting counts all answers for the same name together.
         *source = name.as_wire().iter().fold(1, |sum: usize, &octet| sum.wrapping_mul(31) ^ usize::from(octet));
         for (index, record) in records.iter(Part::Answer).enumerate() {
             if !records.is_repeated(Part::Answer, index, &record)
@@ -140,8 +140,8 @@ impl Chain<'_, '_> {
     }
 }
 
-/// The zones of a snapshot, as seen by a zone of another kind.
-struct Others<'a> {
+/// Resolves alias targets in the snapshot on behalf of a computed zone.
+struct AliasResolver<'a> {
     snapshot: &'a Snapshot,
     steering: &'a mut Steering,
     requester: Requester<'a>,
@@ -150,7 +150,7 @@ struct Others<'a> {
     depth: usize,
 }
 
-impl Elsewhere for Others<'_> {
+impl Elsewhere for AliasResolver<'_> {
     fn look_up(&mut self, name: &[u8], record_type: RecordType, part: Part, records: &mut Records) -> bool {
         let mut next = QueryName::new();
         if next.read(name).is_none() {
@@ -163,7 +163,7 @@ impl Elsewhere for Others<'_> {
             let snapshot = self.snapshot;
             let target = match snapshot.find_zone(&next, record_type) {
                 None => None,
-                Some((Zone::Other(zone), _)) => self.ask(&**zone, &next, record_type, part, records),
+                Some((Zone::Other(zone), _)) => self.query(&**zone, &next, record_type, part, records),
                 Some((Zone::Authoritative(zone), apex))
                     if let Some(steered) = snapshot.steering().lookup(zone, &next, apex, record_type) =>
                 {
@@ -180,7 +180,7 @@ impl Elsewhere for Others<'_> {
                     .map_or(Outcome::Negative(Negative::NoData), |view| view.lookup(&next, apex, record_type))
                 {
                     Outcome::Negative(Negative::NxDomain) => match snapshot.other_zone(zone.apex()) {
-                        Some(other) => self.ask(&**other, &next, record_type, part, records),
+                        Some(other) => self.query(&**other, &next, record_type, part, records),
                         None => None,
                     },
                     Outcome::Answer(rrset)
@@ -199,9 +199,9 @@ impl Elsewhere for Others<'_> {
     }
 }
 
-impl Others<'_> {
-    /// Asks the zone, which follows aliases itself.
-    fn ask(
+impl AliasResolver<'_> {
+    /// Queries a computed zone, which follows aliases itself.
+    fn query(
         &mut self,
         zone: &dyn OtherZone,
         name: &QueryName,

@@ -4,28 +4,32 @@ use mcdns_serve::{Answer, Client, Reply, Responder, Transfer};
 
 use crate::fuzz::{
     exchange::Exchange,
-    laws, strict,
-    world::{NOW, World},
+    fixture::{Fixture, NOW},
+    invariants, strict,
 };
 
 /// Messages of a transfer that are checked.
 const MESSAGES: usize = 200;
 
-/// Answers, and checks what was answered.
-pub(crate) fn respond<'r>(world: &World, responders: &'r mut [Responder], exchange: &Exchange) -> Option<Reply<'r>> {
-    let served = &world.snapshots[exchange.snapshot];
+/// Answers the request, and checks the invariants of the response.
+pub(crate) fn respond<'r>(
+    fixture: &Fixture,
+    responders: &'r mut [Responder],
+    exchange: &Exchange,
+) -> Option<Reply<'r>> {
+    let served = &fixture.snapshots[exchange.snapshot];
     let address =
         if exchange.ipv6 { ([0x2001, 0xdb8, 0, 0, 0, 0, 0, 7], 53).into() } else { ([192, 0, 2, 7], 53).into() };
     let client = Client { address, transport: exchange.transport };
-    let policy = &world.policies[exchange.policy];
+    let policy = &fixture.policies[exchange.policy];
     match responders[exchange.listener].respond(&served.snapshot, policy, &exchange.request, &client) {
         Answer::Silence => {
-            assert!(laws::is_silence(&exchange.request), "silence");
+            assert!(invariants::expects_no_answer(&exchange.request), "a query got no answer");
             None
         }
         Answer::Message(reply) => {
-            assert!(!laws::is_silence(&exchange.request), "an answer to what is no query");
-            laws::check(exchange, &world.listeners[exchange.listener], &served.apexes, &reply);
+            assert!(!invariants::expects_no_answer(&exchange.request), "a message that is not a query was answered");
+            invariants::check(exchange, &fixture.listeners[exchange.listener], &served.apexes, &reply);
             Some(reply)
         }
         Answer::Transfer(mut transfer) => {
@@ -35,7 +39,7 @@ pub(crate) fn respond<'r>(world: &World, responders: &'r mut [Responder], exchan
     }
 }
 
-/// Every message of a transfer can be read; the first record is an SOA, and the last.
+/// Checks that every message of a transfer parses, and that the first and last records are SOA records.
 fn check_transfer(exchange: &Exchange, transfer: &mut Transfer) {
     assert!(exchange.transport != mcdns_serve::Transport::Udp && exchange.transport != mcdns_serve::Transport::Https);
     let mut message = Vec::new();
@@ -44,12 +48,12 @@ fn check_transfer(exchange: &Exchange, transfer: &mut Transfer) {
         assert!(message.len() <= 65_535);
         assert_eq!(message[..2], exchange.request[..2]);
         let read = strict::read(&message).expect("a well-formed message");
-        if !laws::has_subnet_without_family(&message, &read) {
-            hickory_proto::op::Message::from_vec(&message).expect("a message that a foreign parser reads");
+        if !invariants::has_subnet_without_family(&message, &read) {
+            hickory_proto::op::Message::from_vec(&message).expect("a message that hickory-proto reads");
         }
-        // A signature beyond what the counts announce does not count.
+        // The server ignores a TSIG record that the header counts do not include.
         if let (0, Some(check)) = (messages, &exchange.check)
-            && laws::is_signed(&exchange.request)
+            && invariants::is_signed(&exchange.request)
         {
             assert_eq!(check.check(&message, NOW), Ok(()), "the signature of the first message");
         }

@@ -1,7 +1,7 @@
-//! Gives each answer over HTTP/2 a TLS record of its own, for clients that need it, but writes them all at once.
+//! Puts each HTTP/2 response into its own TLS record for clients that need it, and batches the socket writes.
 //!
 //! ```text
-//!   hyper ── frames of many answers ──► Apart ── one answer at a time ──► TLS ── records ──► Gathered ── flush ──► TCP
+//!   hyper ── frames ──► ResponseSplitter ── one response ──► TLS ── records ──► BufferedTcp ── flush ──► TCP
 //! ```
 //!
 //! Some clients read only the first answer of each record and lose the others: dnsperf does (up to 2.14; nghttp2 drops
@@ -29,50 +29,50 @@ const HEAD: usize = 9;
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const END_STREAM: u8 = 1;
-/// Octets of records that are gathered before they are written; the same as hyper gathers of frames.
-const GATHER: usize = 16 * 1024;
+/// Octets of records that are buffered before they are written; the same as hyper gathers of frames.
+const WRITE_BATCH: usize = 16 * 1024;
 /// Room that is allocated for records at first: some twenty small answers.
-const ROOM: usize = 4 * 1024;
+const INITIAL_CAPACITY: usize = 4 * 1024;
 
-/// Outgoing frames of HTTP/2; once wanted, each write ends after a frame that ends a stream.
+/// Wraps an HTTP/2 connection. While enabled, it ends each write after a frame that ends a stream.
 #[derive(Debug)]
-pub(crate) struct Apart<S> {
+pub(crate) struct ResponseSplitter<S> {
     stream: S,
-    place: InFrames,
-    is_wanted: Rc<Cell<bool>>,
+    cursor: FrameCursor,
+    is_enabled: Rc<Cell<bool>>,
 }
 
 /// The position of the output within its frames.
 #[derive(Debug, Clone, Copy, Default)]
-struct InFrames {
+struct FrameCursor {
     head: [u8; HEAD],
-    /// How many octets of `head` are there.
-    begun: usize,
+    /// Octets of `head` seen so far.
+    head_length: usize,
     /// Octets of the payload that are still to come.
     left: usize,
     /// The frame is the last of its stream.
     ends: bool,
 }
 
-/// Octets that are written when they are flushed.
+/// A TCP stream that buffers writes until it is flushed.
 #[derive(Debug)]
-pub(crate) struct Gathered {
+pub(crate) struct BufferedTcp {
     stream: TcpStream,
     octets: Vec<u8>,
     taken: usize,
-    is_on: bool,
+    is_buffering: bool,
 }
 
-impl<S> Apart<S> {
-    /// Looks at `is_wanted` before each write.
-    pub(crate) fn new(stream: S, is_wanted: Rc<Cell<bool>>) -> Self {
-        Self { stream, place: InFrames::default(), is_wanted }
+impl<S> ResponseSplitter<S> {
+    /// `is_enabled` is checked before each write.
+    pub(crate) fn new(stream: S, is_enabled: Rc<Cell<bool>>) -> Self {
+        Self { stream, cursor: FrameCursor::default(), is_enabled }
     }
 }
 
-impl InFrames {
+impl FrameCursor {
     /// Advances through `octets`, or up to the end of the first stream in them; returns how far.
-    fn pass(&mut self, octets: &[u8], to_end_of_stream: bool) -> usize {
+    fn advance(&mut self, octets: &[u8], to_end_of_stream: bool) -> usize {
         let mut at = 0;
         while at < octets.len() {
             if self.left > 0 {
@@ -80,15 +80,15 @@ impl InFrames {
                 self.left -= passed;
                 at += passed;
             } else {
-                let taken = (HEAD - self.begun).min(octets.len() - at);
-                self.head[self.begun..self.begun + taken].copy_from_slice(&octets[at..at + taken]);
-                self.begun += taken;
+                let taken = (HEAD - self.head_length).min(octets.len() - at);
+                self.head[self.head_length..self.head_length + taken].copy_from_slice(&octets[at..at + taken]);
+                self.head_length += taken;
                 at += taken;
-                if self.begun < HEAD {
+                if self.head_length < HEAD {
                     break;
                 }
                 let [high, middle, low, kind, flags, ..] = self.head;
-                self.begun = 0;
+                self.head_length = 0;
                 self.left = usize::from(high) << 16 | usize::from(middle) << 8 | usize::from(low);
                 self.ends = matches!(kind, DATA | HEADERS) && flags & END_STREAM != 0;
             }
@@ -103,11 +103,11 @@ impl InFrames {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Apart<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for ResponseSplitter<S> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, octets: &[u8]) -> Poll<io::Result<usize>> {
-        let end = self.place.clone().pass(octets, self.is_wanted.get());
+        let end = self.cursor.clone().advance(octets, self.is_enabled.get());
         let written = ready!(Pin::new(&mut self.stream).poll_write(context, &octets[..end]))?;
-        self.place.pass(&octets[..written], false);
+        self.cursor.advance(&octets[..written], false);
         Poll::Ready(Ok(written))
     }
 
@@ -120,23 +120,27 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Apart<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Apart<S> {
-    fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, room: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(context, room)
+impl<S: AsyncRead + Unpin> AsyncRead for ResponseSplitter<S> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(context, buffer)
     }
 }
 
-impl Gathered {
-    /// Passes everything on at once until it is told to gather, since handshake messages must not wait.
+impl BufferedTcp {
+    /// Starts unbuffered, because handshake messages must not be delayed.
     pub(crate) fn new(stream: TcpStream) -> Self {
-        Self { stream, octets: Vec::new(), taken: 0, is_on: false }
+        Self { stream, octets: Vec::new(), taken: 0, is_buffering: false }
     }
 
-    pub(crate) fn gather(&mut self) {
-        self.is_on = true;
+    pub(crate) fn start_buffering(&mut self) {
+        self.is_buffering = true;
     }
 
-    /// Writes what was gathered. Ready once nothing is left, and its buffer is freed.
+    /// Writes the buffer to the socket. Ready once it is empty and freed.
     fn poll_send(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         while self.taken < self.octets.len() {
             let taken = ready!(Pin::new(&mut self.stream).poll_write(context, &self.octets[self.taken..]))?;
@@ -150,7 +154,7 @@ impl Gathered {
     }
 }
 
-impl AsyncWrite for Gathered {
+impl AsyncWrite for BufferedTcp {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, octets: &[u8]) -> Poll<io::Result<usize>> {
         self.poll_write_vectored(context, &[IoSlice::new(octets)])
     }
@@ -160,14 +164,14 @@ impl AsyncWrite for Gathered {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        if !self.is_on {
+        if !self.is_buffering {
             return Pin::new(&mut self.stream).poll_write_vectored(context, slices);
         }
-        if self.octets.len() >= GATHER {
+        if self.octets.len() >= WRITE_BATCH {
             ready!(self.poll_send(context))?;
         }
         if self.octets.is_empty() {
-            self.octets.reserve(ROOM);
+            self.octets.reserve(INITIAL_CAPACITY);
         }
         for slice in slices {
             self.octets.extend_from_slice(slice);
@@ -190,14 +194,18 @@ impl AsyncWrite for Gathered {
     }
 }
 
-impl AsyncRead for Gathered {
-    fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, room: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(context, room)
+impl AsyncRead for BufferedTcp {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(context, buffer)
     }
 }
 
-impl Drop for Gathered {
-    /// Tries to send what was never flushed, usually a TLS alert.
+impl Drop for BufferedTcp {
+    /// Tries to send unflushed data, usually a TLS alert.
     fn drop(&mut self) {
         let _ = self.stream.try_write(&self.octets[self.taken..]);
     }
@@ -209,7 +217,7 @@ mod tests {
 
     use super::*;
 
-    /// Keeps each write, but takes no more at a time than this.
+    /// Records each write, and accepts at most the given number of octets per call.
     struct Writes(Vec<Vec<u8>>, usize);
 
     impl AsyncWrite for Writes {
@@ -233,15 +241,15 @@ mod tests {
         [&[0, 0, length, kind, flags, 0, 0, 0, 1][..], payload].concat()
     }
 
-    /// The writes that become of these octets.
+    /// Returns the writes into which `octets` is split.
     async fn written(octets: &[u8], most: usize) -> Vec<Vec<u8>> {
-        let mut apart = Apart::new(Writes(Vec::new(), most), Rc::new(Cell::new(true)));
+        let mut splitter = ResponseSplitter::new(Writes(Vec::new(), most), Rc::new(Cell::new(true)));
         let mut done = 0;
         while done < octets.len() {
-            let mut apart = pin!(&mut apart);
-            done += poll_fn(|context| apart.as_mut().poll_write(context, &octets[done..])).await.expect("written");
+            let mut splitter = pin!(&mut splitter);
+            done += poll_fn(|context| splitter.as_mut().poll_write(context, &octets[done..])).await.expect("written");
         }
-        apart.stream.0
+        splitter.stream.0
     }
 
     #[tokio::test]
@@ -256,23 +264,23 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nothing_is_taken_apart_before_it_is_wanted() {
+    async fn writes_are_not_split_until_splitting_is_enabled() {
         let answer = frame(DATA, END_STREAM, b"answer");
         let twice = [&answer[..], &answer].concat();
-        let is_wanted = Rc::new(Cell::new(false));
-        let mut apart = pin!(Apart::new(Writes(Vec::new(), usize::MAX), Rc::clone(&is_wanted)));
-        // Up to the middle of a head, from where it is known where the next one is.
+        let is_enabled = Rc::new(Cell::new(false));
+        let mut splitter = pin!(ResponseSplitter::new(Writes(Vec::new(), usize::MAX), Rc::clone(&is_enabled)));
+        // Splitting is enabled in the middle of a frame header, and must still find the next frame.
         for octets in [&[&twice[..], &answer[..5]].concat()[..], &answer[5..], &twice[..answer.len()]] {
-            let taken = poll_fn(|context| apart.as_mut().poll_write(context, octets)).await.expect("written");
+            let taken = poll_fn(|context| splitter.as_mut().poll_write(context, octets)).await.expect("written");
             assert_eq!(taken, octets.len());
-            is_wanted.set(true);
+            is_enabled.set(true);
         }
-        let taken = poll_fn(|context| apart.as_mut().poll_write(context, &twice)).await.expect("written");
+        let taken = poll_fn(|context| splitter.as_mut().poll_write(context, &twice)).await.expect("written");
         assert_eq!(taken, answer.len());
     }
 
     #[tokio::test]
-    async fn partial_writes_are_followed() {
+    async fn frame_boundaries_are_tracked_across_partial_writes() {
         let all = [frame(HEADERS, 4, b"200"), frame(DATA, END_STREAM, b"answer")].concat();
         let twice = [&all[..], &all].concat();
         for most in 1..=all.len() {
