@@ -3,7 +3,10 @@
 use mcdns_answer::QueryName;
 use mcdns_dns::RecordType;
 
-use crate::{edns, wire::RECORD_HEAD};
+use crate::{
+    edns,
+    wire::{OPT, RECORD_HEAD},
+};
 
 /// Octets of a message's header (RFC 1035 section 4.1.1).
 pub(crate) const HEADER: usize = 12;
@@ -11,8 +14,6 @@ pub(crate) const HEADER: usize = 12;
 pub(crate) const CLASS_IN: u16 = 1;
 /// Class CH.
 pub(crate) const CLASS_CH: u16 = 3;
-/// Octets of an OPT record without options.
-const OPT: usize = 11;
 
 /// The question section, without its name.
 #[derive(Debug, Clone, Copy)]

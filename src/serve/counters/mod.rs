@@ -29,6 +29,7 @@ use std::{
 
 use crate::{
     client::{Client, Transport},
+    rcode::NOERROR,
     respond::{Answer, Reply},
     taps::{Outcome, SampleFlags, Sampler, TapStore},
 };
@@ -44,7 +45,6 @@ use zones::ZoneCells;
 
 /// RCODEs that are counted individually, from 0 (NOERROR) to 23 (BADCOOKIE), and one cell for all others.
 pub const RCODES: usize = 25;
-const NOERROR: u16 = 0;
 
 /// The counters of all threads of a server. Clones share them.
 #[derive(Debug, Clone, Default)]

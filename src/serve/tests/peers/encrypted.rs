@@ -57,15 +57,7 @@ impl Fixture {
 }
 
 fn base64url(octets: &[u8]) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    let mut text = String::new();
-    for chunk in octets.chunks(3) {
-        let bits = chunk.iter().fold(0_u32, |bits, &octet| bits << 8 | u32::from(octet)) << (8 * (3 - chunk.len()));
-        for index in 0..=chunk.len() {
-            text.push(char::from(ALPHABET[(bits >> (18 - 6 * index)) as usize & 63]));
-        }
-    }
-    text
+    data_encoding::BASE64URL_NOPAD.encode(octets)
 }
 
 /// The output of openssl's client about a handshake.
