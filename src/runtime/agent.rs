@@ -1,15 +1,13 @@
 //! The event loop of an agent, which observes and reports but has no listener.
 
-use std::time::{Duration, Instant};
-
 use crate::{
     Inbox, State,
     clock::ClockReading,
     error_chain,
-    event_loop::{first, stop_subscribers},
+    event_loop::{first, next_tick, stop_subscribers},
     handle::Request,
     internal::{Commit, Components, Input, Subscriber},
-    now, sleep_until,
+    sleep_until,
 };
 
 /// Runs until `stop` completes. A panic ends the process, because no answer depends on an agent staying up.
@@ -25,9 +23,7 @@ pub async fn run_agent(components: Components, mut inbox: Inbox, stop: impl Futu
     }
     drop(commit);
     loop {
-        let time = now();
-        let wait = state.next_deadline(time).map(|at| u64::try_from(at.0.saturating_sub(time.0)).unwrap_or_default());
-        let deadline = wait.and_then(|wait| Instant::now().checked_add(Duration::from_millis(wait)));
+        let deadline = next_tick(&state);
         let (input, reply) = tokio::select! {
             () = &mut stop => break,
             Some(request) = inbox.requests.recv() => match request {

@@ -165,10 +165,7 @@ impl Runtime {
 
     /// Waits for one event and handles it. Returns false if the process must end.
     async fn handle_next_event(&mut self) -> bool {
-        let (active, time) = (!self.state.is_paused(), now());
-        let wait =
-            self.state.next_deadline(time).map(|at| u64::try_from(at.0.saturating_sub(time.0)).unwrap_or_default());
-        let deadline = wait.and_then(|wait| Instant::now().checked_add(Duration::from_millis(wait)));
+        let (active, deadline) = (!self.state.is_paused(), next_tick(&self.state));
         let [interrupt, terminate, hangup] = &mut self.signals;
         tokio::select! {
             _ = interrupt.recv() => return false,
@@ -360,6 +357,13 @@ impl Runtime {
             tracing::error!(error = error_chain(&error), "the state directory could not be closed");
         }
     }
+}
+
+/// Converts [`State::next_deadline`] to the monotonic clock.
+pub(crate) fn next_tick(state: &State) -> Option<Instant> {
+    let time = now();
+    let wait = u64::try_from(state.next_deadline(time)?.0.saturating_sub(time.0)).unwrap_or_default();
+    Instant::now().checked_add(Duration::from_millis(wait))
 }
 
 /// Stops the subscribers in order, and then accepts no more requests.
