@@ -189,7 +189,8 @@ async fn foreign_records_are_not_changed(subject: &dyn Subject) -> CaseResult {
     let lines = ["taken 60 A 192.0.2.1", "free 60 A 192.0.2.2", "taken 60 AAAA 2001:db8::1"];
     let plan = writer.converge(&Wishes::of(&apex, &lines)?).await?;
     let why: Vec<_> = plan.skipped.iter().map(|one| (&one.owner, &one.why)).collect();
-    let is_reported = matches!(&why[..], [(owner, SkipReason::NotOurs(ownership))] if **owner == taken && *ownership != Ownership::Ours);
+    let is_reported =
+        matches!(&why[..], [(owner, SkipReason::NotOurs(other))] if **owner == taken && *other != Ownership::Ours);
     ensure(is_reported, || format!("skipped: {why:?}"))?;
     ensure_values(&writer.published(&name(&apex, "free")?).await?, &["A 192.0.2.2"])?;
     writer.converge(&Wishes::default()).await?;

@@ -52,8 +52,8 @@ const FOREIGN_TXT: &str = "TXT \"heritage=external-dns,external-dns/owner=other\
 #[case::default_format(&["www A 192.0.2.1", &*format!("_owner-a.www {OWN_TXT}")], "owned, 1 sets, 1 marks")]
 #[case::new_form_of_external_dns(&["www A 192.0.2.1", &*format!("a-www {OWN_TXT}")], "owned, legacy, 1 sets, 1 marks")]
 #[case::old_form_of_external_dns(&["www A 192.0.2.1", &*format!("www {OWN_TXT}")], "owned, legacy, 1 sets, 1 marks")]
-#[case::old_format_does_not_cover_mx(&["www MX 10 mail", &*format!("www {OWN_TXT}")], "unowned, 1 sets, 0 marks")]
-#[case::old_format_does_not_cover_aaaa(&["www AAAA 2001:db8::1", &*format!("www {OWN_TXT}")], "unowned, 1 sets, 0 marks")]
+#[case::old_format_excludes_mx(&["www MX 10 mail", &*format!("www {OWN_TXT}")], "unowned, 1 sets, 0 marks")]
+#[case::old_format_excludes_aaaa(&["www AAAA 2001:db8::1", &*format!("www {OWN_TXT}")], "unowned, 1 sets, 0 marks")]
 #[case::alias_with_the_mark_of_a_cname(&["www A ALIAS lb.test", &*format!("cname-www {OWN_TXT}")], "owned, legacy, 1 sets, 1 marks")]
 #[case::both_forms_and_the_new_one_wins(
     &["www A 192.0.2.1", &*format!("a-www {OWN_TXT}"), &*format!("www {FOREIGN_TXT}")],
