@@ -1,4 +1,4 @@
-//! Paged reading, transactions, and the meaning of errors.
+//! The etcd connection: paginated reads, transactions, and the classification of errors.
 
 use std::time::Duration;
 
@@ -11,17 +11,17 @@ use crate::{settings::Settings, site_lease::is_site_lease};
 
 /// Time limit for a connection and for a request: twice that of CoreDNS and external-dns, since a transaction may have
 /// to wait behind others.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// Keys in a page. etcd up to 3.4 goes through all keys of a range for each page, so few large pages are faster …
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// Keys per page. etcd up to 3.4 scans the entire range for each page, so a few large pages are faster.
 const PAGE: i64 = 10_000;
-/// … but after a page with more octets than this, the next ones are smaller.
+/// After a page with more octets than this, the page size is halved.
 const PAGE_OCTETS: usize = 8 << 20;
 /// No limit on the size of etcd's messages.
-const MESSAGE: usize = usize::MAX;
+const MAX_MESSAGE_SIZE: usize = usize::MAX;
 
 /// One key as stored in etcd.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Stored {
+pub(crate) struct StoredKey {
     pub(crate) key: Vec<u8>,
     pub(crate) value: Vec<u8>,
     pub(crate) revision: i64,
@@ -30,13 +30,13 @@ pub(crate) struct Stored {
 
 /// Keys at one revision.
 #[derive(Debug, Default)]
-pub(crate) struct Reading {
-    pub(crate) keys: Vec<Stored>,
+pub(crate) struct RangeResult {
+    pub(crate) keys: Vec<StoredKey>,
     /// True if there are more than were requested.
     pub(crate) more: bool,
 }
 
-/// Keys from the first up to the second, exclusive; without a second, only the first.
+/// A start key and an exclusive end key. Without an end key, the range is the start key alone.
 pub(crate) type Range = (Vec<u8>, Option<Vec<u8>>);
 
 /// One transaction.
@@ -49,7 +49,7 @@ pub(crate) struct Transaction {
 
 /// Why a call failed.
 #[derive(Debug, Clone)]
-pub(crate) enum Trouble {
+pub(crate) enum CallError {
     /// A failure that does not depend on the request.
     Error(PublishError),
     /// This request was refused; others may succeed.
@@ -74,20 +74,20 @@ impl Connection {
             ca: settings.ca_file.clone(),
             identity: settings.identity.clone(),
             server_name: settings.server_name.clone(),
-            timeout: PATIENCE,
+            timeout: TIMEOUT,
             probe_key: mcdns_skydns::Prefix::new(&settings.prefix).range(),
         };
         Self { cluster: Cluster::new(options) }
     }
 
-    /// All keys of a range, at one revision (0: the newest), page by page; each page is passed on as it arrives.
-    /// Returns the revision and the cluster.
+    /// Reads a range at one revision (0 for the latest), and sends each page to `pages` as it arrives. Returns the
+    /// revision and the cluster ID.
     pub(crate) async fn read_pages(
         &self,
         range: &Range,
         revision: i64,
-        pages: &mpsc::Sender<Option<Vec<Stored>>>,
-    ) -> Result<(i64, u64), Trouble> {
+        pages: &mpsc::Sender<Option<Vec<StoredKey>>>,
+    ) -> Result<(i64, u64), CallError> {
         let (mut from, end) = range.clone();
         let (mut revision, mut cluster, mut limit) = (revision, 0, PAGE);
         loop {
@@ -97,7 +97,11 @@ impl Connection {
             }
             let (key, options) = (&from, &options);
             let get = |client: Client| async move {
-                client.kv_client().max_decoding_message_size(MESSAGE).get(key.clone(), Some(options.clone())).await
+                client
+                    .kv_client()
+                    .max_decoding_message_size(MAX_MESSAGE_SIZE)
+                    .get(key.clone(), Some(options.clone()))
+                    .await
             };
             let mut page = self.cluster.call(get).await?;
             let header = page.header();
@@ -106,7 +110,7 @@ impl Connection {
             }
             cluster = header.map_or(cluster, etcd_client::ResponseHeader::cluster_id);
             let more = page.more();
-            let keys: Vec<Stored> = page.take_kvs().into_iter().map(stored).collect();
+            let keys: Vec<StoredKey> = page.take_kvs().into_iter().map(stored).collect();
             let octets: usize = keys.iter().map(|one| one.key.len() + one.value.len()).sum();
             if octets > PAGE_OCTETS {
                 limit = (limit / 2).max(1);
@@ -123,30 +127,30 @@ impl Connection {
         }
     }
 
-    /// Reads several ranges at one revision, at most `most` keys of each.
-    pub(crate) async fn read(&self, ranges: &[Range], most: i64) -> Result<Reading, Trouble> {
+    /// Reads several ranges at one revision, at most `limit` keys of each.
+    pub(crate) async fn read(&self, ranges: &[Range], limit: i64) -> Result<RangeResult, CallError> {
         let get = |(from, end): &Range| {
-            let mut options = GetOptions::new().with_limit(most);
+            let mut options = GetOptions::new().with_limit(limit);
             if let Some(end) = end {
                 options = options.with_range(end.clone());
             }
             TxnOp::get(from.clone(), Some(options))
         };
         let gets: Vec<TxnOp> = ranges.iter().map(get).collect();
-        let answer = self.run(&Txn::new().and_then(gets)).await?;
-        let mut reading = Reading::default();
-        for part in answer.op_responses() {
+        let response = self.run(&Txn::new().and_then(gets)).await?;
+        let mut result = RangeResult::default();
+        for part in response.op_responses() {
             if let TxnOpResponse::Get(mut part) = part {
-                reading.more |= part.more();
-                reading.keys.extend(part.take_kvs().into_iter().map(stored));
+                result.more |= part.more();
+                result.keys.extend(part.take_kvs().into_iter().map(stored));
             }
         }
-        Ok(reading)
+        Ok(result)
     }
 
-    /// Runs a transaction. Returns its revision; none if its comparisons fail, as they may if a member failed after
+    /// Runs a transaction. Returns its revision; `None` if its comparisons fail, as they may if a member failed after
     /// applying it.
-    pub(crate) async fn commit(&self, transaction: &Transaction, lease: i64) -> Result<Option<i64>, Trouble> {
+    pub(crate) async fn commit(&self, transaction: &Transaction, lease: i64) -> Result<Option<i64>, CallError> {
         let put = |(key, value): &(Vec<u8>, String)| {
             let options =
                 (lease != 0 && !is_site_lease(key, value.as_bytes())).then(|| PutOptions::new().with_lease(lease));
@@ -156,59 +160,61 @@ impl Connection {
         let deletes = transaction.deletes.iter().map(|key| TxnOp::delete(key.clone(), None));
         let operations: Vec<TxnOp> = puts.chain(deletes).collect();
         let txn = Txn::new().when(transaction.compares.clone()).and_then(operations);
-        let answer = self.run(&txn).await?;
-        Ok(answer.succeeded().then(|| answer.header().map_or(0, etcd_client::ResponseHeader::revision)))
+        let response = self.run(&txn).await?;
+        Ok(response.succeeded().then(|| response.header().map_or(0, etcd_client::ResponseHeader::revision)))
     }
 
     async fn run(&self, txn: &Txn) -> Result<TxnResponse, Error> {
         let run = |client: Client| async move {
-            client.kv_client().max_decoding_message_size(MESSAGE).txn(txn.clone()).await
+            client.kv_client().max_decoding_message_size(MAX_MESSAGE_SIZE).txn(txn.clone()).await
         };
         self.cluster.call(run).await
     }
 }
 
-impl Trouble {
-    /// The error for the whole batch or reading.
-    pub(crate) fn error(self) -> PublishError {
+impl CallError {
+    /// Converts this into the error of the entire batch or read.
+    pub(crate) fn into_publish_error(self) -> PublishError {
         match self {
             Self::Error(error) => error,
-            Self::Refused(words) => PublishError::Refused { group: None, words },
-            Self::Denied(words) => PublishError::Denied { words },
-            Self::NoLease(words) => PublishError::Unavailable { words },
+            Self::Refused(message) => PublishError::Refused { group: None, words: message },
+            Self::Denied(message) => PublishError::Denied { words: message },
+            Self::NoLease(message) => PublishError::Unavailable { words: message },
         }
     }
 }
 
-pub(crate) fn unavailable(words: &str) -> Trouble {
-    Trouble::Error(PublishError::Unavailable { words: words.to_owned() })
+pub(crate) fn unavailable(message: &str) -> CallError {
+    CallError::Error(PublishError::Unavailable { words: message.to_owned() })
 }
 
-impl From<Error> for Trouble {
+impl From<Error> for CallError {
     fn from(error: Error) -> Self {
-        /// Numbers of gRPC (`google.rpc.Code`).
+        /// gRPC status codes (`google.rpc.Code`).
         const INVALID_ARGUMENT: i32 = 3;
         const NOT_FOUND: i32 = 5;
         const RESOURCE_EXHAUSTED: i32 = 8;
-        let words = error.to_string();
+        let message = error.to_string();
         match error {
-            Error::File { .. } => Self::Error(PublishError::Denied { words }),
-            _ if error.is_unauthenticated() => Self::Error(PublishError::Denied { words }),
-            _ if error.is_forbidden() => Self::Denied(words),
-            Error::Status { code: INVALID_ARGUMENT, .. } => Self::Refused(words),
-            Error::Status { code: NOT_FOUND, .. } if words.contains("lease") => Self::NoLease(words),
-            Error::Status { code: RESOURCE_EXHAUSTED, .. } if words.contains("too many requests") => {
-                Self::Error(PublishError::Throttled { after: None, words })
+            Error::File { .. } => Self::Error(PublishError::Denied { words: message }),
+            _ if error.is_unauthenticated() => Self::Error(PublishError::Denied { words: message }),
+            _ if error.is_forbidden() => Self::Denied(message),
+            Error::Status { code: INVALID_ARGUMENT, .. } => Self::Refused(message),
+            Error::Status { code: NOT_FOUND, .. } if message.contains("lease") => Self::NoLease(message),
+            Error::Status { code: RESOURCE_EXHAUSTED, .. } if message.contains("too many requests") => {
+                Self::Error(PublishError::Throttled { after: None, words: message })
             }
             // A message that is larger than the server accepts.
-            Error::Status { code: RESOURCE_EXHAUSTED, .. } if words.contains("larger than max") => Self::Refused(words),
-            _ => Self::Error(PublishError::Unavailable { words }),
+            Error::Status { code: RESOURCE_EXHAUSTED, .. } if message.contains("larger than max") => {
+                Self::Refused(message)
+            }
+            _ => Self::Error(PublishError::Unavailable { words: message }),
         }
     }
 }
 
-fn stored(pair: KeyValue) -> Stored {
+fn stored(pair: KeyValue) -> StoredKey {
     let (revision, lease) = (pair.mod_revision(), pair.lease());
     let (key, value) = pair.into_key_value();
-    Stored { key, value, revision, lease }
+    StoredKey { key, value, revision, lease }
 }

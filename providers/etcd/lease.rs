@@ -1,7 +1,7 @@
-//! The dead man's switch: a lease to which all keys are bound, and which the leader keeps alive.
+//! The optional etcd lease that all published keys are attached to, and that the leader keeps alive.
 //!
-//! Its number is derived from manager, publisher and length, so that all replicas use the same lease: a new leader
-//! keeps it alive without writing any key. If nobody does so for the length of the lease, etcd deletes all keys.
+//! Its ID is derived from the manager, the publisher and the TTL, so all replicas use the same lease, and a new leader
+//! renews it without rewriting any key. If no replica renews it within the TTL, etcd deletes all keys.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -14,7 +14,7 @@ use mcdns_plan::ManagerId;
 use mcdns_skydns::Target;
 use tokio::{task::JoinHandle, time::Instant};
 
-use crate::client::{Connection, Trouble, unavailable};
+use crate::client::{CallError, Connection, unavailable};
 
 /// Pause before a failed renewal is retried.
 const RETRY: Duration = Duration::from_secs(2);
@@ -22,7 +22,7 @@ const RETRY: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone)]
 pub(crate) struct Lease {
     connection: Connection,
-    /// None if keys stay for ever.
+    /// The TTL of the lease; `None` if keys never expire.
     length: Option<Duration>,
     id: i64,
     renewed: Arc<Mutex<Option<Instant>>>,
@@ -30,7 +30,7 @@ pub(crate) struct Lease {
 
 /// Keeps a lease alive until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Keeper(JoinHandle<()>);
+pub(crate) struct KeepAlive(JoinHandle<()>);
 
 impl Lease {
     pub(crate) fn new(connection: &Connection, length: Option<Duration>, name: &str, manager: &ManagerId) -> Self {
@@ -45,13 +45,13 @@ impl Lease {
         Self { connection: connection.clone(), length, id, renewed: Arc::default() }
     }
 
-    /// Its number; 0 without one.
+    /// The lease ID; 0 if no lease is configured.
     pub(crate) fn id(&self) -> i64 {
         self.id
     }
 
-    /// Makes sure that the lease exists, and returns its number; 0 without one.
-    pub(crate) async fn hold(&self) -> Result<i64, Trouble> {
+    /// Ensures that the lease exists, and returns its ID; 0 if no lease is configured.
+    pub(crate) async fn ensure(&self) -> Result<i64, CallError> {
         let Some(length) = self.length else { return Ok(0) };
         let renewed = *self.renewed.lock().unwrap_or_else(PoisonError::into_inner);
         if renewed.is_none_or(|renewed| renewed.elapsed() > length / 3) {
@@ -61,27 +61,27 @@ impl Lease {
     }
 
     /// Renews the lease now, if there is one.
-    pub(crate) async fn extend(&self) -> Result<(), Trouble> {
+    pub(crate) async fn extend(&self) -> Result<(), CallError> {
         let Some(length) = self.length else { return Ok(()) };
         self.renew(length).await
     }
 
     /// Notes that the lease no longer exists.
-    pub(crate) fn lost(&self) {
+    pub(crate) fn mark_lost(&self) {
         *self.renewed.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
-    /// Keeps the lease alive; none without one.
-    pub(crate) fn keep(&self) -> Option<Keeper> {
+    /// Starts a task that renews the lease; `None` if no lease is configured.
+    pub(crate) fn keep_alive(&self) -> Option<KeepAlive> {
         let length = self.length?;
         let lease = self.clone();
-        Some(Keeper(tokio::spawn(async move {
+        Some(KeepAlive(tokio::spawn(async move {
             loop {
                 let pause = match lease.renew(length).await {
                     Ok(()) => length / 3,
-                    Err(trouble) => {
-                        let words = trouble.error().to_string();
-                        tracing::warn!(words, "the lease of published keys could not be renewed");
+                    Err(error) => {
+                        let message = error.into_publish_error().to_string();
+                        tracing::warn!(words = message, "the lease of published keys could not be renewed");
                         RETRY
                     }
                 };
@@ -90,7 +90,7 @@ impl Lease {
         })))
     }
 
-    async fn renew(&self, length: Duration) -> Result<(), Trouble> {
+    async fn renew(&self, length: Duration) -> Result<(), CallError> {
         let began = Instant::now();
         let renew = |client| self.renew_or_grant(client, length);
         let renewed = tokio::time::timeout(length / 6, self.connection.cluster.call(renew)).await;
@@ -102,7 +102,7 @@ impl Lease {
     async fn renew_or_grant(&self, mut client: Client, length: Duration) -> Result<(), etcd_client::Error> {
         match client.lease_keep_alive(self.id).await {
             Err(etcd_client::Error::LeaseKeepAliveError(_)) => {}
-            // The first answer has already been received.
+            // `lease_keep_alive` has already waited for the first response.
             renewed => return renewed.map(drop),
         }
         let seconds = i64::try_from(length.as_secs()).unwrap_or(i64::MAX);
@@ -116,7 +116,7 @@ impl Lease {
     }
 }
 
-impl Drop for Keeper {
+impl Drop for KeepAlive {
     fn drop(&mut self) {
         self.0.abort();
     }

@@ -1,4 +1,4 @@
-//! SkyDNS keys in etcd, as CoreDNS' plug-in `etcd` reads them.
+//! Publishes SkyDNS keys to etcd, for the `etcd` plugin of CoreDNS.
 //!
 //! ```text
 //!   Group ─ wire ─► keys, values ─ apply ─► transactions that compare revisions ─► etcd ─► CoreDNS
@@ -7,18 +7,18 @@
 //! ```
 //!
 //! The field `owner` in its value says who owns a key; a key without it has no owner, unless a TXT record of
-//! external-dns names one. Each name is written in one transaction, which checks that nothing of ours there is newer
-//! than what the change was planned from, and that all of that still exists. So a writer that was frozen, or two that
-//! both believe they lead, never undo newer changes, and a name is never half written. Only a name with more keys than
-//! fit in a transaction is written in parts, new keys first.
+//! external-dns names one. Each name is written in one transaction, which checks that the owned keys that the change
+//! was planned from still exist, and that none is newer. So a writer that was frozen, or two that both believe they
+//! lead, never undo newer changes, and a name is never half written. Only a name with more keys than fit in a
+//! transaction is written in parts, new keys first.
 //!
 //! Keys are the same for the same name, type, target, cluster and manager, so nothing has to be remembered; see
-//! [`mcdns_skydns::Prefix`]. The place of an alias depends on the names near it; see `names`.
+//! [`mcdns_skydns::Prefix`]. The key of a CNAME depends on the names above and below it; see `cname_placement`.
 
 mod apply;
 mod client;
+mod cname_placement;
 mod lease;
-mod names;
 mod read;
 mod settings;
 mod site_lease;
@@ -30,7 +30,8 @@ pub use settings::{HELP as SETTINGS_HELP, overlap};
 
 use std::sync::Arc;
 
-use client::{Connection, Range, Reading, Trouble};
+use client::{CallError, Connection, Range, RangeResult};
+use cname_placement::NameIndex;
 use futures::{future::BoxFuture, stream::BoxStream};
 use lease::Lease;
 use mcdns_dns::{OwnerName, RecordType};
@@ -41,26 +42,25 @@ use mcdns_publish::{
     lease::LeaseStore,
 };
 use mcdns_skydns::Prefix;
-use names::Names;
 use read::Reader;
 use serde_json::Value;
 use settings::Settings;
 use state::{State, Zone};
-use wire::{Wire, apex_names};
+use wire::{Codec, apex_names};
 
 /// Names in one call of [`Publisher::apply`]: some tens of transactions, so that several can run concurrently.
 const MAX_GROUPS: usize = 4_096;
-/// Number of keys below a name up to which one call reads it, whosever they are.
-const FEW: i64 = 256;
+/// A name is read in one request if its subtree has at most this many keys, of any owner.
+const MAX_SUBTREE_KEYS: i64 = 256;
 /// Pages that wait to be parsed.
-const PAGES: usize = 4;
+const PAGE_QUEUE: usize = 4;
 
-/// A publisher of SkyDNS keys. A clone shares everything.
+/// A publisher of SkyDNS keys. Clones share the connection and all state.
 #[derive(Debug, Clone)]
 pub struct Etcd {
     name: String,
     capabilities: Capabilities,
-    wire: Arc<Wire>,
+    codec: Arc<Codec>,
     zones: Vec<OwnerName>,
     settings: Arc<Settings>,
     connection: Connection,
@@ -68,7 +68,7 @@ pub struct Etcd {
     state: Arc<State>,
 }
 
-/// A publisher with the settings of `publish.to[].etcd`. It connects later.
+/// Creates a publisher from the settings in `publish.to[].etcd`. It connects on first use.
 pub fn open(
     name: &str,
     zones: &[OwnerName],
@@ -113,7 +113,7 @@ impl Etcd {
         types.extend(apex_ns.then_some(RecordType::NS));
         let capabilities =
             Capabilities { wildcard: false, apex_ns, max_groups: MAX_GROUPS, ..Capabilities::plain(types) };
-        let wire = Wire {
+        let codec = Codec {
             prefix: Prefix::new(&settings.prefix),
             manager: manager.clone(),
             name_servers: settings.name_servers.clone(),
@@ -123,7 +123,7 @@ impl Etcd {
         Ok(Self {
             name: name.to_owned(),
             capabilities,
-            wire: Arc::new(wire),
+            codec: Arc::new(codec),
             zones: zones.to_vec(),
             settings,
             connection,
@@ -132,47 +132,47 @@ impl Etcd {
         })
     }
 
-    async fn read_zone(&self, apex: &OwnerName) -> Result<CurrentZone, Trouble> {
+    async fn read_zone(&self, apex: &OwnerName) -> Result<CurrentZone, CallError> {
         let key = self.zone_key(apex)?;
         let (from, end) = ([&*key, b"/"].concat(), [&*key, b"0"].concat());
-        let (sender, mut pages) = tokio::sync::mpsc::channel(PAGES);
-        let (wire, zones, lease, owned) = (self.wire.clone(), self.zones.clone(), self.lease.id(), apex.clone());
+        let (sender, mut pages) = tokio::sync::mpsc::channel(PAGE_QUEUE);
+        let (codec, zones, lease, owned) = (self.codec.clone(), self.zones.clone(), self.lease.id(), apex.clone());
         // Parsing many keys takes time and must not block the runtime.
         let reader = tokio::task::spawn_blocking(move || {
-            let mut reader = Reader::new(&wire, &owned, &zones, lease);
-            let mut is_whole = false;
+            let mut reader = Reader::new(&codec, &owned, &zones, lease);
+            let mut is_complete = false;
             while let Some(page) = pages.blocking_recv() {
                 match page {
-                    Some(page) => reader.take(page),
-                    None => is_whole = true,
+                    Some(page) => reader.add_keys(page),
+                    None => is_complete = true,
                 }
             }
-            // A partial reading is not the zone.
-            is_whole.then(|| reader.finish())
+            // A partial read must not be mistaken for the zone's content.
+            is_complete.then(|| reader.finish())
         });
         let (revision, cluster) = self.connection.read_pages(&(key, None), 0, &sender).await?;
         self.connection.read_pages(&(from, Some(end)), revision, &sender).await?;
-        // The parser ends with the sender.
+        // `None` marks the read as complete. Dropping the sender stops the parser.
         let _ = sender.send(None).await;
         drop(sender);
         let read = reader.await.ok().flatten();
         let (zone, names) = read.ok_or_else(|| client::unavailable("the read was cancelled"))?;
         tracing::debug!(zone = %apex, names = zone.names.len(), revision, "keys were read");
-        self.state.was_read(&self.wire, apex, names, Position { revision, cluster });
+        self.state.record_read(&self.codec, apex, names, Position { revision, cluster });
         Ok(zone)
     }
 
-    async fn read_one(&self, apex: &OwnerName, owner: &OwnerName) -> Result<ReadName, Trouble> {
+    async fn read_single_name(&self, apex: &OwnerName, owner: &OwnerName) -> Result<ReadName, CallError> {
         let key = self.zone_key(owner)?;
         let below: Range = ([&*key, b"/"].concat(), Some([&*key, b"0"].concat()));
         let own: Range = (key.clone(), None);
-        let mut reading = Reading { more: true, ..Reading::default() };
+        let mut result = RangeResult { more: true, ..RangeResult::default() };
         if owner != apex {
-            reading = self.connection.read(&[own.clone(), below], FEW).await?;
+            result = self.connection.read(&[own.clone(), below], MAX_SUBTREE_KEYS).await?;
         }
-        if reading.more {
-            // A name above many others: keys of ours and of other managers are together; other foreign keys are known
-            // from the last reading of the zone.
+        if result.more {
+            // The subtree is large, so read only the range in which mcdns managers store targets. The last zone read
+            // shows whether the name has foreign keys outside that range.
             let mut ranges = vec![own, targets(&key)];
             if let Some((addresses, servers)) = apex_names(apex).filter(|_| owner == apex) {
                 for name in [addresses, servers] {
@@ -180,32 +180,32 @@ impl Etcd {
                     ranges.push(([&*key, b"/"].concat(), Some([&*key, b"0"].concat())));
                 }
             }
-            if !self.has_no_others(apex, owner) {
+            if !self.has_no_foreign_sets(apex, owner) {
                 return Ok(ReadName::Costly);
             }
-            reading = self.connection.read(&ranges, 0).await?;
+            result = self.connection.read(&ranges, 0).await?;
         }
-        let mut reader = Reader::new(&self.wire, apex, &self.zones, self.lease.id());
-        reader.take(reading.keys);
+        let mut reader = Reader::new(&self.codec, apex, &self.zones, self.lease.id());
+        reader.add_keys(result.keys);
         let mut zones = self.state.zones();
-        let zone = zones.entry(apex.clone()).or_insert_with(|| Zone::new(&self.wire, apex));
+        let zone = zones.entry(apex.clone()).or_insert_with(|| Zone::new(&self.codec, apex));
         // Unreadable keys are reported when the zone is read.
-        let Ok((standing, place)) = reader.one(owner, &zone.names) else { return Ok(ReadName::Costly) };
-        zone.names.note(owner, standing.as_ref(), place);
+        let Ok((standing, placement)) = reader.finish_name(owner, &zone.names) else { return Ok(ReadName::Costly) };
+        zone.names.set_current(owner, standing.as_ref(), placement);
         Ok(ReadName::Standing(standing.map(Box::new)))
     }
 
-    /// True if the last reading of the zone shows that nobody else has anything at this name.
-    fn has_no_others(&self, apex: &OwnerName, owner: &OwnerName) -> bool {
-        self.state.zones().get(apex).is_some_and(|zone| Names::others(&zone.names, owner).is_empty())
+    /// Whether the last zone read found no foreign records at this name.
+    fn has_no_foreign_sets(&self, apex: &OwnerName, owner: &OwnerName) -> bool {
+        self.state.zones().get(apex).is_some_and(|zone| NameIndex::foreign_sets(&zone.names, owner).is_empty())
     }
 
-    fn zone_key(&self, name: &OwnerName) -> Result<Vec<u8>, Trouble> {
+    fn zone_key(&self, name: &OwnerName) -> Result<Vec<u8>, CallError> {
         let no_key = || {
-            let words = "a label with a slash cannot be part of a key".to_owned();
-            Trouble::Error(PublishError::NoZone { apex: name.clone(), words })
+            let message = "a label with a slash cannot be part of a key".to_owned();
+            CallError::Error(PublishError::NoZone { apex: name.clone(), words: message })
         };
-        self.wire.prefix.key(name).ok_or_else(no_key)
+        self.codec.prefix.key(name).ok_or_else(no_key)
     }
 }
 
@@ -224,16 +224,16 @@ impl Publisher for Etcd {
     }
 
     fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        self.wire.translate(wanted)
+        self.codec.translate(wanted)
     }
 
-    /// The zones of the settings, as etcd has none.
+    /// The configured zones, because etcd has no concept of zones.
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {
         Box::pin(async { Ok(self.zones.clone()) })
     }
 
     fn read<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<CurrentZone, PublishError>> {
-        Box::pin(async move { self.read_zone(apex).await.map_err(Trouble::error) })
+        Box::pin(async move { self.read_zone(apex).await.map_err(CallError::into_publish_error) })
     }
 
     fn read_name<'a>(
@@ -241,7 +241,7 @@ impl Publisher for Etcd {
         apex: &'a OwnerName,
         owner: &'a OwnerName,
     ) -> BoxFuture<'a, Result<ReadName, PublishError>> {
-        Box::pin(async move { self.read_one(apex, owner).await.map_err(Trouble::error) })
+        Box::pin(async move { self.read_single_name(apex, owner).await.map_err(CallError::into_publish_error) })
     }
 
     fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {

@@ -1,4 +1,4 @@
-//! Turns keys into names with their owners.
+//! Parses etcd keys into the records of each name, and determines who owns them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,117 +7,121 @@ use mcdns_plan::{Content, CurrentZone, Group, Mark, Ownership, RecordSet, Standi
 use mcdns_publish::{lease::record_name, ownership::TxtRegistry};
 
 use crate::{
-    client::Stored,
-    names::Names,
+    client::StoredKey,
+    cname_placement::NameIndex,
     site_lease::is_site_lease,
-    wire::{Bad, Place, Read, Record, Wire},
+    wire::{Codec, DecodedKey, InvalidKey, Placement, Record},
 };
 
-/// Marks a key without an owner in a standing.
+/// The property that flags the [`Mark`] of a key without an owner.
 const UNOWNED: &str = "unowned";
-/// Number of bad keys that are logged individually.
-const TOLD: usize = 10;
+/// The number of invalid keys that are logged individually.
+const MAX_LOGGED_KEYS: usize = 10;
 
-/// Values of the properties of a set, to which each key may add one.
+/// The values of each property of a record set. Each key contributes at most one value.
 type Properties<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 
 /// Collects the keys of one zone.
 pub(crate) struct Reader<'a> {
-    wire: &'a Wire,
+    codec: &'a Codec,
     apex: OwnerName,
     /// Zones below this one, whose names are skipped.
     children: Vec<OwnerName>,
     /// The lease that keys should be bound to; 0 for none.
     lease: i64,
-    items: BTreeMap<OwnerName, Vec<Item>>,
-    bad: Vec<Bad>,
+    items: BTreeMap<OwnerName, Vec<ParsedKey>>,
+    invalid: Vec<InvalidKey>,
 }
 
 #[derive(Debug, Clone)]
-struct Item {
+struct ParsedKey {
     ownership: Ownership,
     record: Option<Record>,
-    stored: Stored,
+    stored: StoredKey,
 }
 
 impl<'a> Reader<'a> {
-    pub(crate) fn new(wire: &'a Wire, apex: &OwnerName, zones: &[OwnerName], lease: i64) -> Self {
+    pub(crate) fn new(codec: &'a Codec, apex: &OwnerName, zones: &[OwnerName], lease: i64) -> Self {
         let children = zones.iter().filter(|zone| zone.is_below(apex)).cloned().collect();
-        Self { wire, apex: apex.clone(), children, lease, items: BTreeMap::new(), bad: Vec::new() }
+        Self { codec, apex: apex.clone(), children, lease, items: BTreeMap::new(), invalid: Vec::new() }
     }
 
-    /// Adds some keys.
-    pub(crate) fn take(&mut self, keys: Vec<Stored>) {
-        // The own lease may be damaged.
-        let own = record_name(&self.wire.manager, &self.apex).and_then(|name| self.wire.prefix.key(&name));
+    /// Parses a page of keys.
+    pub(crate) fn add_keys(&mut self, keys: Vec<StoredKey>) {
+        // Our own publishing lease is recognised by its key, because its value may be damaged.
+        let own = record_name(&self.codec.manager, &self.apex).and_then(|name| self.codec.prefix.key(&name));
         for stored in
             keys.into_iter().filter(|one| own.as_ref() != Some(&one.key) && !is_site_lease(&one.key, &one.value))
         {
-            match self.wire.read(&self.apex, &stored.key, &stored.value) {
-                Ok(Read { owner, ownership, record }) if self.is_here(&owner) => {
-                    self.items.entry(owner).or_default().push(Item { ownership, record, stored });
+            match self.codec.read(&self.apex, &stored.key, &stored.value) {
+                Ok(DecodedKey { owner, ownership, record }) if self.is_in_zone(&owner) => {
+                    self.items.entry(owner).or_default().push(ParsedKey { ownership, record, stored });
                 }
                 Ok(_) => {}
-                Err(mut bad) => {
-                    let had_names = !bad.owners.is_empty();
-                    bad.owners.retain(|owner| self.is_here(owner));
-                    if !had_names || !bad.owners.is_empty() {
-                        self.bad.push(bad);
+                Err(mut invalid) => {
+                    let had_names = !invalid.owners.is_empty();
+                    invalid.owners.retain(|owner| self.is_in_zone(owner));
+                    if !had_names || !invalid.owners.is_empty() {
+                        self.invalid.push(invalid);
                     }
                 }
             }
         }
     }
 
-    /// The whole zone.
-    pub(crate) fn finish(mut self) -> (CurrentZone, Names) {
-        self.ask_registry();
-        let mut names = Names::new(&self.wire.prefix, &self.apex);
+    /// Returns the zone and the index of its names.
+    pub(crate) fn finish(mut self) -> (CurrentZone, NameIndex) {
+        self.apply_txt_registry();
+        let mut names = NameIndex::new(&self.codec.prefix, &self.apex);
         for (owner, items) in &self.items {
             if let Some(standing) = self.standing(owner, items, None) {
-                names.note(owner, Some(&standing), self.place(owner, items));
+                names.set_current(owner, Some(&standing), self.placement(owner, items));
             }
         }
         let standings = self.items.iter().filter_map(|(owner, items)| self.standing(owner, items, Some(&names)));
         let mut zone = CurrentZone::new(standings);
-        for bad in self.bad.iter().take(TOLD) {
-            tracing::warn!(zone = %self.apex, words = bad.words, "a key of the zone cannot be read");
+        for invalid in self.invalid.iter().take(MAX_LOGGED_KEYS) {
+            tracing::warn!(zone = %self.apex, words = invalid.message, "a key of the zone cannot be read");
         }
-        if self.bad.len() > TOLD {
-            tracing::warn!(zone = %self.apex, keys = self.bad.len(), "more keys of the zone cannot be read");
+        if self.invalid.len() > MAX_LOGGED_KEYS {
+            tracing::warn!(zone = %self.apex, keys = self.invalid.len(), "more keys of the zone cannot be read");
         }
-        for bad in self.bad {
-            for owner in bad.owners {
+        for invalid in self.invalid {
+            for owner in invalid.owners {
                 zone.names.remove(&owner);
-                zone.unreadable.insert(owner, bad.words.clone());
+                zone.unreadable.insert(owner, invalid.message.clone());
             }
         }
         (zone, names)
     }
 
-    /// One name, whose keys have been added, and the place of its alias.
-    pub(crate) fn one(mut self, owner: &OwnerName, names: &Names) -> Result<(Option<Standing>, Place), String> {
-        if let Some(bad) = self.bad.iter().find(|bad| bad.owners.contains(owner)) {
-            return Err(bad.words.clone());
+    /// Returns the content of a single name whose keys have been added, and the placement of its CNAME.
+    pub(crate) fn finish_name(
+        mut self,
+        owner: &OwnerName,
+        names: &NameIndex,
+    ) -> Result<(Option<Standing>, Placement), String> {
+        if let Some(invalid) = self.invalid.iter().find(|invalid| invalid.owners.contains(owner)) {
+            return Err(invalid.message.clone());
         }
         let mut items = self.items.remove(owner).unwrap_or_default();
-        // Marks of external-dns are at other names; their content is known from the last reading.
+        // external-dns keeps its ownership records at other names, so use the owners from the last zone read.
         for item in &mut items {
             let Some(record) = &item.record else { continue };
-            let known = names.others(owner).iter().find(|(set, _)| set.record_type == record.record_type);
+            let known = names.foreign_sets(owner).iter().find(|(set, _)| set.record_type == record.record_type);
             if let (Ownership::Unowned, Some((_, known @ Ownership::Foreign(_)))) = (&item.ownership, known) {
                 item.ownership = known.clone();
             }
         }
-        Ok((self.standing(owner, &items, Some(names)), self.place(owner, &items)))
+        Ok((self.standing(owner, &items, Some(names)), self.placement(owner, &items)))
     }
 
-    fn is_here(&self, owner: &OwnerName) -> bool {
+    fn is_in_zone(&self, owner: &OwnerName) -> bool {
         owner.is_at_or_below(&self.apex) && !self.children.iter().any(|child| owner.is_at_or_below(child))
     }
 
-    /// For keys without an owner, looks for one in TXT records of external-dns.
-    fn ask_registry(&mut self) {
+    /// Looks up the owners of unowned keys in the TXT registry of external-dns.
+    fn apply_txt_registry(&mut self) {
         let mut sets = Vec::new();
         for (owner, items) in &self.items {
             let unowned = items.iter().filter(|item| item.ownership == Ownership::Unowned);
@@ -127,7 +131,7 @@ impl<'a> Reader<'a> {
         if !sets.iter().any(|(_, set)| set.record_type == RecordType::TXT) {
             return;
         }
-        let zone = TxtRegistry::new(self.wire.manager.clone()).read(&self.apex, sets);
+        let zone = TxtRegistry::new(self.codec.manager.clone()).read(&self.apex, sets);
         for (owner, items) in &mut self.items {
             let Some(standing) = zone.names.get(owner) else { continue };
             for item in items.iter_mut().filter(|item| item.ownership == Ownership::Unowned) {
@@ -140,12 +144,12 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// What a name holds; with `names`, also whether its keys are up to date.
-    fn standing(&self, owner: &OwnerName, items: &[Item], names: Option<&Names>) -> Option<Standing> {
+    /// Builds the current state of a name. Given `names`, it also checks whether the keys need to be rewritten.
+    fn standing(&self, owner: &OwnerName, items: &[ParsedKey], names: Option<&NameIndex>) -> Option<Standing> {
         let mut sets: BTreeMap<(RecordType, &Ownership), (RecordSet, Properties<'_>)> = BTreeMap::new();
-        let mut is_ours = false;
+        let mut is_owned = false;
         for item in items {
-            is_ours |= item.ownership == Ownership::Ours;
+            is_owned |= item.ownership == Ownership::Ours;
             let Some(record) = &item.record else { continue };
             let key = (record.record_type, &item.ownership);
             let (set, properties) = sets
@@ -158,7 +162,7 @@ impl<'a> Reader<'a> {
                 properties.entry(name).or_default().insert(value);
             }
         }
-        if sets.is_empty() && !is_ours {
+        if sets.is_empty() && !is_owned {
             return None;
         }
         let owned = sets.into_iter().map(|((_, ownership), (mut set, properties))| {
@@ -169,49 +173,49 @@ impl<'a> Reader<'a> {
             (set, ownership.clone())
         });
         let mut standing = Standing::of_sets(owner.clone(), owned);
-        if is_ours && standing.ownership != Ownership::Ours {
-            // Keys of ours that represent no record.
+        if is_owned && standing.ownership != Ownership::Ours {
+            // The name has owned keys, but they represent no record.
             standing = standing.of_mark_alone();
         }
         let revision = items.iter().map(|item| item.stored.revision).max();
         standing.revision = revision.and_then(|revision| u64::try_from(revision).ok());
         let Some(names) = names else { return Some(standing) };
-        let is_odd = is_ours && !self.is_as_written(&standing.group, items, names.place(owner));
-        if is_odd {
+        let needs_rewrite = is_owned && !self.is_as_written(&standing.group, items, names.placement(owner));
+        if needs_rewrite {
             standing.legacy = Some("its keys differ from what would be written now".to_owned());
         }
-        if is_odd || items.iter().any(|item| item.ownership == Ownership::Unowned) {
+        if needs_rewrite || items.iter().any(|item| item.ownership == Ownership::Unowned) {
             standing.marks = items.iter().filter_map(|item| mark(owner, item)).collect();
         }
         Some(standing)
     }
 
-    fn is_as_written(&self, group: &Group, items: &[Item], place: Place) -> bool {
-        let mut ours: Vec<&Stored> =
+    fn is_as_written(&self, group: &Group, items: &[ParsedKey], placement: Placement) -> bool {
+        let mut owned: Vec<&StoredKey> =
             items.iter().filter(|item| item.ownership == Ownership::Ours).map(|item| &item.stored).collect();
-        ours.sort_by(|a, b| a.key.cmp(&b.key));
-        let written = self.wire.pairs(&self.apex, group, place);
-        let same = |(stored, pair): (&&Stored, &crate::wire::Pair)| {
+        owned.sort_by(|a, b| a.key.cmp(&b.key));
+        let written = self.codec.pairs(&self.apex, group, placement);
+        let same = |(stored, pair): (&&StoredKey, &crate::wire::Pair)| {
             stored.key == pair.key && stored.value == pair.value.as_bytes() && stored.lease == self.lease
         };
-        ours.len() == written.len() && ours.iter().zip(&written).all(same)
+        owned.len() == written.len() && owned.iter().zip(&written).all(same)
     }
 
-    fn place(&self, owner: &OwnerName, items: &[Item]) -> Place {
-        let is_alias = |item: &&Item| {
+    fn placement(&self, owner: &OwnerName, items: &[ParsedKey]) -> Placement {
+        let is_alias = |item: &&ParsedKey| {
             let is_cname = item.record.as_ref().is_some_and(|record| record.record_type == RecordType::CNAME);
             is_cname && item.ownership == Ownership::Ours
         };
-        let own = self.wire.prefix.key(owner).unwrap_or_default();
-        let mut place = Place { at: false, below: false };
+        let own = self.codec.prefix.key(owner).unwrap_or_default();
+        let mut placement = Placement { at: false, below: false };
         for item in items.iter().filter(is_alias) {
             if item.stored.key == own {
-                place.at = true;
+                placement.at = true;
             } else {
-                place.below = true;
+                placement.below = true;
             }
         }
-        if place.at || place.below { place } else { Place::ORDINARY }
+        if placement.at || placement.below { placement } else { Placement::AT_KEY }
     }
 }
 
@@ -228,8 +232,8 @@ pub(crate) fn marked_keys(before: &Standing) -> Vec<Vec<u8>> {
     marks.filter_map(|mark| mark.set.identifier.as_ref()).map(|key| key.as_bytes().to_vec()).collect()
 }
 
-/// A key of ours, or without an owner, as a mark in a standing.
-fn mark(owner: &OwnerName, item: &Item) -> Option<Mark> {
+/// Represents an owned or unowned key as a [`Mark`], so that a later change can delete exactly that key.
+fn mark(owner: &OwnerName, item: &ParsedKey) -> Option<Mark> {
     if matches!(item.ownership, Ownership::Foreign(_)) {
         return None;
     }

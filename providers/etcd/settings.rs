@@ -20,10 +20,10 @@ const PREFIX: &str = "/skydns";
 const MAX_TXN_OPS: usize = 128;
 /// etcd extends very short leases, CoreDNS treats less than 30 s as 30 s, and a change of leader takes time as well.
 const SHORTEST_LEASE: Duration = Duration::from_mins(1);
-/// A longer lease would no longer work as a dead man's switch.
+/// A longer lease would expire too late to remove stale records.
 const LONGEST_LEASE: Duration = Duration::from_hours(24 * 7);
 
-/// Help texts by key: what to write.
+/// The expected value of each key, for help texts.
 pub const HELP: [(&str, &str); 15] = [
     ("endpoints", "a list of endpoints, such as [http://127.0.0.1:2379]"),
     ("prefix", "a path, such as /skydns"),
@@ -42,13 +42,13 @@ pub const HELP: [(&str, &str); 15] = [
     ("configFile", "the path of a file with [Global] etcd-endpoints and zones"),
 ];
 
-/// How much of what one section leads to is reached by another one too.
+/// Whether two publishers write to the same keys.
 pub fn overlap(one: &Value, other: &Value) -> Overlap {
     let [one, other] = [one, other].map(|section| parse_section::<Section>(section, &HELP).0);
     let prefix = |section: &Section| section.prefix.as_deref().unwrap_or(PREFIX).trim_matches('/').to_owned();
     let endpoints =
         |section: &Section| -> BTreeSet<String> { section.endpoints.iter().flat_map(OneOrMany::endpoints).collect() };
-    // One common member is enough: it is the same store.
+    // One shared endpoint means the same etcd cluster.
     let is_same_store = !endpoints(&one).is_disjoint(&endpoints(&other))
         || one.config_file.is_some() && one.config_file == other.config_file;
     if is_same_store && prefix(&one) == prefix(&other) { Overlap::All } else { Overlap::Nothing }
@@ -97,7 +97,7 @@ enum OneOrMany {
     Many(Vec<String>),
 }
 
-/// A text, which may be written as a whole number.
+/// A string, which may be written as an integer.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(untagged)]
 enum Text {
@@ -119,29 +119,29 @@ struct ProviderFile {
 impl Settings {
     /// Reads a section.
     pub(crate) fn read(section: &Value, zones: &[OwnerName]) -> Result<Self, Vec<SettingError>> {
-        let (section, mut faults): (Section, _) = parse_section(section, &HELP);
+        let (section, mut errors): (Section, _) = parse_section(section, &HELP);
         let file = match section.config_file.as_deref().map(|path| ProviderFile::open(path, zones)).transpose() {
             Ok(file) => file.unwrap_or_default(),
-            Err(fault) => {
-                // The file may have what seems to be missing here.
-                faults.push(fault);
-                return Err(faults);
+            Err(error) => {
+                // Stop here, because settings that seem to be missing may be in the unreadable file.
+                errors.push(error);
+                return Err(errors);
             }
         };
         let endpoints = section.endpoints.as_ref().map_or(file.endpoints, OneOrMany::endpoints);
-        faults.extend(check_endpoints(&endpoints).err());
+        errors.extend(check_endpoints(&endpoints).err());
         let user = match (section.username, section.password_file) {
             (Some(name), Some(file)) => Some((name.text(), file)),
             (None, None) => None,
             (Some(_), None) => {
-                faults.push(
+                errors.push(
                     SettingError::new("passwordFile", "is missing")
                         .with_help("name a file with the password of username"),
                 );
                 None
             }
             (None, Some(_)) => {
-                faults.push(
+                errors.push(
                     SettingError::new("username", "is missing")
                         .with_help("name the user whose password is in passwordFile"),
                 );
@@ -152,31 +152,31 @@ impl Settings {
             (Some(certificate), Some(key)) => Some((certificate, key)),
             (None, None) => None,
             (Some(_), None) => {
-                faults.push(
+                errors.push(
                     SettingError::new("keyFile", "is missing")
                         .with_help("name the file with the private key of certFile"),
                 );
                 None
             }
             (None, Some(_)) => {
-                faults.push(
+                errors.push(
                     SettingError::new("certFile", "is missing")
                         .with_help("name the file with the certificate of keyFile"),
                 );
                 None
             }
         };
-        let mut note = |fault| faults.push(fault);
+        let mut report = |error| errors.push(error);
         let name_servers = if section.name_servers.is_empty() {
             file.name_servers
         } else {
-            read_name_servers(&section.name_servers).map_err(&mut note).unwrap_or_default()
+            read_name_servers(&section.name_servers).map_err(&mut report).unwrap_or_default()
         };
-        let lease = section.lease.and_then(|text| read_lease(&text.text()).map_err(&mut note).ok());
+        let lease = section.lease.and_then(|text| read_lease(&text.text()).map_err(&mut report).ok());
         let max_txn_ops = section.max_txn_ops.unwrap_or(MAX_TXN_OPS);
         // A transaction must have room for a name with two targets and an alias.
         if !(8..=10_000).contains(&max_txn_ops) {
-            faults.push(
+            errors.push(
                 SettingError::new("maxTxnOps", format!("{max_txn_ops} is out of range"))
                     .with_help("write the value of etcd's --max-txn-ops, from 8 to 10000"),
             );
@@ -193,13 +193,13 @@ impl Settings {
             max_txn_ops,
         };
         let has_tls = settings.ca_file.is_some() || settings.identity.is_some() || settings.server_name.is_some();
-        if faults.is_empty() && has_tls && !settings.is_secure() {
-            faults.push(
+        if errors.is_empty() && has_tls && !settings.is_secure() {
+            errors.push(
                 SettingError::new("endpoints", "certificates are given for endpoints without TLS")
                     .with_help("write https://"),
             );
         }
-        if faults.is_empty() { Ok(settings) } else { Err(faults) }
+        if errors.is_empty() { Ok(settings) } else { Err(errors) }
     }
 
     /// True if endpoints use TLS.
@@ -209,7 +209,7 @@ impl Settings {
 }
 
 impl OneOrMany {
-    /// One text may have several, with commas between them.
+    /// Each string may be a comma-separated list.
     fn endpoints(&self) -> Vec<String> {
         let texts = match self {
             Self::One(one) => std::slice::from_ref(one),
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_can_be_said() {
+    fn all_settings_are_parsed() {
         let settings = read(&json!({
             "endpoints": ["https://a:2379", "https://b:2379"], "prefix": "/dns", "username": "mcdns",
             "passwordFile": "/run/password", "caFile": "ca.pem", "certFile": "c.pem", "keyFile": "k.pem",
@@ -418,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_with_what_would_be_right() {
+    fn invalid_settings_are_reported_with_key_and_help() {
         for (section, key) in [
             (json!({}), "endpoints"),
             (json!({"endpoints": ["localhost:2379"]}), "http://host:port"),
@@ -444,7 +444,7 @@ mod tests {
         }
         assert_eq!(read(&json!({"endpoints": ["http://a:1,http://b:2,"]})).expect("settings").endpoints.len(), 2);
         let three = json!({"endpoints": ["a"], "username": "x", "maxTxnOps": 0});
-        assert_eq!(read(&three).expect_err("it is refused").len(), 3, "all are told");
+        assert_eq!(read(&three).expect_err("it is refused").len(), 3, "all errors are reported");
     }
 
     #[test]
@@ -462,8 +462,8 @@ mod tests {
         fs::write(&folder, text).expect("a file");
         let section = json!({"configFile": folder.to_str()});
         assert_eq!(read(&section).expect("settings").endpoints.len(), 2);
-        let others = ["example.org".parse().expect("a name")];
-        assert!(Settings::read(&section, &others).expect_err("another zone")[0].message.contains("example.org"));
-        fs::remove_file(&folder).expect("it was there");
+        let other_zones = ["example.org".parse().expect("a name")];
+        assert!(Settings::read(&section, &other_zones).expect_err("another zone")[0].message.contains("example.org"));
+        fs::remove_file(&folder).expect("the file is removed");
     }
 }

@@ -1,4 +1,4 @@
-//! The lease of linked sites: one key in the zone, which every transaction compares and replaces.
+//! The publishing lease of linked sites: one key in the zone, which every transaction compares and replaces.
 //!
 //! The key is bound to no etcd lease, so it still locks out an unlinked site after the published keys have expired.
 
@@ -12,7 +12,7 @@ use mcdns_publish::{
 
 use crate::{
     Etcd,
-    client::{Transaction, Trouble},
+    client::{CallError, Transaction},
 };
 
 /// Whether this is any manager's lease. A user's record may have a similar key.
@@ -21,20 +21,20 @@ pub(crate) fn is_site_lease(key: &[u8], value: &[u8]) -> bool {
 }
 
 impl Etcd {
-    /// The operations and comparisons that a transaction has room for beside the lease.
+    /// The maximum number of operations or comparisons in a transaction, excluding the publishing lease.
     pub(crate) fn max_operations(&self, batch: &Batch) -> usize {
         self.settings.max_txn_ops - usize::from(batch.leadership.fence().is_some())
     }
 
-    /// Runs a transaction of a batch, unless another site holds the lease. Returns its revision; none if its own
+    /// Runs a transaction of a batch, unless another site holds the lease. Returns its revision; `None` if its own
     /// comparisons fail.
     pub(crate) async fn commit(
         &self,
         batch: &Batch,
         mut transaction: Transaction,
         etcd_lease: i64,
-    ) -> Result<Option<i64>, Trouble> {
-        let write = Write::begin(&*batch.leadership).await.map_err(Trouble::Error)?;
+    ) -> Result<Option<i64>, CallError> {
+        let write = Write::begin(&*batch.leadership).await.map_err(CallError::Error)?;
         match (self.lease_key(&batch.apex), write.swap()) {
             (Some(key), Some(swap)) => add_swap(&mut transaction, key, swap),
             (Some(key), None) if write.expects_no_lease() => transaction.compares.push(has_value(key, None)),
@@ -43,13 +43,13 @@ impl Etcd {
         let revision = self.connection.commit(&transaction, etcd_lease).await?;
         match revision {
             Some(_) => write.confirm(),
-            None => write.check().await.map_err(Trouble::Error)?,
+            None => write.check().await.map_err(CallError::Error)?,
         }
         Ok(revision)
     }
 
     fn lease_key(&self, apex: &OwnerName) -> Option<Vec<u8>> {
-        self.wire.prefix.key(&record_name(&self.wire.manager, apex)?)
+        self.codec.prefix.key(&record_name(&self.codec.manager, apex)?)
     }
 }
 
@@ -57,7 +57,7 @@ impl LeaseStore for Etcd {
     fn read_lease<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<Option<Vec<u8>>, PublishError>> {
         Box::pin(async move {
             let Some(key) = self.lease_key(apex) else { return Ok(None) };
-            let mut reading = self.connection.read(&[(key, None)], 0).await.map_err(Trouble::error)?;
+            let mut reading = self.connection.read(&[(key, None)], 0).await.map_err(CallError::into_publish_error)?;
             Ok(reading.keys.pop().map(|stored| stored.value))
         })
     }
@@ -70,10 +70,11 @@ impl LeaseStore for Etcd {
         Box::pin(async move {
             let mut transaction = Transaction::default();
             add_swap(&mut transaction, self.lease_key(apex).ok_or_else(|| no_record_name(apex))?, swap);
-            if self.connection.commit(&transaction, 0).await.map_err(Trouble::error)?.is_none() {
+            if self.connection.commit(&transaction, 0).await.map_err(CallError::into_publish_error)?.is_none() {
                 return Err(PublishError::Conflict { words: "the lease has changed".to_owned() });
             }
-            // The published keys must outlast a takeover, even with the shortest `lease`. Their keeper reports errors.
+            // The published keys must outlast a takeover, even with the shortest `lease`. The keep-alive task reports
+            // errors.
             _ = self.lease.extend().await;
             Ok(None)
         })

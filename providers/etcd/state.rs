@@ -1,4 +1,4 @@
-//! What a publisher remembers of its zones.
+//! The state that the publisher caches for each zone: its names, the revision last read, and the revisions written.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,31 +9,31 @@ use mcdns_dns::OwnerName;
 use mcdns_etcd_client::Position;
 use tokio::sync::{RwLock, watch};
 
-use crate::{names::Names, wire::Wire};
+use crate::{cname_placement::NameIndex, wire::Codec};
 
-/// Number of own revisions that are remembered while nobody watches.
+/// The maximum number of own revisions that are kept while no watch is running.
 const OWN_REVISIONS: usize = 4_096;
 
 #[derive(Debug, Default)]
 pub(crate) struct State {
     zones: Mutex<BTreeMap<OwnerName, Zone>>,
-    /// Locked for reading during our own writes; once locked for writing, all our revisions are known.
+    /// Writes hold the shared lock. The watcher takes the exclusive lock to wait until their revisions are recorded.
     pub(crate) writing: Arc<RwLock<()>>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Zone {
-    pub(crate) names: Names,
-    /// The position of the last reading.
+    pub(crate) names: NameIndex,
+    /// The position of the last read.
     position: watch::Sender<Option<Position>>,
-    /// Revisions that we made.
+    /// The revisions that this process wrote.
     own: BTreeSet<i64>,
 }
 
 impl Zone {
     /// A zone that has not been read yet.
-    pub(crate) fn new(wire: &Wire, apex: &OwnerName) -> Self {
-        Self { names: Names::new(&wire.prefix, apex), position: watch::Sender::new(None), own: BTreeSet::new() }
+    pub(crate) fn new(codec: &Codec, apex: &OwnerName) -> Self {
+        Self { names: NameIndex::new(&codec.prefix, apex), position: watch::Sender::new(None), own: BTreeSet::new() }
     }
 }
 
@@ -42,25 +42,25 @@ impl State {
         self.zones.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records a reading of a zone.
-    pub(crate) fn was_read(&self, wire: &Wire, apex: &OwnerName, names: Names, position: Position) {
+    /// Records a read of a zone.
+    pub(crate) fn record_read(&self, codec: &Codec, apex: &OwnerName, names: NameIndex, position: Position) {
         let mut zones = self.zones();
-        let zone = zones.entry(apex.clone()).or_insert_with(|| Zone::new(wire, apex));
+        let zone = zones.entry(apex.clone()).or_insert_with(|| Zone::new(codec, apex));
         zone.names = names;
         zone.position.send_replace(Some(position));
     }
 
-    /// The position of the last reading, to be watched.
-    pub(crate) fn position(&self, wire: &Wire, apex: &OwnerName) -> watch::Receiver<Option<Position>> {
+    /// Subscribes to the position of the latest zone read.
+    pub(crate) fn position(&self, codec: &Codec, apex: &OwnerName) -> watch::Receiver<Option<Position>> {
         let mut zones = self.zones();
-        let zone = zones.entry(apex.clone()).or_insert_with(|| Zone::new(wire, apex));
-        // A watch begins with a reading that is made after its request.
+        let zone = zones.entry(apex.clone()).or_insert_with(|| Zone::new(codec, apex));
+        // A new watch must start from a read that happens after this call.
         zone.position.send_replace(None);
         zone.position.subscribe()
     }
 
-    /// Records a revision that we made.
-    pub(crate) fn wrote(&self, apex: &OwnerName, revision: i64) {
+    /// Records a revision that this process wrote.
+    pub(crate) fn record_write(&self, apex: &OwnerName, revision: i64) {
         if let Some(zone) = self.zones().get_mut(apex) {
             zone.own.insert(revision);
             if zone.own.len() > OWN_REVISIONS && zone.position.receiver_count() == 0 {
@@ -69,7 +69,7 @@ impl State {
         }
     }
 
-    /// The revisions that we made; forgets those up to `seen`.
+    /// Removes and returns the revisions up to `seen` that this process wrote.
     pub(crate) fn own_revisions(&self, apex: &OwnerName, seen: i64) -> BTreeSet<i64> {
         let mut zones = self.zones();
         let Some(zone) = zones.get_mut(apex) else { return BTreeSet::new() };

@@ -1,8 +1,8 @@
-//! Reports changes by others as they happen.
+//! Watches the keys of a zone, and reports changes by other writers.
 //!
 //! ```text
-//!   waits for a reading ──► watches from behind it ──► names that somebody else changed
-//!          ▲                  │        ▲ cut, outage, restart: opened again where it ended
+//!   await a zone read ────► watch from its revision ──► names that another writer changed
+//!          ▲                  │        ▲ disconnect, outage, restart: resume at the last revision
 //!          └── compacted, or another cluster: the zone has to be read
 //! ```
 //!
@@ -25,49 +25,49 @@ use tokio::{
 
 use crate::{Etcd, site_lease::is_site_lease};
 
-/// Changes that wait to be processed.
-const WAITING: usize = 64;
-/// With more names than this in one message, the zone is read instead …
-const SINGLY: usize = 16;
-/// … but not more often than this, so that a busy neighbour costs little.
-const WHOLE: Duration = Duration::from_secs(30);
+/// The capacity of the channel of drift events.
+const QUEUE_CAPACITY: usize = 64;
+/// If one watch response changes more names than this, the entire zone is read instead.
+const MAX_SINGLE_READS: usize = 16;
+/// The minimum time between such zone reads, which limits the load that another busy writer causes.
+const ZONE_READ_INTERVAL: Duration = Duration::from_secs(30);
 /// Delays between attempts to reopen the watch.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(10) };
 
-type Told = Result<Drift, PublishError>;
+type DriftResult = Result<Drift, PublishError>;
 
-/// Ends a task with the stream.
-struct Ends(JoinHandle<()>);
+/// Aborts the watcher when the stream is dropped.
+struct AbortOnDrop(JoinHandle<()>);
 
 struct Watcher {
     etcd: Etcd,
     apex: OwnerName,
-    tell: mpsc::Sender<Told>,
+    sender: mpsc::Sender<DriftResult>,
     read: watch::Receiver<Option<Position>>,
-    last_whole: Option<Instant>,
+    last_zone_read: Option<Instant>,
 }
 
 /// Why a watch has ended.
-enum Watched {
+enum WatchEnd {
     /// etcd no longer has the changes since our revision.
-    Forgotten,
+    HistoryLost,
     /// The receiver is gone.
-    Left,
+    ReceiverClosed,
 }
 
 impl Etcd {
-    pub(crate) fn watch(&self, apex: &OwnerName) -> BoxStream<'static, Told> {
-        let (tell, told) = mpsc::channel(WAITING);
-        let read = self.state.position(&self.wire, apex);
-        let watcher = Watcher { etcd: self.clone(), apex: apex.clone(), tell, read, last_whole: None };
-        let task = Ends(tokio::spawn(watcher.run()));
-        // This program leads as long as somebody uses the stream.
-        let keeper = self.lease.keep();
-        let next = |(mut told, task, keeper): (mpsc::Receiver<Told>, Ends, _)| async move {
-            let one = told.recv().await?;
-            Some((one, (told, task, keeper)))
+    pub(crate) fn watch(&self, apex: &OwnerName) -> BoxStream<'static, DriftResult> {
+        let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
+        let read = self.state.position(&self.codec, apex);
+        let watcher = Watcher { etcd: self.clone(), apex: apex.clone(), sender, read, last_zone_read: None };
+        let task = AbortOnDrop(tokio::spawn(watcher.run()));
+        // Only the leader holds this stream, so the etcd lease is renewed until the stream is dropped.
+        let keep_alive = self.lease.keep_alive();
+        let next = |(mut receiver, task, keep_alive): (mpsc::Receiver<DriftResult>, AbortOnDrop, _)| async move {
+            let drift = receiver.recv().await?;
+            Some((drift, (receiver, task, keep_alive)))
         };
-        futures::stream::unfold((told, task, keeper), next).boxed()
+        futures::stream::unfold((receiver, task, keep_alive), next).boxed()
     }
 }
 
@@ -81,85 +81,89 @@ impl Watcher {
             loop {
                 let began = Instant::now();
                 match self.follow(&mut position).await {
-                    Ok(Watched::Left) => return,
-                    Ok(Watched::Forgotten) => break,
+                    Ok(WatchEnd::ReceiverClosed) => return,
+                    Ok(WatchEnd::HistoryLost) => break,
                     Err(error) => {
-                        let words = error.to_string();
-                        tracing::debug!(zone = %self.apex, words, "changes of keys cannot be watched; trying again");
+                        let message = error.to_string();
+                        tracing::debug!(
+                            zone = %self.apex,
+                            words = message,
+                            "changes of keys cannot be watched; trying again"
+                        );
                     }
                 }
                 pause = if began.elapsed() > BACKOFF.max { BACKOFF.first } else { BACKOFF.after(pause) };
                 tokio::select! {
                     () = tokio::time::sleep(pause) => {}
-                    () = self.tell.closed() => return,
+                    () = self.sender.closed() => return,
                 }
             }
-            if self.tell.send(Ok(Drift::Zone)).await.is_err() || self.read.changed().await.is_err() {
+            if self.sender.send(Ok(Drift::Zone)).await.is_err() || self.read.changed().await.is_err() {
                 return;
             }
         }
     }
 
-    async fn follow(&mut self, position: &mut Position) -> Result<Watched, Error> {
-        let key = self.etcd.wire.prefix.key(&self.apex).unwrap_or_default();
+    async fn follow(&mut self, position: &mut Position) -> Result<WatchEnd, Error> {
+        let key = self.etcd.codec.prefix.key(&self.apex).unwrap_or_default();
         let end = [&*key, b"0"].concat();
         let mut updates = self.etcd.connection.cluster.watch(key, end, *position);
         loop {
             let update = tokio::select! {
                 Some(update) = updates.next() => update?,
-                () = self.tell.closed() => return Ok(Watched::Left),
+                () = self.sender.closed() => return Ok(WatchEnd::ReceiverClosed),
             };
             match update {
                 Update::Opened => {}
                 Update::Changes { events, revision } => {
-                    if !self.tell(&events).await {
-                        return Ok(Watched::Left);
+                    if !self.report_drift(&events).await {
+                        return Ok(WatchEnd::ReceiverClosed);
                     }
                     position.revision = revision;
                 }
                 Update::Reset(reason) => {
                     tracing::warn!(zone = %self.apex, reason, "the watch cannot resume; the zone is read again");
-                    return Ok(Watched::Forgotten);
+                    return Ok(WatchEnd::HistoryLost);
                 }
             }
         }
     }
 
-    /// Reports changes by others; false if the receiver is gone.
-    async fn tell(&mut self, events: &[Event]) -> bool {
+    /// Reports changes by other writers; false if the receiver is gone.
+    async fn report_drift(&mut self, events: &[Event]) -> bool {
         let revisions = events.iter().filter_map(|event| Some(event.kv()?.mod_revision()));
         let Some(newest) = revisions.max() else { return true };
-        // Wait for writes in progress, so that their revisions are known as ours.
-        let quiet = self.etcd.state.writing.clone().write_owned().await;
+        // Wait for writes in progress, so that their revisions are recorded as our own.
+        let write_guard = self.etcd.state.writing.clone().write_owned().await;
         let own = self.etcd.state.own_revisions(&self.apex, newest);
-        drop(quiet);
+        drop(write_guard);
         let mut names = BTreeSet::new();
         for pair in events.iter().filter_map(Event::kv) {
             if !own.contains(&pair.mod_revision()) && !is_site_lease(pair.key(), pair.value()) {
                 names.extend(self.names_of(pair.key()));
             }
         }
-        if names.len() <= SINGLY {
+        if names.len() <= MAX_SINGLE_READS {
             for name in names {
-                if self.tell.send(Ok(Drift::Name(name))).await.is_err() {
+                if self.sender.send(Ok(Drift::Name(name))).await.is_err() {
                     return false;
                 }
             }
             return true;
         }
-        if let Some(last) = self.last_whole {
+        if let Some(last) = self.last_zone_read {
             tokio::select! {
-                () = tokio::time::sleep_until(last + WHOLE) => {}
-                () = self.tell.closed() => return false,
+                () = tokio::time::sleep_until(last + ZONE_READ_INTERVAL) => {}
+                () = self.sender.closed() => return false,
             }
         }
-        self.last_whole = Some(Instant::now());
-        self.tell.send(Ok(Drift::Zone)).await.is_ok()
+        self.last_zone_read = Some(Instant::now());
+        self.sender.send(Ok(Drift::Zone)).await.is_ok()
     }
 
     /// Names that a key may belong to: for a deleted key, the value is not reported.
     fn names_of(&self, key: &[u8]) -> Vec<OwnerName> {
-        let Ok(name) = self.etcd.wire.prefix.name(key) else { return Vec::new() };
+        let Ok(name) = self.etcd.codec.prefix.name(key) else { return Vec::new() };
         if let Some((addresses, servers)) = crate::wire::apex_names(&self.apex)
             && (name.is_at_or_below(&addresses) || name.is_at_or_below(&servers))
         {
@@ -167,19 +171,19 @@ impl Watcher {
         }
         let parent = name.parent();
         let label = name.labels().next().unwrap_or_default().to_vec();
-        let is_here = |name: &OwnerName| name.is_at_or_below(&self.apex);
-        // Labels of others are hashes or numbers of up to 8 digits.
+        let is_in_zone = |name: &OwnerName| name.is_at_or_below(&self.apex);
+        // Other writers end their keys with a hash or a number of up to 8 digits.
         let is_number = label.len() <= 8 && label.iter().all(u8::is_ascii_hexdigit);
         let names = match (is_target_label(&label), is_number) {
             (true, _) => vec![parent],
             (false, true) => vec![Some(name), parent],
             (false, false) => vec![Some(name)],
         };
-        names.into_iter().flatten().filter(is_here).collect()
+        names.into_iter().flatten().filter(is_in_zone).collect()
     }
 }
 
-impl Drop for Ends {
+impl Drop for AbortOnDrop {
     fn drop(&mut self) {
         self.0.abort();
     }

@@ -13,8 +13,7 @@
 //!
 //! CoreDNS derives the record type from the fields of a service. To make each service answer only its own type:
 //! * port -1 keeps addresses and aliases out of SRV;
-//! * a text has its own name as host, which CoreDNS takes for an alias to itself and omits, while `group` still
-//!   applies;
+//! * a TXT has its own name as host, which CoreDNS takes for an alias to itself and omits, while `group` still applies;
 //! * priority 65536 is 0, since 0 is 10 (CoreDNS keeps 16 bits);
 //! * if the apex has no address, an alias to itself prevents address queries from being answered with the whole zone.
 
@@ -33,16 +32,16 @@ use mcdns_skydns::{Prefix, Service, Target, is_target_label, text_rdata};
 const PRIORITY_ZERO: i64 = 1 << 16;
 /// Keeps a service out of SRV.
 const NO_PORT: i64 = -1;
-/// Properties of a set of addresses: which clusters give an address.
+/// The prefix of the properties that list the clusters behind each address.
 const CLUSTER: &str = "cluster/";
-/// Properties of the NS set: the addresses of each name server.
+/// The prefix of the properties that list the addresses of each name server.
 const ADDRESS: &str = "address/";
 /// Labels that CoreDNS treats as wildcards in a question.
 const WILDCARDS: [&[u8]; 2] = [b"any", b"*"];
 
-/// How one manager writes.
+/// Encodes and decodes keys and values for one manager.
 #[derive(Debug, Clone)]
-pub(crate) struct Wire {
+pub(crate) struct Codec {
     pub(crate) prefix: Prefix,
     pub(crate) manager: ManagerId,
     /// Name servers of every zone, by the label in front of `ns.dns.<zone>`.
@@ -56,26 +55,26 @@ pub(crate) struct Pair {
     pub(crate) value: String,
 }
 
-/// Where an alias is stored; see [`Names`](crate::names::Names). At least one of the two is true.
+/// Where a CNAME is stored; see [`crate::cname_placement`]. At least one field is true.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct Placement {
     /// At the name's own key, where CoreDNS looks for the type CNAME.
     pub(crate) at: bool,
     /// Below it, where CoreDNS looks first for everything else.
     pub(crate) below: bool,
 }
 
-impl Place {
-    /// The place if there are no other names nearby.
-    pub(crate) const ORDINARY: Self = Self { at: true, below: false };
+impl Placement {
+    /// The placement if the name has no parent or descendant with records.
+    pub(crate) const AT_KEY: Self = Self { at: true, below: false };
 }
 
 /// One key as it was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Read {
+pub(crate) struct DecodedKey {
     pub(crate) owner: OwnerName,
     pub(crate) ownership: Ownership,
-    /// None for a service that represents no record.
+    /// `None` for a service that represents no record.
     pub(crate) record: Option<Record>,
 }
 
@@ -92,10 +91,10 @@ pub(crate) struct Record {
 
 /// A key that cannot be read as a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Bad {
+pub(crate) struct InvalidKey {
     /// Names that it may belong to.
     pub(crate) owners: Vec<OwnerName>,
-    pub(crate) words: String,
+    pub(crate) message: String,
 }
 
 /// The names at which the addresses and the name servers of the apex are stored.
@@ -104,8 +103,8 @@ pub(crate) fn apex_names(apex: &OwnerName) -> Option<(OwnerName, OwnerName)> {
     Some((dns.child(b"apex").ok()?, dns.child(b"ns").ok()?))
 }
 
-impl Wire {
-    /// The form in which a name is held.
+impl Codec {
+    /// Converts a desired name into the record sets that CoreDNS can serve.
     pub(crate) fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
         let (owner, apex) = (&wanted.owner, &wanted.apex);
         self.check_name(owner, apex)?;
@@ -123,8 +122,8 @@ impl Wire {
                         if matches!(address, IpAddr::V6(address) if address.to_ipv4_mapped().is_some()) {
                             return Err(Unpublishable(format!("CoreDNS treats {address} as an IPv4 address")));
                         }
-                        let gives = wanted.targets.iter().filter(|target| target.addresses.contains(&address));
-                        let clusters: BTreeSet<&str> = gives.map(|target| target.cluster.as_ref()).collect();
+                        let sources = wanted.targets.iter().filter(|target| target.addresses.contains(&address));
+                        let clusters: BTreeSet<&str> = sources.map(|target| target.cluster.as_ref()).collect();
                         if !clusters.is_empty() {
                             let clusters: Vec<&str> = clusters.into_iter().collect();
                             set.properties.insert(format!("{CLUSTER}{address}"), clusters.join(","));
@@ -151,7 +150,7 @@ impl Wire {
     }
 
     fn check_name(&self, owner: &OwnerName, apex: &OwnerName) -> Result<(), Unpublishable> {
-        let refuse = |words: &str| Err(Unpublishable(words.to_owned()));
+        let refuse = |message: &str| Err(Unpublishable(message.to_owned()));
         if owner.labels().any(|label| WILDCARDS.contains(&label)) {
             return refuse("CoreDNS treats the labels `*` and `any` of a question as wildcards");
         }
@@ -164,7 +163,7 @@ impl Wire {
         if owner.is_at_or_below(&addresses) || owner.is_at_or_below(&servers) {
             return refuse("CoreDNS reserves this name for the apex");
         }
-        // Including the additional label in front, which CoreDNS counts.
+        // CoreDNS counts the extra label of each target's key towards the length of the name.
         if owner.child(&[b'='; 25]).is_err() {
             return refuse("the name is too long for keys: it must leave 26 octets free");
         }
@@ -180,7 +179,7 @@ impl Wire {
         let mut data = BTreeSet::new();
         for (label, addresses) in &self.name_servers {
             data.insert(servers.child(label.as_bytes()).map_err(too_long)?.as_wire().into());
-            // Sorted as a reading sorts them.
+            // Sort them as strings, which is the order in which they are read back.
             let addresses: BTreeSet<String> = addresses.iter().map(ToString::to_string).collect();
             let addresses: Vec<String> = addresses.into_iter().collect();
             set.properties.insert(format!("{ADDRESS}{label}"), addresses.join(","));
@@ -189,8 +188,8 @@ impl Wire {
         Ok(set)
     }
 
-    /// All keys of a group from [`Wire::translate`] or from a reading of our own keys, sorted.
-    pub(crate) fn pairs(&self, apex: &OwnerName, group: &Group, place: Place) -> Vec<Pair> {
+    /// All keys of a group from [`Codec::translate`] or from a read of our own keys, sorted.
+    pub(crate) fn pairs(&self, apex: &OwnerName, group: &Group, placement: Placement) -> Vec<Pair> {
         let owner = group.owner();
         let mut pairs = Vec::new();
         let apex_names = (owner == apex).then(|| apex_names(apex)).flatten();
@@ -224,11 +223,11 @@ impl Wire {
                     }
                     RecordType::CNAME => {
                         let host = target(record_type, data);
-                        if place.at {
+                        if placement.at {
                             let service = Service { host: host.clone(), ..base.clone() };
                             pairs.extend(self.own_pair(owner, &service));
                         }
-                        if place.below {
+                        if placement.below {
                             let service = Service { host: host.clone(), targetstrip: 1, ..base.clone() };
                             pairs.extend(self.pair(owner, record_type, &host, &service));
                         }
@@ -300,20 +299,22 @@ impl Wire {
     }
 
     /// Reads a key and its value.
-    pub(crate) fn read(&self, apex: &OwnerName, key: &[u8], value: &[u8]) -> Result<Read, Bad> {
+    pub(crate) fn read(&self, apex: &OwnerName, key: &[u8], value: &[u8]) -> Result<DecodedKey, InvalidKey> {
         let shown = String::from_utf8_lossy(key);
         let name = self.prefix.name(key);
         let service = match Service::decode(value) {
             Ok(service) => service,
             Err(error) => {
-                let words = format!("the value of key {shown} is not valid: {error}");
+                let message = format!("the value of key {shown} is not valid: {error}");
                 let label = name.iter().filter(|name| name.labels().next().is_some_and(is_target_label));
                 let parents = label.filter_map(OwnerName::parent).collect::<Vec<_>>();
-                return Err(Bad { owners: name.iter().cloned().chain(parents).collect(), words });
+                return Err(InvalidKey { owners: name.iter().cloned().chain(parents).collect(), message });
             }
         };
-        let name = name
-            .map_err(|error| Bad { owners: Vec::new(), words: format!("key {shown} is not a valid name: {error}") })?;
+        let name = name.map_err(|error| InvalidKey {
+            owners: Vec::new(),
+            message: format!("key {shown} is not a valid name: {error}"),
+        })?;
         let ownership = match service.owner.as_str() {
             "" => Ownership::Unowned,
             owner if owner == self.manager.as_str() => Ownership::Ours,
@@ -322,23 +323,23 @@ impl Wire {
         if let Some((addresses, servers)) = apex_names(apex) {
             if name.is_below(&servers) {
                 let record = name_server(&name, &service);
-                return Ok(Read { owner: apex.clone(), ownership, record });
+                return Ok(DecodedKey { owner: apex.clone(), ownership, record });
             }
             if name.is_at_or_below(&addresses) {
                 let record = record(&service, apex, ownership == Ownership::Ours);
                 let record = record.filter(|one| matches!(one.record_type, RecordType::A | RecordType::AAAA));
-                return Ok(Read { owner: apex.clone(), ownership, record });
+                return Ok(DecodedKey { owner: apex.clone(), ownership, record });
             }
         }
         // If removing that many labels would leave the zone, use the name of the key itself.
         let owner = self.prefix.owner(key, &service).ok().filter(|owner| owner.is_at_or_below(apex)).unwrap_or(name);
         let record = record(&service, &owner, ownership == Ownership::Ours);
-        Ok(Read { owner, ownership, record })
+        Ok(DecodedKey { owner, ownership, record })
     }
 }
 
 /// The record that a service represents, by the rules of CoreDNS.
-fn record(service: &Service, owner: &OwnerName, is_ours: bool) -> Option<Record> {
+fn record(service: &Service, owner: &OwnerName, is_owned: bool) -> Option<Record> {
     let ttl = service.ttl;
     let of = |record_type, data: Vec<u8>| Some(Record { record_type, ttl, data: data.into(), property: None });
     let address = match service.host.parse() {
@@ -367,7 +368,7 @@ fn record(service: &Service, owner: &OwnerName, is_ours: bool) -> Option<Record>
     let priority = if service.priority == 0 { 10 } else { service.priority };
     if service.mail {
         of(RecordType::MX, numbers(&[priority]))
-    } else if service.port > 0 || is_ours && service.port != NO_PORT {
+    } else if service.port > 0 || is_owned && service.port != NO_PORT {
         of(RecordType::SRV, numbers(&[priority, service.weight, service.port]))
     } else if is_reverse(owner) {
         of(RecordType::PTR, host.as_wire().to_vec())
@@ -388,7 +389,7 @@ fn name_server(name: &OwnerName, service: &Service) -> Option<Record> {
 }
 
 fn check_types(wanted: &WantedName) -> Result<(), Unpublishable> {
-    let refuse = |words: &str| Err(Unpublishable(words.to_owned()));
+    let refuse = |message: &str| Err(Unpublishable(message.to_owned()));
     let has = |record_type| wanted.rrset(record_type).is_some();
     let hosts = has(RecordType::MX) || has(RecordType::SRV);
     let addresses = !wanted.is_apex() && (has(RecordType::A) || has(RecordType::AAAA));
@@ -423,7 +424,7 @@ fn check_host(record_type: RecordType, data: &[u8]) -> Result<(), Unpublishable>
     Ok(())
 }
 
-/// The text that CoreDNS answers with: the same octets, cut where it cuts.
+/// The TXT data that CoreDNS answers with: the same octets, split into strings as CoreDNS splits them.
 fn text_as_answered(data: &[u8]) -> Result<Box<[u8]>, Unpublishable> {
     let octets = strings(data);
     if octets.is_empty() {
@@ -436,7 +437,7 @@ fn text_as_answered(data: &[u8]) -> Result<Box<[u8]>, Unpublishable> {
     Ok(answered.into())
 }
 
-/// CoreDNS treats weight 0 as 100, so it is stored as 1 beside others of the same priority.
+/// CoreDNS treats weight 0 as 100, so it is stored as 1 if another record of the same priority has a weight.
 fn weights_as_stored(data: &[Box<[u8]>]) -> Vec<Box<[u8]>> {
     let weighted: BTreeSet<u16> = data.iter().filter(|data| number(data, 2) > 0).map(|data| number(data, 0)).collect();
     let stored = data.iter().map(|data| {
@@ -453,10 +454,10 @@ fn weights_as_stored(data: &[Box<[u8]>]) -> Vec<Box<[u8]>> {
 fn strings(data: &[u8]) -> Vec<u8> {
     let mut octets = Vec::with_capacity(data.len());
     let mut rest = data;
-    while let Some((&length, behind)) = rest.split_first() {
-        let length = usize::from(length).min(behind.len());
-        octets.extend_from_slice(&behind[..length]);
-        rest = &behind[length..];
+    while let Some((&length, tail)) = rest.split_first() {
+        let length = usize::from(length).min(tail.len());
+        octets.extend_from_slice(&tail[..length]);
+        rest = &tail[length..];
     }
     octets
 }
@@ -501,5 +502,4 @@ fn priority(number: u16) -> i64 {
 }
 
 #[cfg(test)]
-#[path = "wire_tests.rs"]
 mod tests;

@@ -1,4 +1,4 @@
 //! The etcd publisher against a real etcd.
 
-mod battery;
+mod conformance;
 mod outage;

@@ -1,6 +1,6 @@
-//! A zone that is kept in an etcd which is cut off, killed, compacted, emptied, and written to by others.
+//! Publishing to etcd during partitions, restarts, compaction, data loss and writes by other clients.
 
-#![allow(clippy::panic, reason = "helpers of tests fail so")]
+#![allow(clippy::panic, reason = "test helpers fail by panicking")]
 
 use std::{
     collections::BTreeMap,
@@ -40,54 +40,54 @@ fn manager() -> ManagerId {
     "prod".parse().expect("a manager")
 }
 
-/// What is wanted, changed by the test.
+/// The desired records, which a test can change.
 #[derive(Default)]
-struct World(Mutex<Wishes>);
+struct Source(Mutex<Wishes>);
 
-impl WantedSource for World {
+impl WantedSource for Source {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.0.lock().expect("whole").wanted_names(apex)
+        self.0.lock().expect("an unpoisoned lock").wanted_names(apex)
     }
 
     fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.0.lock().expect("whole").wanted_name(apex, owner)
+        self.0.lock().expect("an unpoisoned lock").wanted_name(apex, owner)
     }
 }
 
-/// A zone that is published.
-struct Published {
-    world: Arc<World>,
+/// A running publishing loop for the test zone.
+struct RunningZone {
+    source: Arc<Source>,
     handle: ZoneHandle,
     leading: watch::Sender<bool>,
 }
 
-impl Published {
+impl RunningZone {
     fn start(section: &Value, lines: &[&str]) -> Self {
         let (leading, leads) = watch::channel(true);
         let publisher = Arc::new(Etcd::new("etcd", &[apex()], &manager(), section).expect("settings"));
         let guard = GuardOptions { percent: 100, ..GuardOptions::default() };
         let zone = PublishedZone::new(publisher, manager(), apex(), PlanOptions::default(), guard, Arc::new(leads));
-        let world = Arc::new(World(Mutex::new(Wishes::of(&apex(), lines).expect("wishes"))));
-        // The comparison that runs in any case must not be what repairs.
+        let source = Arc::new(Source(Mutex::new(Wishes::of(&apex(), lines).expect("valid records"))));
+        // The long interval ensures that repairs come from the watch, not from the periodic comparison.
         let timing = Timing {
             compare_every: Duration::from_hours(10),
             first_wait: Duration::from_millis(50),
             slow_wait: Duration::from_millis(500),
             last_wait: Duration::from_secs(1),
         };
-        let handle = start(zone, world.clone(), Arc::new(Semaphore::new(1)), timing);
-        Self { world, handle, leading }
+        let handle = start(zone, source.clone(), Arc::new(Semaphore::new(1)), timing);
+        Self { source, handle, leading }
     }
 
     fn want(&self, lines: &[&str], changed: &[&str]) {
-        *self.world.0.lock().expect("whole") = Wishes::of(&apex(), lines).expect("wishes");
+        *self.source.0.lock().expect("an unpoisoned lock") = Wishes::of(&apex(), lines).expect("valid records");
         let names = changed.iter().map(|label| (name(&format!("{label}.example.com")), "the test".into())).collect();
         self.handle.changed(&ChangedNames { whole_zone: false, names });
     }
 
-    async fn until(&self, what: &str, fits: impl FnMut(&ZoneReport) -> bool) -> ZoneReport {
+    async fn until(&self, what: &str, condition: impl FnMut(&ZoneReport) -> bool) -> ZoneReport {
         let mut report = self.handle.report();
-        match tokio::time::timeout(TIMEOUT, report.wait_for(fits)).await {
+        match tokio::time::timeout(TIMEOUT, report.wait_for(condition)).await {
             Ok(Ok(report)) => report.clone(),
             _ => panic!("never {what}: {:#?}", self.handle.report().borrow()),
         }
@@ -99,12 +99,12 @@ async fn keys(server: &Server) -> BTreeMap<String, String> {
     server.below("/skydns/com/example").await.0.into_iter().collect()
 }
 
-/// Waits until the keys are so.
-async fn until_keys(server: &Server, what: &str, fits: impl Fn(&BTreeMap<String, String>) -> bool) {
+/// Waits until the keys satisfy the condition.
+async fn until_keys(server: &Server, what: &str, condition: impl Fn(&BTreeMap<String, String>) -> bool) {
     let end = tokio::time::Instant::now() + TIMEOUT;
     loop {
         let keys = keys(server).await;
-        if fits(&keys) {
+        if condition(&keys) {
             return;
         }
         assert!(tokio::time::Instant::now() < end, "never {what}: {keys:#?}");
@@ -121,33 +121,33 @@ fn has_host(keys: &BTreeMap<String, String>, host: &str) -> bool {
 }
 
 #[tokio::test]
-async fn what_others_change_is_put_right_at_once() {
+async fn the_watch_repairs_foreign_edits() {
     let server = Server::start().await;
     let lines = ["www 60 A 192.0.2.1", "b 60 CNAME www.example.com."];
-    let published = Published::start(&plain(&server.endpoint()), &lines);
+    let published = RunningZone::start(&plain(&server.endpoint()), &lines);
     published.until("in sync", |report| report.in_sync).await;
     let before = keys(&server).await;
     assert_eq!(before.len(), 2, "{before:?}");
-    // The first one tells that the watch runs; what comes then is seen by it alone.
+    // The first repair shows that the watch is running. Only the watch can detect the later edits.
     let mut client = server.client().await;
     for key in before.keys().chain(before.keys()) {
         client.delete(key.clone(), None).await.expect("a delete");
-        until_keys(&server, "put right", |keys| *keys == before).await;
+        until_keys(&server, "repaired", |keys| *keys == before).await;
         let junk = r#"{"host":"203.0.113.1","owner":"prod"}"#;
         client.put(key.clone(), junk, None).await.expect("a put");
-        until_keys(&server, "put right", |keys| *keys == before).await;
+        until_keys(&server, "repaired", |keys| *keys == before).await;
     }
     let junk = before.keys().next().expect("a key").replace("/b", "/www/=00000000stray");
     client.put(junk, r#"{"host":"203.0.113.1","owner":"prod"}"#, None).await.expect("a put");
-    until_keys(&server, "tidied up", |keys| *keys == before).await;
-    assert_eq!(published.handle.report().borrow().comparisons, 1, "the watch has done it");
+    until_keys(&server, "cleaned up", |keys| *keys == before).await;
+    assert_eq!(published.handle.report().borrow().comparisons, 1, "the watch triggered the repairs");
 }
 
 #[tokio::test]
 async fn types_that_coredns_cannot_serve_do_not_block_the_addresses() {
     let server = Server::start().await;
     let others = ["www 60 MX 10 mail.example.net.", "www 60 AAAA ::ffff:192.0.2.9", "www 60 HINFO pc linux"];
-    let published = Published::start(&plain(&server.endpoint()), &[&others[..], &["www 60 A 192.0.2.1"]].concat());
+    let published = RunningZone::start(&plain(&server.endpoint()), &[&others[..], &["www 60 A 192.0.2.1"]].concat());
     until_keys(&server, "published", |keys| keys.len() == 1 && has_host(keys, "192.0.2.1")).await;
     published.want(&[&others[..], &["www 60 A 192.0.2.2"]].concat(), &["www"]);
     until_keys(&server, "updated", |keys| keys.len() == 1 && has_host(keys, "192.0.2.2")).await;
@@ -156,9 +156,9 @@ async fn types_that_coredns_cannot_serve_do_not_block_the_addresses() {
 }
 
 #[tokio::test]
-async fn an_outage_and_a_restart_hold_up_changes_and_lose_none() {
+async fn changes_during_an_outage_are_applied_after_the_restart() {
     let mut server = Server::start().await;
-    let published = Published::start(&plain(&server.endpoint()), &["www 60 A 192.0.2.1"]);
+    let published = RunningZone::start(&plain(&server.endpoint()), &["www 60 A 192.0.2.1"]);
     published.until("in sync", |report| report.in_sync).await;
     server.kill();
     published.want(&["www 60 A 192.0.2.2"], &["www"]);
@@ -167,18 +167,18 @@ async fn an_outage_and_a_restart_hold_up_changes_and_lose_none() {
     server.run().await;
     published.until("in sync again", |report| report.in_sync && report.last_error.is_none()).await;
     assert!(has_host(&keys(&server).await, "192.0.2.2"));
-    // And what others do is seen again.
+    // The watch detects foreign edits again.
     let before = keys(&server).await;
     let mut client = server.client().await;
     client.delete(before.keys().next().expect("a key").clone(), None).await.expect("a delete");
-    until_keys(&server, "put right", |keys| *keys == before).await;
+    until_keys(&server, "repaired", |keys| *keys == before).await;
 }
 
 #[tokio::test]
-async fn what_was_compacted_while_nobody_looked_is_read_again() {
+async fn the_zone_is_read_again_after_a_missed_compaction() {
     let server = Server::start().await;
     let proxy = Proxy::grpc(server.address());
-    let published = Published::start(&plain(&proxy.url()), &["www 60 A 192.0.2.1"]);
+    let published = RunningZone::start(&plain(&proxy.url()), &["www 60 A 192.0.2.1"]);
     published.until("in sync", |report| report.in_sync).await;
     let before = keys(&server).await;
     proxy.set(Fault::Cut);
@@ -188,27 +188,27 @@ async fn what_was_compacted_while_nobody_looked_is_read_again() {
     let revision = deleted.header().expect("a header").revision();
     client.compact(revision + 1, None).await.expect("a compaction");
     proxy.set(Fault::None);
-    until_keys(&server, "put right", |keys| *keys == before).await;
+    until_keys(&server, "repaired", |keys| *keys == before).await;
 }
 
 #[tokio::test]
 async fn an_etcd_that_comes_back_empty_is_filled_again() {
     let mut server = Server::start().await;
-    let published = Published::start(&plain(&server.endpoint()), &["www 60 A 192.0.2.1", "b 60 AAAA 2001:db8::1"]);
+    let published = RunningZone::start(&plain(&server.endpoint()), &["www 60 A 192.0.2.1", "b 60 AAAA 2001:db8::1"]);
     published.until("in sync", |report| report.in_sync).await;
     let before = keys(&server).await;
-    // Once this is put right, the watch has seen more than the new etcd begins with.
+    // After this repair, the watch is at a higher revision than the empty etcd starts with.
     let mut client = server.client().await;
     client.delete(before.keys().next().expect("a key").clone(), None).await.expect("a delete");
-    until_keys(&server, "put right", |keys| *keys == before).await;
+    until_keys(&server, "repaired", |keys| *keys == before).await;
     server.run_empty().await;
-    until_keys(&server, "put right", |keys| *keys == before).await;
+    until_keys(&server, "repaired", |keys| *keys == before).await;
 }
 
 #[tokio::test]
-async fn bad_keys_of_others_are_left_and_hold_up_nothing() {
+async fn invalid_foreign_keys_are_kept_and_block_no_other_name() {
     let server = Server::start().await;
-    let strange = [
+    let foreign_keys = [
         ("/skydns/com/example/bad", "not-json"),
         ("/skydns/com/example/bad2/01234567", "[]"),
         ("/skydns/com/example//double", "{}"),
@@ -217,11 +217,11 @@ async fn bad_keys_of_others_are_left_and_hold_up_nothing() {
         ("/skydns/org/outside", "x"),
     ];
     let mut client = server.client().await;
-    for (key, value) in strange {
+    for (key, value) in foreign_keys {
         client.put(key, value, None).await.expect("a put");
     }
     let lines = ["www 60 A 192.0.2.1", "bad 60 A 192.0.2.2", "bad2 60 A 192.0.2.3", "there 60 A 192.0.2.4"];
-    let published = Published::start(&plain(&server.endpoint()), &lines);
+    let published = RunningZone::start(&plain(&server.endpoint()), &lines);
     let report = published.until("compared", |report| report.comparisons > 0 && report.changes == 2).await;
     let condition = report.condition([&name("bad.example.com")]);
     assert_eq!(condition.reason, "Unreadable");
@@ -233,41 +233,41 @@ async fn bad_keys_of_others_are_left_and_hold_up_nothing() {
     published.want(&[], &["www", "bad", "bad2", "there"]);
     published.until("deleted", |report| report.published == 0 && report.changes == 4).await;
     let left = keys(&server).await;
-    for (key, value) in &strange[..5] {
+    for (key, value) in &foreign_keys[..5] {
         assert_eq!(left.get(*key).map(String::as_str), Some(*value), "{key}");
     }
     assert_eq!(left.len(), 5, "{left:#?}");
 }
 
 #[tokio::test]
-async fn who_may_not_write_is_told_so_in_etcds_words_and_without_the_password() {
+async fn auth_errors_show_the_etcd_message_but_not_the_password() {
     let server = Server::start().await;
     server.enable_auth("reader", "the right one", etcd_client::Permission::read("/skydns/").with_prefix()).await;
     let file = server.folder().join("password");
     let section = json!({"endpoints": [server.endpoint()], "username": "reader", "passwordFile": file.to_str()});
-    let missing = Published::start(&section, &["www 60 A 192.0.2.1", "b 60 A 192.0.2.2"]);
+    let missing = RunningZone::start(&section, &["www 60 A 192.0.2.1", "b 60 A 192.0.2.2"]);
     let report = missing.until("refused", |report| report.last_error.is_some()).await;
     assert_eq!(report.last_error_kind, Some("denied"), "{:?}", report.last_error);
     std::fs::write(&file, "a wrong one\n").expect("a file");
-    let wrong = |report: &ZoneReport| report.last_error.as_ref().is_some_and(|words| words.contains("etcd says"));
+    let wrong = |report: &ZoneReport| report.last_error.as_ref().is_some_and(|message| message.contains("etcd says"));
     let report = missing.until("refused by etcd", wrong).await;
     assert_eq!(report.last_error_kind, Some("denied"), "{:?}", report.last_error);
     assert!(!format!("{report:?}").contains("a wrong one"));
     // The file is read again for each connection.
     std::fs::write(&file, "the right one\n").expect("a file");
     let denied =
-        |report: &ZoneReport| report.last_error.as_ref().is_some_and(|words| words.contains("permission denied"));
+        |report: &ZoneReport| report.last_error.as_ref().is_some_and(|message| message.contains("permission denied"));
     let report = missing.until("denied", denied).await;
     assert_eq!(report.last_error_kind, Some("denied"));
     assert!(report.quarantined.is_empty(), "it is not about a name: {:?}", report.quarantined);
 }
 
 #[tokio::test]
-async fn all_keys_go_with_the_lease_when_nobody_keeps_it_and_a_successor_writes_nothing() {
+async fn keys_expire_with_the_lease_and_a_new_leader_reuses_it() {
     let server = Server::start().await;
     let section = json!({"endpoints": [server.endpoint()], "lease": "1m"});
     let lines = ["www 60 A 192.0.2.1", "b 60 CNAME www.example.com."];
-    let first = Published::start(&section, &lines);
+    let first = RunningZone::start(&section, &lines);
     first.until("in sync", |report| report.in_sync).await;
     first.leading.send_replace(false);
     first.until("not leading", |report| !report.leading).await;
@@ -275,21 +275,21 @@ async fn all_keys_go_with_the_lease_when_nobody_keeps_it_and_a_successor_writes_
     let leases = client.leases().await.expect("leases");
     let lease = leases.leases().first().expect("a lease").id();
     let bound = |keys: &etcd_client::GetResponse| keys.kvs().iter().all(|pair| pair.lease() == lease);
-    let all = client.get("/skydns/", Some(GetOptions::new().with_prefix())).await.expect("a reading");
+    let all = client.get("/skydns/", Some(GetOptions::new().with_prefix())).await.expect("a successful read");
     assert!(all.kvs().len() == 2 && bound(&all), "{all:?}");
-    let second = Published::start(&section, &lines);
+    let second = RunningZone::start(&section, &lines);
     let report = second.until("in sync", |report| report.in_sync).await;
     assert_eq!(report.changes, 0);
-    // What its end does, without waiting for it; whoever leads begins anew.
+    // Revoking the lease simulates its expiry. The leader then grants it again.
     client.lease_revoke(lease).await.expect("a revocation");
-    until_keys(&server, "there again", |keys| keys.len() == 2).await;
-    let all = client.get("/skydns/", Some(GetOptions::new().with_prefix())).await.expect("a reading");
+    until_keys(&server, "recreated", |keys| keys.len() == 2).await;
+    let all = client.get("/skydns/", Some(GetOptions::new().with_prefix())).await.expect("a successful read");
     assert!(bound(&all), "the same lease: {all:?}");
-    // Without the setting keys are bound to nothing.
+    // Without the `lease` setting, keys are attached to no lease.
     second.leading.send_replace(false);
-    let third = Published::start(&plain(&server.endpoint()), &lines);
+    let third = RunningZone::start(&plain(&server.endpoint()), &lines);
     third.until("in sync", |report| report.in_sync && report.changes == 2).await;
-    let all = client.get("/skydns/", Some(GetOptions::new().with_prefix())).await.expect("a reading");
+    let all = client.get("/skydns/", Some(GetOptions::new().with_prefix())).await.expect("a successful read");
     assert!(all.kvs().iter().all(|pair| pair.lease() == 0), "{all:?}");
 }
 
@@ -303,12 +303,12 @@ async fn the_lease_of_linked_sites_outlasts_the_keys_and_stops_a_running_unlinke
     };
     let (mut unlinked, mut linked) = (site(&[]), site(&["a"]));
     assert!(unlinked.run(1).await && linked.run(1).await);
-    let wishes = Wishes::of(&apex(), &["www 60 A 192.0.2.1"]).expect("wishes");
-    assert_eq!(linked.publish(&wishes).await.done, 1);
+    let desired = Wishes::of(&apex(), &["www 60 A 192.0.2.1"]).expect("valid records");
+    assert_eq!(linked.publish(&desired).await.done, 1);
     let mut client = server.client().await;
     let lease = client.leases().await.expect("leases").leases()[0].id();
     client.lease_revoke(lease).await.expect("a revocation");
-    assert_eq!(unlinked.publish(&wishes).await.error, Some(PublishError::NotLeader));
+    assert_eq!(unlinked.publish(&desired).await.error, Some(PublishError::NotLeader));
     assert_eq!(keys(&server).await.into_keys().collect::<Vec<_>>(), ["/skydns/com/example/_mcdns-lease-6754af96"]);
 }
 
@@ -319,26 +319,31 @@ fn batch(change: Change) -> Batch {
 }
 
 #[tokio::test]
-async fn a_lost_answer_is_unknown_and_a_change_that_is_late_does_nothing() {
+async fn a_lost_response_is_an_error_and_a_stale_change_has_no_effect() {
     let server = Server::start().await;
     let proxy = Proxy::grpc(server.address());
     let etcd = Etcd::new("etcd", &[apex()], &manager(), &plain(&proxy.url())).expect("settings");
-    etcd.read(&apex()).await.expect("a reading");
-    let group = |line: &str| etcd.translate(&wish(&apex(), line).expect("a wish")).expect("a group");
+    etcd.read(&apex()).await.expect("a successful read");
+    let group = |line: &str| etcd.translate(&wish(&apex(), line).expect("a valid record")).expect("a group");
     let www = name("www.example.com");
     let create = |line| Change::Create { after: group(line), reason: String::new() };
     proxy.fail(0, CallFault::Cut(0));
     let lost = etcd.apply(&batch(create("www 60 A 192.0.2.1"))).await;
     assert!(matches!(&lost, Err(PublishError::Unavailable { .. })), "{lost:?}");
-    assert!(has_host(&keys(&server).await, "192.0.2.1"), "it was made all the same");
+    assert!(has_host(&keys(&server).await, "192.0.2.1"), "the write took effect");
     let late = etcd.apply(&batch(create("www 60 A 192.0.2.2"))).await.expect("a report");
-    assert!(matches!(late.outcomes.get(&www), Some(Outcome::Unknown(words)) if words.contains("changed")), "{late:?}");
-    let Ok(ReadName::Standing(Some(before))) = etcd.read_name(&apex(), &www).await else { panic!("it is there") };
+    assert!(
+        matches!(late.outcomes.get(&www), Some(Outcome::Unknown(message)) if message.contains("changed")),
+        "{late:?}"
+    );
+    let Ok(ReadName::Standing(Some(before))) = etcd.read_name(&apex(), &www).await else {
+        panic!("the name is missing")
+    };
     let reason = String::new();
     let replace = Change::Replace { before: *before, after: group("www 60 A 192.0.2.3"), reason };
     let done = etcd.apply(&batch(replace.clone())).await.expect("a report");
     let Some(Outcome::Done(Some(standing))) = done.outcomes.get(&www) else { panic!("{done:?}") };
-    let Ok(ReadName::Standing(Some(read))) = etcd.read_name(&apex(), &www).await else { panic!("it is there") };
+    let Ok(ReadName::Standing(Some(read))) = etcd.read_name(&apex(), &www).await else { panic!("the name is missing") };
     assert_eq!((&standing.group, standing.revision), (&read.group, read.revision));
     let again = etcd.apply(&batch(replace)).await.expect("a report");
     assert!(matches!(again.outcomes.get(&www), Some(Outcome::Unknown(_))), "{again:?}");
@@ -353,7 +358,7 @@ async fn a_name_with_more_targets_than_a_transaction_takes_is_written_and_delete
         format!("www 60 A {}", all.join(" / "))
     };
     let (first, second) = (targets(1), targets(2));
-    let published = Published::start(&plain(&server.endpoint()), &[&first]);
+    let published = RunningZone::start(&plain(&server.endpoint()), &[&first]);
     published.until("in sync", |report| report.in_sync).await;
     assert_eq!(keys(&server).await.len(), 300);
     published.want(&[&second], &["www"]);
@@ -366,15 +371,15 @@ async fn a_name_with_more_targets_than_a_transaction_takes_is_written_and_delete
 }
 
 #[tokio::test]
-async fn what_is_above_and_below_the_zone_is_nobodys_business() {
+async fn keys_outside_the_zone_or_in_a_child_zone_are_ignored() {
     let server = Server::start().await;
     let mut client = server.client().await;
     client.put("/skydns/com/other", r#"{"host":"192.0.2.1","owner":"prod"}"#, None).await.expect("a put");
     client.put("/skydns/com/example/sub/x", r#"{"host":"192.0.2.1","owner":"prod"}"#, None).await.expect("a put");
     let zones = [apex(), name("sub.example.com")];
     let etcd = Etcd::new("etcd", &zones, &manager(), &plain(&server.endpoint())).expect("settings");
-    assert!(etcd.read(&zones[0]).await.expect("a reading").names.is_empty());
-    assert_eq!(etcd.read(&zones[1]).await.expect("a reading").names.len(), 1);
+    assert!(etcd.read(&zones[0]).await.expect("a successful read").names.is_empty());
+    assert_eq!(etcd.read(&zones[1]).await.expect("a successful read").names.len(), 1);
     client.delete("/skydns/", Some(DeleteOptions::new().with_prefix())).await.expect("a delete");
-    assert!(etcd.read(&zones[1]).await.expect("a reading").names.is_empty());
+    assert!(etcd.read(&zones[1]).await.expect("a successful read").names.is_empty());
 }

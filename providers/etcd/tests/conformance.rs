@@ -1,6 +1,6 @@
-//! The battery over a real etcd, with a way to it that loses calls and answers.
+//! Runs the publisher conformance suite against a real etcd, through a proxy that drops requests and responses.
 
-#![allow(clippy::panic, reason = "the battery says what failed")]
+#![allow(clippy::panic, reason = "the panic lists the failed cases")]
 
 use std::sync::Arc;
 
@@ -23,16 +23,16 @@ use support::{
 use tokio::runtime::Handle;
 
 /// Password of all users.
-const PASSWORD: &str = "not to be told";
+const PASSWORD: &str = "test password";
 
-struct InEtcd {
+struct EtcdSubject {
     apex: OwnerName,
     server: Server,
     proxy: Proxy,
     password_file: std::path::PathBuf,
 }
 
-impl InEtcd {
+impl EtcdSubject {
     async fn new() -> Self {
         let apex = OwnerName::parse("example.com").expect("a name");
         let server = Server::start().await;
@@ -52,7 +52,7 @@ impl InEtcd {
     }
 }
 
-impl Subject for InEtcd {
+impl Subject for EtcdSubject {
     fn apex(&self) -> OwnerName {
         self.apex.clone()
     }
@@ -62,7 +62,7 @@ impl Subject for InEtcd {
         mcdns_etcd::publisher("etcd", std::slice::from_ref(&self.apex), manager, &section).expect("settings")
     }
 
-    /// As external-dns writes it.
+    /// Writes the keys in the format of external-dns.
     fn put_foreign<'a>(&'a self, owner: &'a OwnerName, set: RecordSet) -> BoxFuture<'a, bool> {
         Box::pin(async move {
             let mut client = self.server.root(PASSWORD).await;
@@ -86,7 +86,7 @@ impl Subject for InEtcd {
             let section = self.section(&self.server.endpoint());
             let nobody: ManagerId = "nobody".parse().expect("a manager");
             let reader = Etcd::new("reader", std::slice::from_ref(&self.apex), &nobody, &section).expect("settings");
-            let mut zone = reader.read(&self.apex).await.expect("a reading");
+            let mut zone = reader.read(&self.apex).await.expect("a successful read");
             let standing = zone.names.remove(owner);
             let mut sets: Vec<RecordSet> = standing
                 .iter()
@@ -98,17 +98,17 @@ impl Subject for InEtcd {
         })
     }
 
-    fn fail(&self, calls: usize, trouble: Trouble) -> bool {
-        match trouble {
+    fn fail(&self, calls: usize, failure: Trouble) -> bool {
+        match failure {
             Trouble::Fails => self.proxy.fail(calls, CallFault::LoseRequest),
             Trouble::Crash => self.proxy.fail(calls, CallFault::Cut(0)),
-            // What a server that has too much to do says.
+            // The response of an overloaded server.
             Trouble::Throttled => self.proxy.fail(calls, CallFault::Throttle),
         }
         true
     }
 
-    /// By taking away the right to write there.
+    /// Makes writes of the name fail by revoking the permission for its keys.
     fn poison(&self, owner: &OwnerName, poisoned: bool) -> bool {
         let key = Prefix::default().key(owner).expect("a key");
         let all = || etcd_client::Permission::read_write("/skydns/").with_prefix();
@@ -136,8 +136,8 @@ impl Subject for InEtcd {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_battery() {
-    let outcome = battery::run(&|| Box::pin(async { Box::new(InEtcd::new().await) as Box<dyn Subject> })).await;
+async fn passes_the_conformance_suite() {
+    let outcome = battery::run(&|| Box::pin(async { Box::new(EtcdSubject::new().await) as Box<dyn Subject> })).await;
     if let Err(failures) = outcome {
         panic!("{failures}");
     }
