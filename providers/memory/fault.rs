@@ -1,15 +1,15 @@
-//! What can go wrong with a call.
+//! Faults that a test can inject into calls of the in-memory publisher.
 
 use std::time::Duration;
 
 use mcdns_publish::PublishError;
 
-/// What goes wrong with one call.
+/// The way in which one call fails.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
     /// Nothing is done, and the caller gets this error.
     Fails(PublishError),
-    /// Everything is done, but the caller gets no answer, as after a crash.
+    /// The call takes effect, but its response is lost, as after a crash.
     Crash,
     /// The first half of a batch is done, and the rest is not reported.
     Half,
@@ -18,19 +18,19 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// The system asks for a pause of a second.
+    /// A throttling error with a retry delay of one second.
     pub fn throttled() -> Self {
         let after = Some(Duration::from_secs(1));
         Self::Fails(PublishError::Throttled { after, words: "Rate exceeded".to_owned() })
     }
 
-    /// The system cannot be reached.
+    /// A connection error.
     pub fn unavailable() -> Self {
         Self::Fails(PublishError::Unavailable { words: "connection refused".to_owned() })
     }
 
     /// True if the call does its work, or some of it.
-    pub(crate) fn works(&self) -> bool {
+    pub(crate) fn takes_effect(&self) -> bool {
         matches!(self, Self::Crash | Self::Half)
     }
 

@@ -1,4 +1,4 @@
-//! The lease of linked sites, as a TXT record.
+//! The publishing lease of linked sites, as a TXT record.
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
@@ -54,7 +54,7 @@ impl LeaseStore for Memory {
         Box::pin(async move {
             let mut inner = self.store.lock();
             let fault = inner.next_call();
-            if fault.as_ref().is_none_or(crate::Fault::works) {
+            if fault.as_ref().is_none_or(crate::Fault::takes_effect) {
                 inner.swap(self.registry.manager(), apex, swap)?;
             }
             fault.map_or(Ok(None), |fault| Err(fault.error()))

@@ -1,4 +1,4 @@
-//! A publisher that keeps everything in memory: for tests, for dry runs, and as the shortest example of one.
+//! A publisher that keeps everything in memory: for tests, for dry runs, and as a minimal example.
 //!
 //! It holds plain RRsets of every type, with ownership in TXT records, as a DNS provider would. Several publishers of
 //! different managers can share one [`Store`], and a [`Fault`] can be set for each call: the call fails before or after
@@ -23,7 +23,7 @@ use mcdns_publish::{
 
 pub use fault::Fault;
 
-/// What one or several publishers write to.
+/// The in-memory zones, which several publishers can share.
 #[derive(Debug, Clone, Default)]
 pub struct Store(Arc<Mutex<Inner>>);
 
@@ -35,8 +35,8 @@ struct Inner {
     calls: usize,
     writes: usize,
     faults: BTreeMap<usize, Fault>,
-    /// Names whose changes the system refuses, with the error text.
-    poisoned: BTreeMap<OwnerName, String>,
+    /// Names whose changes the store refuses, with the error text.
+    rejected: BTreeMap<OwnerName, String>,
     /// Names whose changes are silently ignored.
     ignored: BTreeSet<OwnerName>,
 }
@@ -97,16 +97,16 @@ impl Store {
         inner.faults.insert(at, fault);
     }
 
-    /// Batches with this name are refused as a whole; `None` ends it.
-    pub fn poison(&self, owner: &OwnerName, words: Option<&str>) {
+    /// Rejects every batch that contains this name with the given error message. `None` accepts the name again.
+    pub fn poison(&self, owner: &OwnerName, message: Option<&str>) {
         let mut inner = self.lock();
-        match words {
-            Some(words) => inner.poisoned.insert(owner.clone(), words.to_owned()),
-            None => inner.poisoned.remove(owner),
+        match message {
+            Some(message) => inner.rejected.insert(owner.clone(), message.to_owned()),
+            None => inner.rejected.remove(owner),
         };
     }
 
-    /// Changes of this name are silently ignored; false ends it.
+    /// Sets whether changes of this name are silently ignored.
     pub fn ignore(&self, owner: &OwnerName, ignored: bool) {
         let mut inner = self.lock();
         if ignored {
@@ -122,7 +122,7 @@ impl Store {
 }
 
 impl Memory {
-    /// A publisher with ownership records in our own form.
+    /// Creates a publisher that writes ownership records in the default format.
     pub fn new(name: &str, manager: ManagerId, store: Store) -> Self {
         Self::with_registry(name, TxtRegistry::new(manager), store)
     }
@@ -150,14 +150,14 @@ impl Memory {
         if let Some(fault) = inner.next_call() {
             return Err(fault.error());
         }
-        inner.zone(apex).map(|zone| self.understand(apex, zone))
+        inner.zone(apex).map(|zone| self.parse_zone(apex, zone))
     }
 
-    fn understand(&self, apex: &OwnerName, zone: &Sets) -> CurrentZone {
+    fn parse_zone(&self, apex: &OwnerName, zone: &Sets) -> CurrentZone {
         let sets = zone.iter().flat_map(|(owner, sets)| sets.iter().map(move |set| (owner.clone(), set.clone())));
-        // Skip records that belong to the system itself.
-        let theirs = |(owner, set): &(OwnerName, RecordSet)| owner == apex && set.record_type == RecordType::SOA;
-        self.registry.read(apex, sets.filter(|set| !theirs(set)))
+        // The SOA record belongs to the provider.
+        let is_apex_soa = |(owner, set): &(OwnerName, RecordSet)| owner == apex && set.record_type == RecordType::SOA;
+        self.registry.read(apex, sets.filter(|set| !is_apex_soa(set)))
     }
 
     fn apply_now(&self, batch: &Batch, write: &Write<'_>) -> Result<ApplyReport, PublishError> {
@@ -168,12 +168,12 @@ impl Memory {
                 let now = |change: &Change| change.after().map(|after| self.standing(&batch.apex, after));
                 return Ok(ApplyReport::all_done(batch, now));
             }
-            Some(fault) if !fault.works() => return Err(fault.error()),
+            Some(fault) if !fault.takes_effect() => return Err(fault.error()),
             _ => {}
         }
         for change in &batch.changes {
-            if let Some(words) = inner.poisoned.get(change.owner()) {
-                return Err(PublishError::Refused { group: None, words: words.clone() });
+            if let Some(message) = inner.rejected.get(change.owner()) {
+                return Err(PublishError::Refused { group: None, words: message.clone() });
             }
         }
         if let Some(swap) = write.swap() {
@@ -181,13 +181,13 @@ impl Memory {
         } else if write.expects_no_lease() && inner.lease(self.registry.manager(), &batch.apex)?.is_some() {
             return Err(lease::conflict());
         }
-        let most = match &fault {
+        let count = match &fault {
             Some(Fault::Half) => batch.changes.len() / 2,
             _ => batch.changes.len(),
         };
         let mut report = ApplyReport::default();
         inner.writes += 1;
-        for change in &batch.changes[..most] {
+        for change in &batch.changes[..count] {
             if inner.ignored.contains(change.owner()) {
                 let outcome = Outcome::Unknown("the comparison did not hold".to_owned());
                 report.outcomes.insert(change.owner().clone(), outcome);
@@ -209,15 +209,15 @@ impl Memory {
             Ok(step) => step,
             Err(why) => return Outcome::Refused(why.0),
         };
-        let stands = self.understand(apex, &zone_around(zone, change.owner(), &step));
-        let stands = stands.names.get(change.owner());
-        let there = |set: &RecordSet| stands.is_some_and(|stands| stands.all_sets().any(|(other, _)| other == set));
-        let fits = match change.before() {
-            // A new set may have others beside it.
-            None => stands.is_none_or(|stands| stands.ownership != Ownership::Ours),
-            Some(before) => before.group.sets().iter().all(there),
+        let current = self.parse_zone(apex, &zone_around(zone, change.owner(), &step));
+        let current = current.names.get(change.owner());
+        let exists = |set: &RecordSet| current.is_some_and(|current| current.all_sets().any(|(other, _)| other == set));
+        let still_applies = match change.before() {
+            // A name may be created even if it has foreign records.
+            None => current.is_none_or(|current| current.ownership != Ownership::Ours),
+            Some(before) => before.group.sets().iter().all(exists),
         };
-        if !fits {
+        if !still_applies {
             return Outcome::Unknown("it has changed in the meantime".to_owned());
         }
         for mark in &step.remove {
@@ -232,7 +232,7 @@ impl Memory {
         for set in change.after().into_iter().flat_map(Group::sets) {
             put(zone, change.owner().clone(), set.clone());
         }
-        let now = self.understand(apex, &zone_around(zone, change.owner(), &step));
+        let now = self.parse_zone(apex, &zone_around(zone, change.owner(), &step));
         Outcome::Done(now.names.get(change.owner()).cloned().map(Box::new))
     }
 
@@ -254,7 +254,7 @@ impl Publisher for Memory {
 
     fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
         let group = Group::of_rrsets(wanted.owner.clone(), &wanted.rrsets);
-        // A record without room for its ownership record is never written.
+        // Reject a name that is too long to have an ownership record.
         self.registry.marks(&wanted.apex, &group)?;
         Ok(group)
     }
@@ -333,6 +333,6 @@ fn remove(zone: &mut Sets, owner: &OwnerName, set: &RecordSet) {
 /// The part of a zone that is needed to read one name, so that a change does not have to read all of it.
 fn zone_around(zone: &Sets, owner: &OwnerName, step: &MarkStep) -> Sets {
     let marks = step.keep.iter().chain(&step.write).chain(&step.remove).map(|mark| &mark.owner);
-    let places: BTreeSet<&OwnerName> = marks.chain([owner]).collect();
-    places.into_iter().filter_map(|place| Some((place.clone(), zone.get(place)?.clone()))).collect()
+    let names: BTreeSet<&OwnerName> = marks.chain([owner]).collect();
+    names.into_iter().filter_map(|name| Some((name.clone(), zone.get(name)?.clone()))).collect()
 }

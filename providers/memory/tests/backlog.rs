@@ -1,4 +1,4 @@
-//! The queue of the publishing loop, under Route 53's limit on changes. Time jumps to the next timer.
+//! Tests the queue of the publishing loop under Route 53's rate limit on changes, with a paused clock.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,8 +27,8 @@ const BOTH: &str = "A 192.0.2.1 / 192.0.2.2";
 const ONE: &str = "A 192.0.2.1";
 const LEVELS: [&str; 3] = ["n.d.svc", "n.d.svc.eu", "n.d.svc.a.eu"];
 
-/// The source and the destination, which checks every batch.
-struct World {
+/// Acts as both the source of desired records and the provider, and validates every batch.
+struct Fixture {
     memory: Memory,
     store: Store,
     budget: Budget,
@@ -40,13 +40,13 @@ struct State {
     wanted: BTreeMap<OwnerName, WantedName>,
     lookups: usize,
     violations: Vec<String>,
-    /// Changes to this value are handed back, with this time to wait.
-    handed_back: Option<(&'static str, Option<Duration>)>,
-    reading_time: Duration,
+    /// Changes to this value are deferred as throttled, with this retry delay.
+    deferred: Option<(&'static str, Option<Duration>)>,
+    read_delay: Duration,
 }
 
 struct Zone {
-    world: Arc<World>,
+    fixture: Arc<Fixture>,
     apex: OwnerName,
     leading: watch::Sender<bool>,
     handle: ZoneHandle,
@@ -64,7 +64,7 @@ async fn seconds(seconds: u64) {
     sleep(Duration::from_secs(seconds)).await;
 }
 
-impl World {
+impl Fixture {
     fn new(limit: RateLimit) -> Arc<Self> {
         let store = Store::new(["test", "other"].map(name));
         let memory = Memory::new("memory", "prod".parse().expect("a manager"), store.clone());
@@ -84,10 +84,10 @@ impl World {
     fn start(self: &Arc<Self>, apex: &str) -> Zone {
         let (zone, leading) = self.zone(apex);
         let handle = start(zone, self.clone(), Arc::new(Semaphore::new(1)), Timing::default());
-        Zone { world: self.clone(), apex: name(apex), leading, handle }
+        Zone { fixture: self.clone(), apex: name(apex), leading, handle }
     }
 
-    /// Changes the wanted records without telling the loop. Empty data deletes the names.
+    /// Changes the wanted records without notifying the publishing loop. Empty data deletes the names.
     fn edit(&self, apex: &OwnerName, labels: &[impl AsRef<str>], data: &str) -> ChangedNames {
         let mut changed = ChangedNames::default();
         for label in labels.iter().map(AsRef::as_ref) {
@@ -117,7 +117,7 @@ impl World {
     }
 }
 
-impl WantedSource for World {
+impl WantedSource for Fixture {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
         let mut state = self.state();
         state.lookups += state.wanted.len();
@@ -130,7 +130,7 @@ impl WantedSource for World {
     }
 }
 
-impl Publisher for World {
+impl Publisher for Fixture {
     fn name(&self) -> &str {
         self.memory.name()
     }
@@ -148,7 +148,7 @@ impl Publisher for World {
     }
 
     fn read<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<CurrentZone, PublishError>> {
-        let time = self.state().reading_time;
+        let time = self.state().read_delay;
         Box::pin(async move { (self.memory.read(apex).await, sleep(time).await).0 })
     }
 
@@ -162,7 +162,7 @@ impl Publisher for World {
 
     fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
         Box::pin(async move {
-            let ((value, after), mut batch) = (self.state().handed_back.unwrap_or_default(), batch.clone());
+            let ((value, after), mut batch) = (self.state().deferred.unwrap_or_default(), batch.clone());
             let waits = |change: &mut Change| {
                 change.after().into_iter().flat_map(Group::sets).flat_map(RecordSet::values).any(|one| one == value)
             };
@@ -188,12 +188,12 @@ impl Publisher for World {
 
 impl Zone {
     fn want(&self, labels: &[impl AsRef<str>], data: &str) {
-        self.handle.changed(&self.world.edit(&self.apex, labels, data));
+        self.handle.changed(&self.fixture.edit(&self.apex, labels, data));
     }
 
     /// How many of these names are published with this data.
     fn count(&self, labels: &[impl AsRef<str>], data: &str) -> usize {
-        let sets = self.world.store.sets(&self.apex);
+        let sets = self.fixture.store.sets(&self.apex);
         let found = labels.iter().filter_map(|label| sets.get(&name(&format!("{}.{}", label.as_ref(), self.apex))));
         found.filter(|sets| format!("{} {}", sets[0].record_type, sets[0].values().join(" / ")) == data).count()
     }
@@ -203,18 +203,18 @@ impl Zone {
         let mut report = self.handle.report();
         let is_synced = timeout(Duration::from_hours(3), report.wait_for(|report| report.in_sync)).await.is_ok();
         assert!(is_synced, "{:#?}", report.borrow());
-        assert_eq!(self.world.state().violations, [""; 0]);
+        assert_eq!(self.fixture.state().violations, [""; 0]);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn ignored_changes_do_not_hold_up_a_failover() {
-    let (world, ignored) = (World::new(SLOW), many(50, "new"));
-    let zone = world.start("test");
+    let (fixture, ignored) = (Fixture::new(SLOW), many(50, "new"));
+    let zone = fixture.start("test");
     zone.want(&["www"], BOTH);
     zone.synced().await;
     for label in &ignored {
-        world.store.ignore(&name(&format!("{label}.test")), true);
+        fixture.store.ignore(&name(&format!("{label}.test")), true);
     }
     zone.want(&ignored, ONE);
     seconds(80).await;
@@ -225,17 +225,18 @@ async fn ignored_changes_do_not_hold_up_a_failover() {
 
 #[tokio::test(start_paused = true)]
 async fn retries_of_refused_names_have_a_budget_that_successes_extend() {
-    let (world, refused) = (World::new(RateLimit { capacity: 0, per_second: 1 }), many(120, "new"));
-    let refuse = |words| refused.iter().for_each(|label| world.store.poison(&name(&format!("{label}.test")), words));
-    let zone = world.start("test");
+    let (fixture, refused) = (Fixture::new(RateLimit { capacity: 0, per_second: 1 }), many(120, "new"));
+    let refuse =
+        |message| refused.iter().for_each(|label| fixture.store.poison(&name(&format!("{label}.test")), message));
+    let zone = fixture.start("test");
     refuse(Some("rejected"));
     zone.want(&refused, ONE);
     seconds(30).await;
     // This includes a comparison of the whole zone.
     for _ in 0..12 {
-        let before = world.store.calls();
+        let before = fixture.store.calls();
         seconds(60).await;
-        assert!((1..=20).contains(&(world.store.calls() - before)), "{}", world.store.calls() - before);
+        assert!((1..=20).contains(&(fixture.store.calls() - before)), "{}", fixture.store.calls() - before);
     }
     refuse(None);
     seconds(180).await;
@@ -244,8 +245,8 @@ async fn retries_of_refused_names_have_a_budget_that_successes_extend() {
 
 #[tokio::test(start_paused = true)]
 async fn a_thousand_global_names_overtake_levels_and_first_publications() {
-    let world = World::new(AWS);
-    let (zone, other) = (world.start("test"), world.start("other"));
+    let fixture = Fixture::new(AWS);
+    let (zone, other) = (fixture.start("test"), fixture.start("other"));
     let levels = [many(1000, LEVELS[0]), many(150, LEVELS[1]), many(150, LEVELS[2])];
     zone.want(&levels.concat(), BOTH);
     zone.synced().await;
@@ -266,7 +267,7 @@ async fn a_thousand_global_names_overtake_levels_and_first_publications() {
 
 #[tokio::test(start_paused = true)]
 async fn endless_urgent_work_does_not_starve_routine_work() {
-    let (zone, hosts) = (World::new(SLOW).start("test"), many(10, "host"));
+    let (zone, hosts) = (Fixture::new(SLOW).start("test"), many(10, "host"));
     zone.want(&hosts, ONE);
     zone.synced().await;
     zone.want(&["new"], ONE);
@@ -279,12 +280,12 @@ async fn endless_urgent_work_does_not_starve_routine_work() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn changes_that_are_handed_back_delay_no_urgent_one() {
+async fn deferred_changes_do_not_delay_urgent_changes() {
     for after in [None, Some(Duration::from_secs(20))] {
-        let zone = World::new(AWS).start("test");
+        let zone = Fixture::new(AWS).start("test");
         zone.want(&["www"], BOTH);
         zone.synced().await;
-        zone.world.state().handed_back = Some(("192.0.2.9", after));
+        zone.fixture.state().deferred = Some(("192.0.2.9", after));
         zone.want(&["new"], "A 192.0.2.9");
         seconds(101).await;
         let report = zone.handle.report().borrow().clone();
@@ -293,23 +294,23 @@ async fn changes_that_are_handed_back_delay_no_urgent_one() {
         zone.want(&["www"], after.map_or(ONE, |_| "A 192.0.2.1 / 192.0.2.9"));
         sleep(Duration::from_millis(10)).await;
         assert_eq!(zone.count(&["www"], ONE), 1);
-        zone.world.state().handed_back = None;
+        zone.fixture.state().deferred = None;
         zone.synced().await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_emptied_level_skips_a_rejected_region() {
-    let (zone, region) = (World::new(AWS).start("test"), name("s.n.d.svc.eu.test"));
+    let (zone, region) = (Fixture::new(AWS).start("test"), name("s.n.d.svc.eu.test"));
     zone.want(&["s.n.d.svc", "s.n.d.svc.a.eu"], BOTH);
     zone.synced().await;
-    zone.world.store.poison(&region, Some("rejected"));
+    zone.fixture.store.poison(&region, Some("rejected"));
     zone.want(&["s.n.d.svc.eu"], ONE);
     zone.want(&["s.n.d.svc.a.eu"], "CNAME s.n.d.svc.eu.test.");
     seconds(1).await;
     assert_eq!(zone.count(&["s.n.d.svc.a.eu"], "CNAME s.n.d.svc.test."), 1);
     assert_eq!(zone.handle.report().borrow().condition([&name("s.n.d.svc.a.eu.test")]).reason, "Unsettled");
-    zone.world.store.poison(&region, None);
+    zone.fixture.store.poison(&region, None);
     zone.synced().await;
     assert_eq!(zone.count(&["s.n.d.svc.a.eu"], "CNAME s.n.d.svc.eu.test."), 1);
 }
@@ -317,7 +318,7 @@ async fn an_emptied_level_skips_a_rejected_region() {
 #[tokio::test(start_paused = true)]
 async fn a_release_covers_every_batch_and_delays_no_urgent_change() {
     for is_reviewed in [false, true] {
-        let (zone, old) = (World::new(SLOW).start("test"), many(60, "old"));
+        let (zone, old) = (Fixture::new(SLOW).start("test"), many(60, "old"));
         zone.want(&old, ONE);
         zone.want(&["a", "b"], BOTH);
         zone.synced().await;
@@ -325,7 +326,7 @@ async fn a_release_covers_every_batch_and_delays_no_urgent_change() {
         seconds(30).await;
         let checksum = zone.handle.preview().await.expect("a plan").held[0].checksum.clone();
         assert_eq!(zone.count(&old, ONE), 60);
-        zone.world.state().reading_time = Duration::from_secs(5);
+        zone.fixture.state().read_delay = Duration::from_secs(5);
         let release = async {
             if is_reviewed {
                 let answer = zone.handle.apply_reviewed(&checksum, true).await;
@@ -343,7 +344,7 @@ async fn a_release_covers_every_batch_and_delays_no_urgent_change() {
                 seconds(5).await;
             }
             zone.handle.compare();
-            zone.world.store.fail(3, if is_reviewed { Fault::throttled() } else { Fault::Crash });
+            zone.fixture.store.fail(3, if is_reviewed { Fault::throttled() } else { Fault::Crash });
         };
         tokio::join!(release, meanwhile);
         zone.synced().await;
@@ -353,7 +354,7 @@ async fn a_release_covers_every_batch_and_delays_no_urgent_change() {
 
 #[tokio::test(start_paused = true)]
 async fn the_queue_ends_with_the_term_and_a_drain_waits_for_it() {
-    let (zone, names) = (World::new(SLOW).start("test"), many(30, "new"));
+    let (zone, names) = (Fixture::new(SLOW).start("test"), many(30, "new"));
     zone.want(&names, ONE);
     zone.handle.in_force([name("s9.new.test")].into()).await;
     zone.leading.send_replace(false);
@@ -365,21 +366,21 @@ async fn the_queue_ends_with_the_term_and_a_drain_waits_for_it() {
 
 #[tokio::test(start_paused = true)]
 async fn converge_takes_the_estimated_time_and_plans_a_name_at_most_twice() {
-    let (world, began) = (World::new(AWS), Instant::now());
-    world.edit(&name("test"), &many(575, "new"), ONE);
-    let step = world.zone("test").0.converge(&*world, Scope::Zone, Timestamp(0)).await;
+    let (fixture, began) = (Fixture::new(AWS), Instant::now());
+    fixture.edit(&name("test"), &many(575, "new"), ONE);
+    let step = fixture.zone("test").0.converge(&*fixture, Scope::Zone, Timestamp(0)).await;
     assert_eq!((step.done, step.again, began.elapsed().as_secs()), (575, BTreeSet::new(), 10));
-    assert!(world.state().lookups <= 2 * 575);
+    assert!(fixture.state().lookups <= 2 * 575);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_partly_unpublishable_reference_keeps_no_deleted_target() {
-    let zone = World::new(AWS).start("test");
+    let zone = Fixture::new(AWS).start("test");
     zone.want(&["web"], ONE);
     zone.want(&["www"], "CNAME web.test.");
     zone.synced().await;
     let unsupported = wish(&zone.apex, r"www 60 TYPE999 \# 1 00").expect("a record");
-    zone.world.state().wanted.get_mut(&unsupported.owner).expect("a name").rrsets.extend(unsupported.rrsets);
+    zone.fixture.state().wanted.get_mut(&unsupported.owner).expect("a name").rrsets.extend(unsupported.rrsets);
     zone.want(&["web"], "");
     seconds(5).await;
     assert_eq!((zone.count(&["web"], ONE), zone.handle.preview().await.expect("a plan").skipped.len()), (0, 1));
@@ -388,13 +389,13 @@ async fn a_partly_unpublishable_reference_keeps_no_deleted_target() {
 /// Runs events of the form (kind, service, detail, milliseconds to the next).
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn simulate(capacity: u32, events: Vec<(u8, usize, usize, u64)>) {
-    let world = World::new(RateLimit { capacity, per_second: 2 });
-    let zone = world.start("test");
+    let fixture = Fixture::new(RateLimit { capacity, per_second: 2 });
+    let zone = fixture.start("test");
     let owner = |service: usize, level: usize| name(&format!("s{service}.{}.test", LEVELS[level % 3]));
     for (kind, service, detail, pause) in events {
         match kind {
-            0 => world.store.poison(&owner(service, detail), (detail < 40).then_some("rejected")),
-            1 => world.store.fail(0, [Fault::Half, Fault::Crash, Fault::throttled()][detail % 3].clone()),
+            0 => fixture.store.poison(&owner(service, detail), (detail < 40).then_some("rejected")),
+            1 => fixture.store.fail(0, [Fault::Half, Fault::Crash, Fault::throttled()][detail % 3].clone()),
             2 => zone.handle.compare(),
             3 => _ = zone.leading.send_replace(detail > 15),
             _ => {
@@ -406,13 +407,13 @@ async fn simulate(capacity: u32, events: Vec<(u8, usize, usize, u64)>) {
                         1 | 2 => above.map(|above| format!("CNAME {above}.")).unwrap_or_default(),
                         _ => String::new(),
                     };
-                    let changed = world.edit(&zone.apex, &[format!("s{service}.{suffix}")], &data);
+                    let changed = fixture.edit(&zone.apex, &[format!("s{service}.{suffix}")], &data);
                     zone.handle.changed(&if kind == 4 {
                         ChangedNames { whole_zone: true, ..ChangedNames::default() }
                     } else {
                         changed
                     });
-                    if let Some(wanted) = world
+                    if let Some(wanted) = fixture
                         .state()
                         .wanted
                         .get_mut(&owner(service, level))
@@ -427,8 +428,8 @@ async fn simulate(capacity: u32, events: Vec<(u8, usize, usize, u64)>) {
         sleep(Duration::from_millis(pause)).await;
     }
     for index in 0..12 {
-        world.store.poison(&owner(index / 3, index), None);
-        if world.state().wanted.get(&owner(index / 3, index)).is_some_and(|one| one.unsettled.is_some()) {
+        fixture.store.poison(&owner(index / 3, index), None);
+        if fixture.state().wanted.get(&owner(index / 3, index)).is_some_and(|one| one.unsettled.is_some()) {
             zone.want(&[format!("s{}.{}", index / 3, LEVELS[index % 3])], ONE);
         }
     }

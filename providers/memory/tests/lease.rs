@@ -1,4 +1,4 @@
-//! Which of several linked sites publishes, and what.
+//! Tests the publishing lease: which linked site holds it, and what a holder with outdated data may publish.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -71,14 +71,14 @@ fn peer<'a>(site: &'a mut TestSite, name: &str) -> &'a mut LinkedSite {
     site.view.sites.get_mut(name).expect("a linked site")
 }
 
-fn hears(site: &mut TestSite, names: &str) {
+fn set_reachable(site: &mut TestSite, names: &str) {
     site.view.sites.iter_mut().for_each(|(name, peer)| peer.is_heard = names.contains(&**name));
 }
 
 /// Addresses that end in 9 belong to cluster `b`, and all others to `a`.
-fn wishes(lines: &[&str]) -> Wishes {
-    let mut wishes = Wishes::of(&apex(), lines).expect("records");
-    for wanted in wishes.0.values_mut() {
+fn desired(lines: &[&str]) -> Wishes {
+    let mut desired = Wishes::of(&apex(), lines).expect("records");
+    for wanted in desired.0.values_mut() {
         for text in wanted.rrsets.iter().flat_map(|rrset| RecordSet::of_rrset(rrset).values()) {
             let address: IpAddr = text.parse().expect("an address");
             let cluster = if text.ends_with('9') { "b" } else { "a" }.into();
@@ -89,7 +89,7 @@ fn wishes(lines: &[&str]) -> Wishes {
             });
         }
     }
-    wishes
+    desired
 }
 
 fn published(store: &Store, label: &str) -> String {
@@ -98,8 +98,8 @@ fn published(store: &Store, label: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_site_without_a_link_writes_no_lease_and_a_joining_one_nothing() {
-    let (store, www) = (Store::new([apex()]), wishes(&["www 60 A 192.0.2.1"]));
+async fn an_unlinked_site_writes_no_lease_and_a_joining_site_writes_nothing() {
+    let (store, www) = (Store::new([apex()]), desired(&["www 60 A 192.0.2.1"]));
     let mut joining = site(&store, "b", &[]);
     joining.view.is_active = false;
     assert!(!joining.run(100).await);
@@ -144,10 +144,10 @@ async fn a_new_holder_waits_for_its_probes_but_not_for_ever() {
 #[tokio::test]
 async fn a_partition_moves_the_lease_once_even_if_it_heals_unevenly() {
     let (store, mut sites) = linked(["a", "b", "c"]).await;
-    sites.iter_mut().zip(["a", "bc", "bc"]).for_each(|(site, names)| hears(site, names));
+    sites.iter_mut().zip(["a", "bc", "bc"]).for_each(|(site, names)| set_reachable(site, names));
     assert_eq!(holders(&store, &mut sites, 100).await, "a b");
     for site in 0..3 {
-        hears(&mut sites[site], "abc");
+        set_reachable(&mut sites[site], "abc");
         assert_eq!(holders(&store, &mut sites, 40).await, "b");
     }
 }
@@ -159,7 +159,7 @@ async fn an_unlinked_holder_is_deposed_and_stays_out_until_it_is_linked_again() 
         sites[1].view.sites.remove("a");
         if has_restarted {
             sites[1] = site(&store, "b", &["b"]);
-            hears(&mut sites[0], "a");
+            set_reachable(&mut sites[0], "a");
         }
         assert_eq!(holders(&store, &mut sites, 40).await, "a b");
         assert!(!sites[0].run(100).await && sites[0].lease.status().is_excluded);
@@ -199,7 +199,7 @@ async fn a_lease_that_is_missing_damaged_or_older_keeps_its_reports() {
 #[tokio::test]
 async fn a_paused_batch_fails_whether_or_not_its_writer_was_linked() {
     for servers in [&["a", "b"][..], &[]] {
-        let (store, www) = (Store::new([apex()]), wishes(&["www 60 A 192.0.2.1"]));
+        let (store, www) = (Store::new([apex()]), desired(&["www 60 A 192.0.2.1"]));
         let memory = Arc::new(Memory::new("memory", manager(), store.clone()));
         let mut a = TestSite::new(memory.clone(), manager(), apex(), "a", servers);
         a.run(1).await;
@@ -222,7 +222,7 @@ async fn a_plan_is_not_continued_in_a_later_term() {
 
 #[tokio::test]
 async fn an_older_report_withdraws_addresses_but_adds_and_empties_nothing() {
-    // The newer facts are in a report of a server or an agent, or were published and never reported.
+    // The newer data comes from a server's report, from an agent's report, or was published but never reported.
     for (holder, is_reported) in [("a", true), ("c", true), ("a", false)] {
         let (store, [mut first, mut b]) = linked([holder, "b"]).await;
         for site in [&mut first, &mut b] {
@@ -230,12 +230,12 @@ async fn an_older_report_withdraws_addresses_but_adds_and_empties_nothing() {
             site.view.sites.entry("a".into()).or_insert(agent);
         }
         let newer = ["moved 60 A 192.0.2.2", "new 60 A 192.0.2.2", "www 60 A 192.0.2.2 / 192.0.2.3"];
-        first.publish(&wishes(&newer)).await;
+        first.publish(&desired(&newer)).await;
         if is_reported {
             peer(&mut first, "a").sequence = 2;
             first.run(20).await;
         }
-        hears(&mut b, "b");
+        set_reachable(&mut b, "b");
         b.run(200).await;
         let older = [
             "own 60 A 192.0.2.9",
@@ -244,18 +244,18 @@ async fn an_older_report_withdraws_addresses_but_adds_and_empties_nothing() {
             "www 60 A 192.0.2.1 / 192.0.2.3 / 192.0.2.9",
             "www 60 AAAA 2001:db8::1",
         ];
-        b.publish(&wishes(&older)).await;
+        b.publish(&desired(&older)).await;
         let all = || ["own", "gone", "moved", "new", "www"].map(|label| published(&store, label));
         assert_eq!(all(), ["192.0.2.9", "", "192.0.2.2", "192.0.2.2", "192.0.2.3 192.0.2.9"]);
-        b.publish(&wishes(&older[1..])).await;
+        b.publish(&desired(&older[1..])).await;
         assert_eq!(published(&store, "own"), "");
         if is_reported {
             peer(&mut b, "a").sequence = 2;
         } else {
-            hears(&mut b, "ab");
+            set_reachable(&mut b, "ab");
             b.run(60).await;
         }
-        b.publish(&wishes(&older)).await;
+        b.publish(&desired(&older)).await;
         assert_eq!(all()[1..4], ["192.0.2.1", "192.0.2.1", ""]);
     }
 }
@@ -269,7 +269,7 @@ async fn an_older_configuration_replaces_only_records_that_have_changed_here() {
     let older = records(&["edited 60 A 192.0.2.1", "deleted 60 A 192.0.2.1", "own 60 A 192.0.2.9"]);
     let all = || ["edited", "deleted", "own"].map(|label| published(&store, label));
     for site in [&mut b, &mut c] {
-        hears(site, "bc");
+        set_reachable(site, "bc");
         assert!(site.run(100).await);
         site.zone.note_causes([(name("own"), "edited".into())]);
         site.publish(&older).await;
@@ -283,8 +283,8 @@ async fn an_older_configuration_replaces_only_records_that_have_changed_here() {
 #[tokio::test]
 async fn repeated_entries_are_outdated_whatever_the_sequence() {
     let (store, [mut a]) = linked(["a"]).await;
-    a.publish(&wishes(&["www 60 A 192.0.2.2", "new 60 A 192.0.2.2"])).await;
-    let restored = wishes(&["www 60 A 192.0.2.1", "other 60 A 192.0.2.9"]);
+    a.publish(&desired(&["www 60 A 192.0.2.2", "new 60 A 192.0.2.2"])).await;
+    let restored = desired(&["www 60 A 192.0.2.1", "other 60 A 192.0.2.9"]);
     let all = || ["www", "new", "other"].map(|label| published(&store, label));
     let own = peer(&mut a, "a");
     (own.sequence, own.repeated) = (9, ["a".into()].into());
@@ -318,11 +318,11 @@ async fn a_missing_edit_keeps_the_last_addresses_of_each_family_unless_it_was_a_
     ] {
         let (store, [mut a, mut b]) = linked(["a", "b"]).await;
         peer(&mut a, "a").config = config;
-        a.publish(&wishes(&["www 60 A 192.0.2.1", "dual 60 A 192.0.2.1 / 192.0.2.9", "dual 60 AAAA 2001:db8::1"]))
+        a.publish(&desired(&["www 60 A 192.0.2.1", "dual 60 A 192.0.2.1 / 192.0.2.9", "dual 60 AAAA 2001:db8::1"]))
             .await;
         b.run(40).await;
         let older = ["www 60 A 192.0.2.9", "dual 60 A 192.0.2.9", "dual 60 AAAA 2001:db8::9", "gone 60 A 192.0.2.9"];
-        b.publish(&wishes(&older)).await;
+        b.publish(&desired(&older)).await;
         assert_eq!(["www", "dual", "gone"].map(|label| published(&store, label)), expected);
     }
 }
@@ -362,13 +362,13 @@ async fn a_site_that_was_restored_to_before_a_link_keeps_its_records_and_yields(
         for site in &mut sites {
             site.view.sites.insert("c".into(), LinkedSite { is_server, epoch: 2, ..LinkedSite::default() });
         }
-        sites[0].publish(&wishes(&["new 60 A 192.0.2.3", "www 60 A 192.0.2.1 / 192.0.2.3"])).await;
+        sites[0].publish(&desired(&["new 60 A 192.0.2.3", "www 60 A 192.0.2.1 / 192.0.2.3"])).await;
         sites[0].view.sites.remove("c");
         if has_restarted {
             sites[0] = site(&store, "a", &["a", "b"]);
         }
         assert_eq!((sites[0].run(38).await, sites[0].run(30).await), (!has_restarted, true));
-        let (www, all) = (wishes(&["www 60 A 192.0.2.1"]), || ["new", "www"].map(|label| published(&store, label)));
+        let (www, all) = (desired(&["www 60 A 192.0.2.1"]), || ["new", "www"].map(|label| published(&store, label)));
         sites[0].zone.note_causes([(name("new"), "its Site is gone".into())]);
         sites[0].publish(&www).await;
         assert_eq!(all(), ["192.0.2.3", "192.0.2.1 192.0.2.3"]);
@@ -384,11 +384,11 @@ async fn a_site_that_was_restored_to_before_a_link_keeps_its_records_and_yields(
 
 fn spawn(site: TestSite, line: &str) -> ZoneHandle {
     site.lease.set_view(Arc::new(site.view));
-    start(site.zone, Arc::new(wishes(&[line])), Arc::new(Semaphore::new(1)), Timing::default())
+    start(site.zone, Arc::new(desired(&[line])), Arc::new(Semaphore::new(1)), Timing::default())
 }
 
-async fn until(handle: &ZoneHandle, fits: impl FnMut(&ZoneReport) -> bool) {
-    let is_reached = timeout(Duration::from_mins(5), handle.report().wait_for(fits)).await.is_ok();
+async fn until(handle: &ZoneHandle, condition: impl FnMut(&ZoneReport) -> bool) {
+    let is_reached = timeout(Duration::from_mins(5), handle.report().wait_for(condition)).await.is_ok();
     assert!(is_reached, "{:?}", *handle.report().borrow());
 }
 
@@ -411,10 +411,10 @@ async fn only_the_task_of_the_holder_publishes_and_confirms() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_name_that_was_deleted_before_the_takeover_goes_although_a_report_is_older() {
+async fn a_deletion_before_the_takeover_is_published_despite_an_older_report() {
     let (store, [mut a, _]) = linked(["a", "b"]).await;
     peer(&mut a, "a").sequence = 2;
-    a.publish(&wishes(&["own 60 A 192.0.2.9", "new 60 A 192.0.2.1"])).await;
+    a.publish(&desired(&["own 60 A 192.0.2.9", "new 60 A 192.0.2.1"])).await;
     let b = site(&store, "b", &["a", "b"]);
     let (lease, b) = (b.lease.clone(), spawn(b, "www 60 A 192.0.2.9"));
     sleep(Duration::from_secs(10)).await;
@@ -450,7 +450,7 @@ async fn a_new_holder_soon_repairs_a_late_request_without_a_condition() {
             (Arc::new(Memory::new("memory", manager(), store.clone())), Arc::new(watch::channel(true).1));
         let mut late =
             PublishedZone::new(memory, manager(), apex(), PlanOptions::default(), GuardOptions::default(), leads);
-        assert_eq!(late.converge(&wishes(&["www 60 A 192.0.2.1"]), Scope::Zone, Timestamp(0)).await.done, 1);
+        assert_eq!(late.converge(&desired(&["www 60 A 192.0.2.1"]), Scope::Zone, Timestamp(0)).await.done, 1);
         sleep(Duration::from_secs(delay + 11)).await;
         assert_eq!(published(&store, "www"), "192.0.2.9");
     }

@@ -1,7 +1,7 @@
 //! The publishing loop with the in-memory publisher.
 
 mod backlog;
-mod battery;
+mod conformance;
 mod lease;
 mod ownership;
 mod publish_loop;

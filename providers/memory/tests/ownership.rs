@@ -1,4 +1,5 @@
-//! Any mix of owners, types and policies at one name: nothing of others is lost, and nothing is skipped silently.
+//! A property test over owners, types and policies at one name: no foreign record is lost, and no change is skipped
+//! silently.
 
 use std::sync::Arc;
 
@@ -41,7 +42,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 600, ..ProptestConfig::default() })]
 
     #[test]
-    fn publishing_converges_keeps_what_others_wrote_and_reports_what_is_missing(
+    fn publishing_converges_keeps_foreign_records_and_reports_skips(
         existing in types(),
         owners in [(); 6].map(|()| select(&["prod", "former", "other", ""][..])),
         is_weighted: [bool; 6],
@@ -69,14 +70,14 @@ proptest! {
             before.push((set, owners[index]));
         }
         let lines: Vec<String> = wanted.iter().map(|&index| format!("www 60 {}", RECORDS[index].1)).collect();
-        let wishes = Wishes::of(&apex, &lines.iter().map(String::as_str).collect::<Vec<_>>()).expect("records");
+        let desired = Wishes::of(&apex, &lines.iter().map(String::as_str).collect::<Vec<_>>()).expect("records");
         let publisher = Arc::new(Memory::with_registry("memory", registry("prod").formerly("former"), store.clone()));
         let (_leading, leads) = tokio::sync::watch::channel(true);
         let (manager, options) = ("prod".parse().expect("a manager"), PlanOptions { policy, adopt });
         let mut zone = PublishedZone::new(publisher, manager, apex.clone(), options, GuardOptions::default(), Arc::new(leads));
         let plan = tokio::runtime::Builder::new_current_thread().build().expect("a runtime").block_on(async {
-            zone.converge(&wishes, Scope::Zone, Timestamp(0)).await;
-            zone.preview(&wishes, Timestamp(0)).await.expect("a plan")
+            zone.converge(&desired, Scope::Zone, Timestamp(0)).await;
+            zone.preview(&desired, Timestamp(0)).await.expect("a plan")
         });
         prop_assert_eq!(&plan.changes, &[]);
 
@@ -92,7 +93,8 @@ proptest! {
                 let types = [old.record_type, new.record_type];
                 types.contains(&RecordType::CNAME) || type_family(types[0]) == type_family(types[1])
             };
-            // Leaving a name to another writer's address family is held, and a hold covers the whole name.
+            // The guard holds a change that would leave only another writer's address family, and a hold covers all
+            // types of the name.
             let is_foreign_address =
                 |(old, owner): &(RecordSet, &str)| *owner != "prod" && matches!(old.record_type, RecordType::A | RecordType::AAAA);
             let is_held = !plan.held.is_empty() && before.iter().any(is_foreign_address);

@@ -1,4 +1,4 @@
-//! A restart while resolvers do not answer, over the publisher in memory and a whole engine.
+//! Tests a restart while load balancer hostnames cannot be resolved, with a real engine and the in-memory publisher.
 
 #![allow(deprecated, reason = "the tests cover the released interface too")]
 
@@ -56,7 +56,7 @@ fn answer(host: &str, addresses: &[&str]) -> Observation {
     present(ObjectKey::host_addresses(host), Fact::HostAddresses(HostAddressesFact { addresses, ttl: None }))
 }
 
-/// A process that publishes into the store, with nothing remembered.
+/// A newly started process that publishes to the store.
 struct Process {
     engine: Arc<Mutex<Engine>>,
     zone: PublishedZone,
@@ -78,7 +78,10 @@ impl Process {
 
     async fn publish(&mut self) -> Vec<String> {
         let engine = Arc::clone(&self.engine);
-        let source = EngineSource::new(Arc::new(move |ask| ask(&engine.lock().expect("whole"))), EmptyLevels::Omit);
+        let source = EngineSource::new(
+            Arc::new(move |query| query(&engine.lock().expect("an unpoisoned lock"))),
+            EmptyLevels::Omit,
+        );
         let step = self.zone.converge(&source, Scope::Zone, Timestamp(0)).await;
         assert_eq!(step.error, None);
         let sets = self.store.sets(&name("example.com"));
@@ -86,18 +89,18 @@ impl Process {
             let values: Vec<String> = sets.iter().flat_map(RecordSet::values).collect();
             format!("{owner} {}", values.join(" "))
         };
-        let ours =
+        let owned =
             sets.into_iter().filter(|(owner, _)| ["www", "api"].iter().any(|one| owner.to_string().starts_with(one)));
-        ours.map(line).collect()
+        owned.map(line).collect()
     }
 
     fn observe(&self, observation: Observation) {
-        self.engine.lock().expect("whole").observe(&[observation], None);
+        self.engine.lock().expect("an unpoisoned lock").observe(&[observation], None);
     }
 }
 
 #[tokio::test]
-async fn a_restart_while_no_resolver_answers_takes_nothing_away() {
+async fn a_restart_during_a_resolver_outage_deletes_nothing() {
     let store = Store::new([name("example.com")]);
     let mut before = Process::start(&store);
     before.observe(answer("lb1.test", &["192.0.2.1"]));
@@ -120,12 +123,12 @@ async fn a_restart_while_no_resolver_answers_takes_nothing_away() {
 }
 
 #[tokio::test]
-async fn a_name_of_which_nothing_stands_is_made_of_what_is_known() {
+async fn a_new_name_is_published_with_the_addresses_resolved_so_far() {
     let store = Store::new([name("example.com")]);
     let mut process = Process::start(&store);
     process.observe(answer("lb1.test", &["192.0.2.1"]));
     assert_eq!(process.publish().await, ["www.example.com 192.0.2.1"]);
     process.observe(answer("lb1.test", &["192.0.2.9"]));
-    assert_eq!(process.publish().await, ["www.example.com 192.0.2.1"], "now something stands");
+    assert_eq!(process.publish().await, ["www.example.com 192.0.2.1"], "existing records are kept");
     assert!(process.zone.last_plan().skipped.iter().all(|one| matches!(one.why, SkipReason::Unsettled(_))));
 }

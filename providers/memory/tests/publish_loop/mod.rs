@@ -1,8 +1,8 @@
-//! The task behind a zone, over the publisher in memory. Time stands still and jumps to the next timer.
+//! Tests the publishing loop of one zone against the in-memory publisher, with a paused clock.
 
-#![allow(clippy::panic, reason = "a test says what it waited for")]
+#![allow(clippy::panic, reason = "a timeout panics with the awaited condition")]
 
-mod world;
+mod fixture;
 
 use std::{
     collections::BTreeMap,
@@ -19,12 +19,12 @@ use mcdns_memory::{Fault, Memory, Store};
 use mcdns_publish::{PublishError, PublishedZone, Reviewed, Timing, ZoneHandle, ZoneReport, battery::wish, start};
 use tokio::sync::{Semaphore, broadcast, watch};
 
-use world::{System, World, apex, name};
+use fixture::{SlowPublisher, Source, apex, name};
 
 struct Setup {
     store: Store,
-    system: Arc<System>,
-    world: Arc<World>,
+    publisher: Arc<SlowPublisher>,
+    source: Arc<Source>,
     leading: watch::Sender<bool>,
     handle: ZoneHandle,
 }
@@ -37,40 +37,40 @@ impl Setup {
     fn on(store: Store, lines: &[&str]) -> Self {
         let (leading, leads) = watch::channel(true);
         let manager: mcdns_core::plan::ManagerId = "prod".parse().expect("a manager");
-        let system = Arc::new(System {
+        let publisher = Arc::new(SlowPublisher {
             memory: Memory::new("memory", manager.clone(), store.clone()),
-            reading_takes: Mutex::default(),
-            writing_takes: Mutex::default(),
+            read_delay: Mutex::default(),
+            write_delay: Mutex::default(),
             drift: broadcast::Sender::new(64),
         });
         let (options, guard) = (PlanOptions::default(), GuardOptions::default());
-        let zone = PublishedZone::new(system.clone(), manager, apex(), options, guard, Arc::new(leads));
-        let world = Arc::new(World::default());
-        world.wish(lines);
-        let handle = start(zone, world.clone(), Arc::new(Semaphore::new(1)), Timing::default());
-        Self { store, system, world, leading, handle }
+        let zone = PublishedZone::new(publisher.clone(), manager, apex(), options, guard, Arc::new(leads));
+        let source = Arc::new(Source::default());
+        source.set_records(lines);
+        let handle = start(zone, source.clone(), Arc::new(Semaphore::new(1)), Timing::default());
+        Self { store, publisher, source, leading, handle }
     }
 
     fn want(&self, lines: &[&str], changed: &[&str]) {
-        self.world.wish(lines);
+        self.source.set_records(lines);
         self.handle.changed(&names(changed));
     }
 
-    /// Waits until the report says so.
-    async fn until(&self, what: &str, fits: impl FnMut(&ZoneReport) -> bool) -> ZoneReport {
+    /// Waits until the zone's report satisfies the condition.
+    async fn until(&self, what: &str, condition: impl FnMut(&ZoneReport) -> bool) -> ZoneReport {
         let mut report = self.handle.report();
-        let found = tokio::time::timeout(Duration::from_hours(24), report.wait_for(fits)).await;
+        let found = tokio::time::timeout(Duration::from_hours(24), report.wait_for(condition)).await;
         match found {
             Ok(Ok(report)) => report.clone(),
             _ => panic!("never {what}: {:#?}", self.handle.report().borrow()),
         }
     }
 
-    /// Somebody else may have changed these; returns when they were looked at.
+    /// Reports drift at these names, and waits until the publishing loop has read them.
     async fn drift(&self, labels: &[&str]) {
         let before = self.store.calls();
         for label in labels {
-            self.system.drift.send(name(&format!("{label}.example.com"))).expect("the task listens");
+            self.publisher.drift.send(name(&format!("{label}.example.com"))).expect("the task listens");
         }
         while self.store.calls() < before + labels.len() {
             tokio::time::sleep(Duration::from_secs(1)).await;
@@ -80,8 +80,8 @@ impl Setup {
     fn addresses(&self) -> BTreeMap<String, Vec<String>> {
         let sets = self.store.sets(&apex());
         let plain = |sets: Vec<RecordSet>| sets.iter().flat_map(RecordSet::values).collect();
-        let ours = sets.into_iter().filter(|(owner, _)| !owner.to_string().starts_with("_owner"));
-        ours.map(|(owner, sets)| (owner.to_string(), plain(sets))).collect()
+        let owned = sets.into_iter().filter(|(owner, _)| !owner.to_string().starts_with("_owner"));
+        owned.map(|(owner, sets)| (owner.to_string(), plain(sets))).collect()
     }
 }
 
@@ -94,7 +94,7 @@ fn names_for(labels: &[&str], cause: &Arc<str>) -> ChangedNames {
     ChangedNames { whole_zone: false, names }
 }
 
-fn ten(from: usize) -> Vec<String> {
+fn numbered_records(from: usize) -> Vec<String> {
     (from..10).map(|index| format!("n{index} 60 A 10.0.0.{index}")).collect()
 }
 
@@ -110,8 +110,8 @@ async fn a_changed_name_is_published_at_once_and_with_one_call() {
     setup.want(&["www 60 A 192.0.2.9", "b 60 A 192.0.2.2"], &["www"]);
     setup.until("changed", |report| report.changes == 3).await;
     assert_eq!(setup.addresses()["www.example.com"], ["192.0.2.9"]);
-    assert_eq!(setup.store.calls() - calls, 1, "no reading before it");
-    assert_eq!(tokio::time::Instant::now(), before, "nothing was waited for");
+    assert_eq!(setup.store.calls() - calls, 1, "no read precedes the write");
+    assert_eq!(tokio::time::Instant::now(), before, "the write is not delayed");
 }
 
 #[tokio::test(start_paused = true)]
@@ -153,19 +153,19 @@ async fn a_write_that_lands_after_its_timeout_is_soon_undone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lie_of_the_system_is_found_by_the_comparison() {
+async fn the_comparison_repairs_a_write_that_falsely_reported_success() {
     let setup = Setup::new(&["www 60 A 192.0.2.1"]);
     setup.until("in sync", |report| report.in_sync).await;
     setup.store.fail(0, Fault::Lie);
     setup.want(&["www 60 A 192.0.2.2"], &["www"]);
-    setup.until("told", |report| report.changes == 2).await;
+    setup.until("reported", |report| report.changes == 2).await;
     assert_eq!(setup.addresses()["www.example.com"], ["192.0.2.1"]);
     setup.until("repaired", |report| report.changes == 3).await;
     assert_eq!(setup.addresses()["www.example.com"], ["192.0.2.2"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn errors_end_nothing_and_what_was_wanted_comes_when_they_pass() {
+async fn a_change_is_published_once_provider_errors_stop() {
     let setup = Setup::new(&["www 60 A 192.0.2.1"]);
     setup.until("in sync", |report| report.in_sync).await;
     let denied = PublishError::Denied { words: "ExpiredToken".to_owned() };
@@ -180,7 +180,11 @@ async fn errors_end_nothing_and_what_was_wanted_comes_when_they_pass() {
     assert_eq!(report.last_error_kind, Some("throttled"));
     let condition = report.zone_condition();
     assert_eq!((condition.status, condition.reason), ("False", "PublisherFailing"));
-    assert_eq!(report.condition([&name("www.example.com")]).status, "True", "records tell of their own names alone");
+    assert_eq!(
+        report.condition([&name("www.example.com")]).status,
+        "True",
+        "a zone error does not affect a name's condition"
+    );
     let report = setup.until("in sync again", |report| report.in_sync).await;
     assert_eq!(setup.addresses()["www.example.com"], ["192.0.2.2"]);
     assert_eq!(report.zone_condition().status, "True");
@@ -190,25 +194,25 @@ async fn errors_end_nothing_and_what_was_wanted_comes_when_they_pass() {
 async fn a_refused_name_is_quarantined_and_tried_again_after_a_minute_then_two() {
     let setup = Setup::new(&[]);
     setup.until("in sync", |report| report.in_sync).await;
-    let culprit = name("bad.example.com");
-    setup.store.poison(&culprit, Some("InvalidInput"));
+    let refused = name("bad.example.com");
+    setup.store.poison(&refused, Some("InvalidInput"));
     setup.want(&["bad 60 A 192.0.2.1", "good 60 A 192.0.2.2"], &["bad", "good"]);
     let report = setup.until("quarantined", |report| report.quarantined.len() == 1).await;
     assert_eq!(setup.addresses().keys().collect::<Vec<_>>(), ["good.example.com"]);
-    let condition = report.condition([&culprit]);
+    let condition = report.condition([&refused]);
     assert_eq!((condition.status, condition.reason), ("False", "Refused"));
-    assert!(condition.message.contains("InvalidInput"), "the system's own words: {}", condition.message);
+    assert!(condition.message.contains("InvalidInput"), "the provider's error is shown: {}", condition.message);
     let before = tokio::time::Instant::now();
     setup.until("tried again", |report| report.quarantined.iter().any(|one| one.attempts == 2)).await;
     assert_eq!(before.elapsed().as_secs(), 60);
-    setup.store.poison(&culprit, None);
+    setup.store.poison(&refused, None);
     setup.until("in sync", |report| report.in_sync).await;
     assert_eq!(before.elapsed().as_secs(), 180);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refused_change_that_is_not_wanted_any_more_leaves_nothing_to_be_tried_again() {
-    let foreign: Rrset = wish(&apex(), "new 60 A 203.0.113.1").expect("a wish").rrsets.remove(0);
+async fn an_obsolete_refused_change_leaves_the_quarantine() {
+    let foreign: Rrset = wish(&apex(), "new 60 A 203.0.113.1").expect("a valid record").rrsets.remove(0);
     let put = |setup: &Setup| setup.store.put(&apex(), name("new.example.com"), RecordSet::of_rrset(&foreign));
     let setup = Setup::new(&["www 60 A 192.0.2.1"]);
     setup.until("in sync", |report| report.in_sync).await;
@@ -217,11 +221,11 @@ async fn a_refused_change_that_is_not_wanted_any_more_leaves_nothing_to_be_tried
     }
     setup.want(&["www 60 A 192.0.2.2", "new 60 A 192.0.2.3"], &["www", "new"]);
     setup.until("quarantined", |report| report.quarantined.len() == 2).await;
-    // What stood there is wanted again, and somebody else takes the other name.
+    // `www` reverts to its published address, and another writer creates `new`.
     setup.want(&["www 60 A 192.0.2.1", "new 60 A 192.0.2.3"], &["www"]);
     put(&setup);
-    setup.until("let go", |report| report.quarantined.len() == 1).await;
-    let (mut report, mut told) = (setup.handle.report(), 0);
+    setup.until("out of quarantine", |report| report.quarantined.len() == 1).await;
+    let (mut report, mut received) = (setup.handle.report(), 0);
     let hour = tokio::time::sleep(Duration::from_hours(1));
     tokio::pin!(hour);
     loop {
@@ -229,8 +233,8 @@ async fn a_refused_change_that_is_not_wanted_any_more_leaves_nothing_to_be_tried
             () = &mut hour => break,
             changed = report.changed() => {
                 changed.expect("the task runs");
-                told += 1;
-                assert!(told < 1000, "{:#?}", report.borrow());
+                received += 1;
+                assert!(received < 1000, "{:#?}", report.borrow());
             }
         }
     }
@@ -238,14 +242,14 @@ async fn a_refused_change_that_is_not_wanted_any_more_leaves_nothing_to_be_tried
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_the_lock_nothing_is_written_and_with_it_the_zone_is_read_first() {
+async fn a_follower_writes_nothing_and_a_new_leader_reads_the_zone_first() {
     let setup = Setup::new(&["www 60 A 192.0.2.1"]);
     setup.until("in sync", |report| report.in_sync).await;
     setup.leading.send_replace(false);
     setup.until("not leading", |report| !report.leading).await;
     let calls = setup.store.calls();
     setup.want(&["www 60 A 192.0.2.2"], &["www"]);
-    // Somebody else writes meanwhile.
+    // Another writer writes meanwhile.
     setup.store.take(&apex(), &name("www.example.com"));
     tokio::time::sleep(Duration::from_hours(2)).await;
     assert_eq!(setup.store.calls(), calls);
@@ -255,17 +259,17 @@ async fn without_the_lock_nothing_is_written_and_with_it_the_zone_is_read_first(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_big_loss_is_held_until_its_checksum_is_given() {
-    let all = ten(0);
+async fn a_mass_deletion_is_held_until_its_checksum_is_released() {
+    let all = numbered_records(0);
     let setup = Setup::new(&lines(&all));
     setup.until("in sync", |report| report.in_sync).await;
-    let rest = ten(5);
+    let rest = numbered_records(5);
     let wanted = [&lines(&rest)[..], &["new 60 A 192.0.2.1"]].concat();
     setup.want(&wanted, &["n0", "n1", "n2", "n3", "n4", "new"]);
     let report = setup.until("held", |report| !report.held.is_empty()).await;
     assert_eq!(report.held[0].changes.len(), 5);
     assert_eq!(report.condition([&name("n0.example.com")]).reason, "Held");
-    assert!(setup.addresses().contains_key("new.example.com"), "the rest goes on");
+    assert!(setup.addresses().contains_key("new.example.com"), "other changes are published");
     assert!(setup.addresses().contains_key("n0.example.com"));
     setup.handle.release("0123456789abcdef");
     setup.handle.release(&report.held[0].checksum);
@@ -274,32 +278,32 @@ async fn a_big_loss_is_held_until_its_checksum_is_given() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_held_is_told_by_who_writes_and_nobody_else() {
-    let setup = Setup::new(&lines(&ten(0)));
+async fn only_the_leader_reports_holds() {
+    let setup = Setup::new(&lines(&numbered_records(0)));
     setup.until("in sync", |report| report.in_sync).await;
-    setup.want(&lines(&ten(5)), &["n0", "n1", "n2", "n3", "n4"]);
+    setup.want(&lines(&numbered_records(5)), &["n0", "n1", "n2", "n3", "n4"]);
     let held = setup.until("held", |report| !report.held.is_empty()).await;
     setup.leading.send_replace(false);
     let report = setup.until("not leading", |report| !report.leading).await;
     assert!(report.held.is_empty() && !report.in_sync, "{report:?}");
-    assert_eq!(report.changes, held.changes, "what it did stays");
+    assert_eq!(report.changes, held.changes, "the counter is kept");
     setup.leading.send_replace(true);
     let again = setup.until("held again", |report| !report.held.is_empty()).await;
     assert_eq!(again.held[0].checksum, held.held[0].checksum);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_loss_that_goes_on_while_the_zone_is_compared_is_counted_as_one() {
-    let all = ten(0);
+async fn deletions_during_a_comparison_join_the_same_hold() {
+    let all = numbered_records(0);
     let setup = Setup::new(&lines(&all));
     setup.until("in sync", |report| report.in_sync).await;
-    // Four of ten are too many, so the whole zone is looked at; until then two more go, which alone would pass.
-    let (handle, rest) = (setup.handle.clone(), ten(6));
-    *setup.world.late.lock().expect("whole") = Some(Box::new(move |world| {
-        world.wish(&lines(&rest));
+    // Deleting four of ten names triggers a full comparison. Two more, too few to be held, disappear before it.
+    let (handle, rest) = (setup.handle.clone(), numbered_records(6));
+    *setup.source.before_listing.lock().expect("an unpoisoned lock") = Some(Box::new(move |source| {
+        source.set_records(&lines(&rest));
         handle.changed(&names(&["n4", "n5"]));
     }));
-    let rest = ten(4);
+    let rest = numbered_records(4);
     setup.want(&lines(&rest), &["n0", "n1", "n2", "n3"]);
     let report = setup.until("held", |report| !report.held.is_empty() && report.pending == 0).await;
     assert_eq!(report.held.iter().map(|held| held.changes.len()).collect::<Vec<_>>(), [6]);
@@ -307,20 +311,20 @@ async fn a_loss_that_goes_on_while_the_zone_is_compared_is_counted_as_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_lost_while_something_is_held_is_held_with_it() {
-    let all = ten(0);
+async fn later_deletions_join_an_existing_hold() {
+    let all = numbered_records(0);
     let setup = Setup::new(&lines(&all));
     setup.until("in sync", |report| report.in_sync).await;
-    let rest = ten(4);
+    let rest = numbered_records(4);
     setup.want(&lines(&rest), &["n0", "n1", "n2", "n3"]);
     let first = setup.until("held", |report| !report.held.is_empty()).await.held[0].checksum.clone();
-    let rest = ten(6);
+    let rest = numbered_records(6);
     setup.want(&[&lines(&rest)[..], &["new 60 A 192.0.2.1"]].concat(), &["n4", "n5", "new"]);
     let report = setup.until("held too", |report| report.held[0].changes.len() == 6).await;
     assert_ne!(report.held[0].checksum, first);
-    assert_eq!(setup.addresses().len(), 11, "the rest goes on");
-    // One of them comes back, so another is to be released.
-    let rest = ten(5);
+    assert_eq!(setup.addresses().len(), 11, "other changes are published");
+    // One name returns, which changes the checksum of the hold.
+    let rest = numbered_records(5);
     setup.want(&[&lines(&rest)[..], &["new 60 A 192.0.2.1"]].concat(), &["n5"]);
     let report = setup.until("held with less", |report| report.held[0].changes.len() == 5).await;
     setup.handle.release(&report.held[0].checksum);
@@ -329,22 +333,22 @@ async fn what_is_lost_while_something_is_held_is_held_with_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_source_that_knows_no_zone_any_more_deletes_nothing() {
+async fn a_zone_missing_from_the_source_is_not_deleted() {
     let setup = Setup::new(&["www 60 A 192.0.2.1"]);
     setup.until("in sync", |report| report.in_sync).await;
-    *setup.world.wishes.lock().expect("whole") = None;
+    *setup.source.desired.lock().expect("an unpoisoned lock") = None;
     setup.handle.changed(&ChangedNames { whole_zone: true, ..ChangedNames::default() });
     setup.until("held", |report| !report.held.is_empty()).await;
     assert_eq!(setup.addresses().len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn exactly_what_was_reviewed_is_applied() {
-    let all = ten(0);
+async fn only_the_reviewed_plan_is_applied() {
+    let all = numbered_records(0);
     let setup = Setup::new(&lines(&all));
     setup.until("in sync", |report| report.in_sync).await;
-    let rest = ten(5);
-    setup.world.wish(&lines(&rest));
+    let rest = numbered_records(5);
+    setup.source.set_records(&lines(&rest));
     let plan = setup.handle.preview().await.expect("a plan");
     assert_eq!((plan.changes.len(), plan.held.len()), (0, 1));
     let checksum = plan.held[0].checksum.clone();
@@ -353,7 +357,7 @@ async fn exactly_what_was_reviewed_is_applied() {
     assert_eq!(setup.addresses().len(), 10);
     assert!(matches!(setup.handle.apply_reviewed(&checksum, true).await, Reviewed::Applied(step) if step.done == 5));
     assert_eq!(setup.addresses().len(), 5);
-    // It has passed once: what comes back and is lost again is held, and the same checksum releases it no second time.
+    // A checksum releases only once: if the names return and disappear again, they stay held.
     setup.want(&lines(&all), &["n0", "n1", "n2", "n3", "n4"]);
     setup.until("back", |report| report.changes == 20).await;
     setup.want(&lines(&rest), &["n0", "n1", "n2", "n3", "n4"]);
@@ -370,9 +374,9 @@ async fn exactly_what_was_reviewed_is_applied() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_somebody_else_holds_is_told_on_the_name_alone() {
+async fn an_ownership_conflict_is_reported_only_for_its_name() {
     let store = Store::new([apex()]);
-    let foreign: Rrset = wish(&apex(), "www 60 A 203.0.113.1").expect("a wish").rrsets.remove(0);
+    let foreign: Rrset = wish(&apex(), "www 60 A 203.0.113.1").expect("a valid record").rrsets.remove(0);
     store.put(&apex(), name("www.example.com"), RecordSet::of_rrset(&foreign));
     let setup = Setup::on(store, &["www 60 A 192.0.2.1", "b 60 A 192.0.2.2"]);
     let report = setup.until("compared", |report| report.comparisons == 1 && report.changes == 1).await;
@@ -381,14 +385,14 @@ async fn what_somebody_else_holds_is_told_on_the_name_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_held_for_one_cause_stays_held_when_its_names_are_looked_at_for_another() {
-    let all = ten(0);
+async fn held_names_stay_held_when_replanned_for_another_cause() {
+    let all = numbered_records(0);
     let setup = Setup::new(&lines(&all));
     setup.until("in sync", |report| report.in_sync).await;
-    let rest = ten(4);
+    let rest = numbered_records(4);
     setup.want(&lines(&rest), &["n0", "n1", "n2", "n3"]);
     setup.until("held", |report| !report.held.is_empty()).await;
-    // Three of ten would pass.
+    // Deleting only three of ten names would not be held.
     setup.drift(&["n0"]).await;
     assert_eq!(setup.addresses().len(), 10);
     let calls = setup.store.calls();
@@ -401,7 +405,7 @@ async fn what_is_held_for_one_cause_stays_held_when_its_names_are_looked_at_for_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_keeps_nothing_of_what_changes() {
+async fn a_follower_does_not_queue_changes() {
     let setup = Setup::new(&["www 60 A 192.0.2.1"]);
     setup.until("in sync", |report| report.in_sync).await;
     setup.leading.send_replace(false);
@@ -414,10 +418,10 @@ async fn a_follower_keeps_nothing_of_what_changes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_left_of_a_reviewed_plan_is_done_without_a_comparison() {
+async fn a_partly_applied_reviewed_plan_is_finished_without_a_comparison() {
     let setup = Setup::new(&[]);
     setup.until("in sync", |report| report.in_sync).await;
-    setup.world.wish(&["a 60 A 192.0.2.1", "b 60 A 192.0.2.2"]);
+    setup.source.set_records(&["a 60 A 192.0.2.1", "b 60 A 192.0.2.2"]);
     let plan = setup.handle.preview().await.expect("a plan");
     // The zone is read before anything is applied.
     setup.store.fail(1, Fault::Half);
@@ -431,42 +435,42 @@ async fn what_is_left_of_a_reviewed_plan_is_done_without_a_comparison() {
 async fn a_name_that_changes_while_the_zone_is_read_does_not_wait_for_it() {
     let setup = Setup::new(&["www 60 A 192.0.2.1", "b 60 A 192.0.2.2"]);
     setup.until("in sync", |report| report.in_sync).await;
-    *setup.system.reading_takes.lock().expect("whole") = Duration::from_secs(17);
+    *setup.publisher.read_delay.lock().expect("an unpoisoned lock") = Duration::from_secs(17);
     let began = tokio::time::Instant::now();
     setup.handle.compare();
     tokio::time::sleep(Duration::from_secs(1)).await;
     setup.want(&["www 60 A 192.0.2.9", "new 60 A 192.0.2.3"], &["www", "b", "new"]);
     let report = setup.until("changed", |report| report.changes == 5).await;
     assert_eq!((began.elapsed().as_secs(), report.comparisons), (1, 1));
-    // What was listed before is not taken for what stands there.
+    // The stale listing must not overwrite the cached results of these writes.
     let report = setup.until("compared", |report| report.in_sync && report.comparisons == 2).await;
     assert_eq!((began.elapsed().as_secs(), report.changes, report.calls), (17, 5, 3));
-    let told = setup.addresses();
-    assert_eq!(told.into_values().flatten().collect::<Vec<_>>(), ["192.0.2.3", "192.0.2.9"]);
+    let received = setup.addresses();
+    assert_eq!(received.into_values().flatten().collect::<Vec<_>>(), ["192.0.2.3", "192.0.2.9"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plan_that_is_asked_for_holds_up_no_change() {
+async fn a_preview_does_not_delay_changes() {
     let setup = Setup::new(&["www 60 A 192.0.2.1"]);
     setup.until("in sync", |report| report.in_sync).await;
-    *setup.system.reading_takes.lock().expect("whole") = Duration::from_secs(17);
+    *setup.publisher.read_delay.lock().expect("an unpoisoned lock") = Duration::from_secs(17);
     let (began, handle) = (tokio::time::Instant::now(), setup.handle.clone());
     let plan = tokio::spawn(async move { handle.preview().await });
     tokio::time::sleep(Duration::from_secs(1)).await;
     setup.want(&["www 60 A 192.0.2.9"], &["www"]);
     setup.until("changed", |report| report.changes == 2).await;
     assert_eq!(began.elapsed().as_secs(), 1);
-    // What was changed meanwhile is not planned again.
+    // The preview omits the change that was made during its read.
     let plan = plan.await.expect("no panic").expect("a plan");
     assert_eq!((began.elapsed().as_secs(), plan.changes.len()), (17, 0));
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_others_change_while_the_zone_is_read_is_repaired_before_and_after() {
-    let all = ten(0);
+async fn drift_during_a_zone_read_is_repaired() {
+    let all = numbered_records(0);
     let setup = Setup::new(&lines(&all));
     setup.until("in sync", |report| report.in_sync).await;
-    *setup.system.reading_takes.lock().expect("whole") = Duration::from_secs(17);
+    *setup.publisher.read_delay.lock().expect("an unpoisoned lock") = Duration::from_secs(17);
     setup.handle.compare();
     tokio::time::sleep(Duration::from_secs(1)).await;
     setup.store.take(&apex(), &name("n3.example.com"));
@@ -475,13 +479,13 @@ async fn what_others_change_while_the_zone_is_read_is_repaired_before_and_after(
     assert_eq!(report.comparisons, 1);
     let report = setup.until("compared", |report| report.comparisons == 2).await;
     assert_eq!((report.changes, setup.addresses().len()), (11, 10));
-    // Too many to be read one by one are left to a reading of the zone, and others do not wait for it.
+    // Drift at many names triggers a zone read, which does not delay changes of other names.
     let calls = setup.store.calls();
     setup.store.fail(0, Fault::unavailable());
     setup.want(&[&["n5 60 A 192.0.2.5"], &lines(&all)[..5], &lines(&all)[6..]].concat(), &["n5"]);
     setup.until("failing", |report| report.last_error.is_some()).await;
     for index in 0..40 {
-        setup.system.drift.send(name(&format!("x{index}.example.com"))).expect("the task listens");
+        setup.publisher.drift.send(name(&format!("x{index}.example.com"))).expect("the task listens");
     }
     setup
         .want(&[&["n5 60 A 192.0.2.5", "new 60 A 192.0.2.1"], &lines(&all)[..5], &lines(&all)[6..]].concat(), &["new"]);
@@ -492,7 +496,7 @@ async fn what_others_change_while_the_zone_is_read_is_repaired_before_and_after(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_change_that_comes_to_nothing_without_a_word_is_tried_ever_less_often_and_told() {
+async fn a_silently_ignored_change_is_retried_with_backoff_and_reported() {
     let setup = Setup::new(&["www 60 A 192.0.2.1"]);
     setup.until("in sync", |report| report.in_sync).await;
     let ignored = name("new.example.com");
@@ -500,9 +504,9 @@ async fn a_change_that_comes_to_nothing_without_a_word_is_tried_ever_less_often_
     let began = tokio::time::Instant::now();
     let calls = setup.store.calls();
     setup.want(&["www 60 A 192.0.2.1", "new 60 A 192.0.2.2"], &["new"]);
-    let report = setup.until("told", |report| report.quarantined.len() == 1).await;
+    let report = setup.until("reported", |report| report.quarantined.len() == 1).await;
     assert_eq!(began.elapsed().as_secs(), 1 + 2 + 4 + 8);
-    // Five tries, and a reading before each but the first.
+    // Five tries, and a read before each but the first.
     assert_eq!(setup.store.calls() - calls, 9);
     let condition = report.condition([&ignored]);
     assert_eq!((condition.status, condition.reason), ("False", "Refused"));
@@ -516,8 +520,8 @@ async fn a_change_that_comes_to_nothing_without_a_word_is_tried_ever_less_often_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_release_that_came_while_nobody_wrote_counts_for_the_first_comparison_alone() {
-    let (all, rest) = (ten(0), ten(5));
+async fn a_release_offered_to_a_follower_applies_only_to_the_first_comparison() {
+    let (all, rest) = (numbered_records(0), numbered_records(5));
     let setup = Setup::new(&lines(&all));
     setup.until("in sync", |report| report.in_sync).await;
     setup.want(&lines(&rest), &["n0", "n1", "n2", "n3", "n4"]);
@@ -532,7 +536,7 @@ async fn a_release_that_came_while_nobody_wrote_counts_for_the_first_comparison_
     setup.leading.send_replace(false);
     setup.until("not leading", |report| !report.leading).await;
 
-    // Nobody took it away, and the next program does not know that it was used.
+    // The release is still configured, and a restarted process does not know that it was used.
     let next = Setup::on(setup.store.clone(), &lines(&all));
     next.handle.offer(Some(&checksum));
     next.until("in sync", |report| report.in_sync).await;
@@ -552,13 +556,13 @@ async fn a_release_that_came_while_nobody_wrote_counts_for_the_first_comparison_
 async fn an_incomplete_source_changes_names_but_deletes_none() {
     let setup = Setup::new(&["www 60 A 192.0.2.1", "b 60 A 192.0.2.2"]);
     setup.until("in sync", |report| report.in_sync).await;
-    *setup.world.incomplete.lock().expect("whole") = Some("ohio is unread".to_owned());
+    *setup.source.incomplete.lock().expect("an unpoisoned lock") = Some("ohio is unread".to_owned());
     setup.want(&["www 60 A 192.0.2.9"], &["www", "b"]);
     let report = setup.until("changed", |report| report.changes == 3).await;
     assert_eq!(report.skipped[0].why.to_string(), "the existing records stay for now: ohio is unread");
     assert_eq!(setup.addresses()["www.example.com"], ["192.0.2.9"]);
     assert_eq!(setup.addresses()["b.example.com"], ["192.0.2.2"]);
-    *setup.world.incomplete.lock().expect("whole") = None;
+    *setup.source.incomplete.lock().expect("an unpoisoned lock") = None;
     setup.handle.compare();
     setup.until("deleted", |report| report.changes == 4).await;
     assert!(!setup.addresses().contains_key("b.example.com"));
@@ -568,7 +572,7 @@ async fn an_incomplete_source_changes_names_but_deletes_none() {
 async fn a_failover_overtakes_the_search_for_refused_names() {
     let setup = Setup::new(&["www 60 A 192.0.2.1"]);
     setup.until("in sync", |report| report.in_sync).await;
-    *setup.system.writing_takes.lock().expect("whole") = Duration::from_millis(100);
+    *setup.publisher.write_delay.lock().expect("an unpoisoned lock") = Duration::from_millis(100);
     let labels: Vec<_> = (0..100).map(|index| format!("n{index}")).collect();
     let refused: Vec<_> = labels.iter().map(|label| format!("{label} 60 A 192.0.2.9")).collect();
     for label in &labels {
@@ -602,9 +606,9 @@ async fn only_a_failover_shortens_the_backoff() {
 
 #[tokio::test(start_paused = true)]
 async fn the_deletions_of_a_dynamic_update_are_not_held() {
-    let setup = Setup::new(&lines(&ten(0)));
+    let setup = Setup::new(&lines(&numbered_records(0)));
     setup.until("in sync", |report| report.in_sync).await;
-    setup.world.wish(&lines(&ten(5)));
+    setup.source.set_records(&lines(&numbered_records(5)));
     let cause = mcdns_core::records::Causes::dynamic_update(&apex());
     setup.handle.changed(&names_for(&["n0", "n1", "n2", "n3", "n4"], &cause.into()));
     assert_eq!(setup.until("deleted", |report| report.changes == 15).await.published, 5);

@@ -1,4 +1,4 @@
-//! What the task behind a zone works with: wishes that a test changes, and the publisher in memory with delays.
+//! Fixtures for the publishing loop: a mutable source of records, and an in-memory publisher with delays.
 
 use std::{sync::Mutex, time::Duration};
 
@@ -26,51 +26,51 @@ pub(crate) fn name(text: &str) -> OwnerName {
     OwnerName::parse(text).expect("a name")
 }
 
-/// What is wanted, changed by the test.
+/// The desired records, which a test can change.
 #[derive(Default)]
-pub(crate) struct World {
-    pub(crate) wishes: Mutex<Option<Wishes>>,
-    /// What happens just before all names are asked for the next time.
-    pub(crate) late: Mutex<Option<Event>>,
+pub(crate) struct Source {
+    pub(crate) desired: Mutex<Option<Wishes>>,
+    /// Runs once, just before the next call of `wanted_names`.
+    pub(crate) before_listing: Mutex<Option<Hook>>,
     /// Why names may be missing.
     pub(crate) incomplete: Mutex<Option<String>>,
 }
 
-pub(crate) type Event = Box<dyn FnOnce(&World) + Send>;
+pub(crate) type Hook = Box<dyn FnOnce(&Source) + Send>;
 
-impl World {
-    pub(crate) fn wish(&self, lines: &[&str]) {
-        *self.wishes.lock().expect("whole") = Some(Wishes::of(&apex(), lines).expect("wishes"));
+impl Source {
+    pub(crate) fn set_records(&self, lines: &[&str]) {
+        *self.desired.lock().expect("an unpoisoned lock") = Some(Wishes::of(&apex(), lines).expect("valid records"));
     }
 }
 
-impl WantedSource for World {
+impl WantedSource for Source {
     fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        let late = self.late.lock().expect("whole").take();
-        if let Some(late) = late {
-            late(self);
+        let before_listing = self.before_listing.lock().expect("an unpoisoned lock").take();
+        if let Some(before_listing) = before_listing {
+            before_listing(self);
         }
-        self.wishes.lock().expect("whole").as_ref()?.wanted_names(apex)
+        self.desired.lock().expect("an unpoisoned lock").as_ref()?.wanted_names(apex)
     }
 
     fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.wishes.lock().expect("whole").as_ref()?.wanted_name(apex, owner)
+        self.desired.lock().expect("an unpoisoned lock").as_ref()?.wanted_name(apex, owner)
     }
 
     fn incomplete(&self) -> Option<String> {
-        self.incomplete.lock().expect("whole").clone()
+        self.incomplete.lock().expect("an unpoisoned lock").clone()
     }
 }
 
-/// The publisher in memory, with a zone that takes its time to be read, and word of what others change.
-pub(crate) struct System {
+/// The in-memory publisher, with configurable delays and a channel of drift events.
+pub(crate) struct SlowPublisher {
     pub(crate) memory: Memory,
-    pub(crate) reading_takes: Mutex<Duration>,
-    pub(crate) writing_takes: Mutex<Duration>,
+    pub(crate) read_delay: Mutex<Duration>,
+    pub(crate) write_delay: Mutex<Duration>,
     pub(crate) drift: broadcast::Sender<OwnerName>,
 }
 
-impl Publisher for System {
+impl Publisher for SlowPublisher {
     fn name(&self) -> &str {
         self.memory.name()
     }
@@ -88,11 +88,11 @@ impl Publisher for System {
     }
 
     fn read<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<CurrentZone, PublishError>> {
-        let takes = *self.reading_takes.lock().expect("whole");
+        let delay = *self.read_delay.lock().expect("an unpoisoned lock");
         Box::pin(async move {
-            // What is listed first is old when the last is listed.
+            // Sleep after the read, so that the result is stale like that of a long paginated listing.
             let read = self.memory.read(apex).await;
-            tokio::time::sleep(takes).await;
+            tokio::time::sleep(delay).await;
             read
         })
     }
@@ -106,21 +106,21 @@ impl Publisher for System {
     }
 
     fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
-        let takes = *self.writing_takes.lock().expect("whole");
+        let delay = *self.write_delay.lock().expect("an unpoisoned lock");
         Box::pin(async move {
             let result = self.memory.apply(batch).await;
-            if !takes.is_zero() {
-                tokio::time::sleep(takes).await;
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
             }
             result
         })
     }
 
     fn changes<'a>(&'a self, _: &'a OwnerName) -> Option<BoxStream<'a, Result<Drift, PublishError>>> {
-        let told = stream::unfold(self.drift.subscribe(), |mut told| async move {
-            let owner = told.recv().await.ok()?;
-            Some((Ok(Drift::Name(owner)), told))
+        let received = stream::unfold(self.drift.subscribe(), |mut received| async move {
+            let owner = received.recv().await.ok()?;
+            Some((Ok(Drift::Name(owner)), received))
         });
-        Some(told.boxed())
+        Some(received.boxed())
     }
 }

@@ -1,4 +1,4 @@
-//! The battery over the publisher in memory, and faults that only it can have.
+//! Runs the publisher conformance suite against the in-memory publisher.
 
 use std::sync::Arc;
 
@@ -44,8 +44,8 @@ impl Subject for InMemory {
         Box::pin(std::future::ready(sets))
     }
 
-    fn fail(&self, calls: usize, trouble: Trouble) -> bool {
-        let fault = match trouble {
+    fn fail(&self, calls: usize, failure: Trouble) -> bool {
+        let fault = match failure {
             Trouble::Fails => Fault::unavailable(),
             Trouble::Crash => Fault::Crash,
             Trouble::Throttled => Fault::throttled(),
@@ -65,7 +65,7 @@ impl Subject for InMemory {
 }
 
 #[tokio::test]
-async fn the_battery() {
+async fn passes_the_conformance_suite() {
     let outcome = battery::run(&|| Box::pin(async { Box::new(InMemory::new()) as Box<dyn Subject> })).await;
     if let Err(failures) = outcome {
         panic!("{failures}");
