@@ -1,5 +1,5 @@
 //! Sends a batch in as few updates as possible. A server does not say which record it objects to, so a failed update is
-//! halved until the name is found.
+//! bisected until the name is found.
 
 use std::collections::HashSet;
 
@@ -25,7 +25,7 @@ enum Task {
 
 /// How an update replaces records by a CNAME.
 #[derive(Clone, Copy, Default)]
-struct Form {
+struct CnameStrategy {
     has_fallback: bool,
     unsigns: bool,
 }
@@ -38,7 +38,7 @@ impl Rfc2136 {
         let mut has_sent = false;
         while let Some((task, edits)) = stack.pop() {
             if matches!(task, Task::Send) && has_sent && !batch.leadership.holds() {
-                note(&mut report, edits, |_| Outcome::Left(PublishError::NotLeader));
+                set_outcomes(&mut report, edits, |_| Outcome::Left(PublishError::NotLeader));
                 continue;
             }
             has_sent = true;
@@ -49,14 +49,14 @@ impl Rfc2136 {
             let (first, second) = edits.split_at(edits.len() / 2);
             match (result, task) {
                 (Ok(None), Task::Send) => stack.push((Task::Confirm, edits)),
-                (Ok(None), Task::Confirm) => note(&mut report, edits, |edit| self.done(&batch.apex, edit)),
-                (Ok(Some(failure)), _) if first.is_empty() => note(&mut report, edits, |_| failure.clone()),
+                (Ok(None), Task::Confirm) => set_outcomes(&mut report, edits, |edit| self.done(&batch.apex, edit)),
+                (Ok(Some(failure)), _) if first.is_empty() => set_outcomes(&mut report, edits, |_| failure.clone()),
                 (Ok(Some(_)), task) => stack.extend([(task, second), (task, first)]),
                 (Err(error), Task::Send) if report.outcomes.is_empty() => return Err(error),
                 (Err(error), task) => {
                     stack.push((if error.leaves_doubt() { Task::Confirm } else { task }, edits));
                     for (task, edits) in stack {
-                        note(&mut report, edits, |_| match task {
+                        set_outcomes(&mut report, edits, |_| match task {
                             Task::Send => Outcome::Left(error.clone()),
                             Task::Confirm => Outcome::Unknown(error.to_string()),
                         });
@@ -69,8 +69,8 @@ impl Rfc2136 {
     }
 
     fn edits(&self, batch: &Batch, report: &mut ApplyReport) -> Vec<Edit> {
-        let (mut seen, mut edits) = (self.seen(), Vec::new());
-        let foreign = &seen.entry(batch.apex.clone()).or_default().foreign;
+        let (mut cache, mut edits) = (self.cache(), Vec::new());
+        let foreign = &cache.entry(batch.apex.clone()).or_default().foreign;
         for change in &batch.changes {
             match Edit::new(&self.registry, &batch.apex, change, foreign) {
                 Ok(edit) => edits.push(edit),
@@ -80,28 +80,28 @@ impl Rfc2136 {
         edits
     }
 
-    /// Returns the failure of at least one edit, if none was made.
+    /// Sends the edits in one update. Returns `None` on success, or the outcome if the server rejects the update.
     async fn attempt(&self, batch: &Batch, edits: &[Edit]) -> Result<Option<Outcome>, PublishError> {
         let response = match self.send(batch, edits).await {
-            Err(PublishError::Refused { words, .. }) => return Ok(Some(Outcome::Refused(words))),
+            Err(PublishError::Refused { words: message, .. }) => return Ok(Some(Outcome::Refused(message))),
             other => other?,
         };
         if response.is_ok() {
             return Ok(None);
         }
-        let words = format!("{} answers the update with {}", self.client, status(&response));
+        let message = format!("{} answers the update with {}", self.client, status(&response));
         if response.is_conflict() {
             let why = "another writer has changed the name or the place of its ownership record";
-            return Ok(Some(Outcome::Unknown(format!("{words}; {why}"))));
+            return Ok(Some(Outcome::Unknown(format!("{message}; {why}"))));
         }
-        // If an empty update fails too, no name is to blame.
+        // If an empty update fails too, the error is not specific to this name.
         if edits.len() == 1 {
-            self.client.holds(&batch.apex, &Update::default()).await?;
+            self.client.prerequisites_hold(&batch.apex, &Update::default()).await?;
         }
-        let words = format!("{words}; see the server's log, its update policy, and limits such as max-records");
+        let message = format!("{message}; see the server's log, its update policy, and limits such as max-records");
         // BIND answers SERVFAIL when a zone is full, but also for brief failures, after which a failover is retried soon.
-        let may_pass = response.code() == ResponseCode::ServFail && !edits.iter().all(Edit::only_adds);
-        Ok(Some(if may_pass { Outcome::Unknown(words) } else { Outcome::Refused(words) }))
+        let may_be_transient = response.code() == ResponseCode::ServFail && !edits.iter().all(Edit::only_adds);
+        Ok(Some(if may_be_transient { Outcome::Unknown(message) } else { Outcome::Refused(message) }))
     }
 
     /// Returns a failure unless the server holds the result of all edits.
@@ -110,9 +110,9 @@ impl Rfc2136 {
         for edit in edits {
             edit.require_result(&mut expected);
         }
-        if !self.client.holds(&batch.apex, &expected).await? {
-            let words = format!("{} accepts the update, but has other records afterwards", self.client);
-            return Ok(Some(Outcome::Unknown(words)));
+        if !self.client.prerequisites_hold(&batch.apex, &expected).await? {
+            let message = format!("{} accepts the update, but has other records afterwards", self.client);
+            return Ok(Some(Outcome::Unknown(message)));
         }
         let cleanups: Vec<_> = edits.iter().filter_map(Edit::cleanup).collect();
         let is_clean = cleanups.is_empty() || self.send(batch, &cleanups).await?.is_ok();
@@ -121,37 +121,43 @@ impl Rfc2136 {
 
     /// Sends the first form of the update that the server accepts.
     ///
-    /// Knot ignores a CNAME unless the update also deletes the name's RRSIG and NSEC records, which BIND refuses. A server
-    /// that refuses records beside a CNAME instead of ignoring them needs no [fallback](Edit::write_fallback).
+    /// Knot ignores a CNAME unless the update also deletes the name's RRSIG and NSEC records, which BIND refuses. A
+    /// server that refuses other records at a CNAME's name instead of ignoring them needs no
+    /// [fallback](Edit::write_fallback).
     async fn send(&self, batch: &Batch, edits: &[Edit]) -> Result<Response, PublishError> {
         let may_unsign = edits.iter().any(Edit::becomes_cname) && self.client.is_signed(&batch.apex).await?;
         let displaces = edits.iter().any(|edit| edit.displaced().next().is_some());
         for (has_fallback, unsigns) in [(true, true), (true, false), (false, true)] {
             if (displaces || !has_fallback) && (may_unsign || !unsigns) {
-                let response = self.send_fenced(batch, edits, Form { has_fallback, unsigns }).await?;
+                let response = self.send_fenced(batch, edits, CnameStrategy { has_fallback, unsigns }).await?;
                 if !matches!(response.code(), ResponseCode::Refused | ResponseCode::FormErr | ResponseCode::NotImp) {
                     return Ok(response);
                 }
             }
         }
-        self.send_fenced(batch, edits, Form::default()).await
+        self.send_fenced(batch, edits, CnameStrategy::default()).await
     }
 
     /// Sends one update, which fails as a whole if another site holds the lease.
-    async fn send_fenced(&self, batch: &Batch, edits: &[Edit], form: Form) -> Result<Response, PublishError> {
+    async fn send_fenced(
+        &self,
+        batch: &Batch,
+        edits: &[Edit],
+        strategy: CnameStrategy,
+    ) -> Result<Response, PublishError> {
         if !batch.leadership.may_repair() {
             return Err(PublishError::NotLeader);
         }
         let write = Write::begin(&*batch.leadership).await?;
         let mut update = self.fenced(&batch.apex, &write)?;
         self.require_claim(&batch.apex, &mut update).await?;
-        for name in edits.iter().filter(|edit| form.unsigns && edit.becomes_cname()).map(Edit::owner) {
+        for name in edits.iter().filter(|edit| strategy.unsigns && edit.becomes_cname()).map(Edit::owner) {
             update.delete(name, RecordType::RRSIG);
             update.delete(name, RecordType::NSEC);
         }
         for edit in edits {
             edit.write(&mut update);
-            if form.has_fallback {
+            if strategy.has_fallback {
                 edit.write_fallback(&mut update);
             }
         }
@@ -159,19 +165,19 @@ impl Rfc2136 {
         if response.is_ok() {
             write.confirm();
         } else if response.is_conflict() {
-            self.doubt_claim(&batch.apex);
+            self.invalidate_claim(&batch.apex);
             write.check().await?;
         }
         Ok(response)
     }
 
     fn done(&self, apex: &OwnerName, Edit { result, .. }: &Edit) -> Outcome {
-        self.seen().entry(apex.clone()).or_default().note(result);
+        self.cache().entry(apex.clone()).or_default().update_foreign_sets(result);
         Outcome::Done((!result.group.is_empty()).then(|| Box::new(result.clone())))
     }
 }
 
-fn note(report: &mut ApplyReport, edits: &[Edit], outcome: impl Fn(&Edit) -> Outcome) {
+fn set_outcomes(report: &mut ApplyReport, edits: &[Edit], outcome: impl Fn(&Edit) -> Outcome) {
     report.outcomes.extend(edits.iter().map(|edit| (edit.owner().clone(), outcome(edit))));
 }
 

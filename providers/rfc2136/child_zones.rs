@@ -53,16 +53,16 @@ impl ChildZones {
 }
 
 impl Rfc2136 {
-    /// Asks which zone answers for each name. A query that fails changes nothing, and blocks no update.
+    /// Queries which zone is authoritative for each name. A query that fails changes nothing, and blocks no update.
     pub(crate) async fn find_child_zones(&self, apex: &OwnerName, wanted: &[WantedName]) {
-        let due = self.seen().entry(apex.clone()).or_default().children.take_due(wanted);
+        let due = self.cache().entry(apex.clone()).or_default().children.take_due(wanted);
         for names in due.chunks(PIPELINE) {
             let zones = self.client.zones_of(names).await;
             if zones.is_empty() {
                 break;
             }
-            let mut seen = self.seen();
-            let known = &mut seen.entry(apex.clone()).or_default().children.apexes;
+            let mut cache = self.cache();
+            let known = &mut cache.entry(apex.clone()).or_default().children.apexes;
             for (name, zone) in zones {
                 known.retain(|child| !(name.is_at_or_below(child) && child.is_below(&zone)));
                 known.extend(zone.is_below(apex).then_some(zone));

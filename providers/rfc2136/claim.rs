@@ -1,4 +1,5 @@
-//! Keeps two views out of one copy of a zone. A TXT record names the view, and every update requires it.
+//! Prevents two views from being published to the same copy of a zone. A TXT record, the claim, names the view, and
+//! every update requires it.
 //!
 //! The first publisher to claim a zone may be the wrong one, so it also checks that no other view's key sees its claim.
 
@@ -26,7 +27,7 @@ impl Rfc2136 {
     pub(crate) async fn require_claim(&self, apex: &OwnerName, update: &mut Update) -> Result<(), PublishError> {
         let Some((name, claim)) = self.claim(apex)? else { return Ok(()) };
         update.require(&name, RecordType::TXT, Some(&claim));
-        if self.seen().get(apex).is_some_and(|seen| seen.is_claimed) {
+        if self.cache().get(apex).is_some_and(|cache| cache.is_claimed) {
             return Ok(());
         }
         let (mut create, mut exists) = (Update::default(), Update::default());
@@ -37,17 +38,17 @@ impl Rfc2136 {
         if !response.is_ok() && !response.is_conflict() {
             return Err(self.client.error(apex, &format!("the update of {name}"), &response));
         }
-        if !self.client.holds(apex, &exists).await? {
+        if !self.client.prerequisites_hold(apex, &exists).await? {
             return Err(self.claimed_by_another(&name));
         }
         self.check_other_keys(apex, &name, &claim).await?;
-        self.seen().entry(apex.clone()).or_default().is_claimed = true;
+        self.cache().entry(apex.clone()).or_default().is_claimed = true;
         Ok(())
     }
 
-    /// Has the claim checked again before the next update.
-    pub(crate) fn doubt_claim(&self, apex: &OwnerName) {
-        self.seen().entry(apex.clone()).or_default().is_claimed = false;
+    /// Forces a new check of the claim before the next update.
+    pub(crate) fn invalidate_claim(&self, apex: &OwnerName) {
+        self.cache().entry(apex.clone()).or_default().is_claimed = false;
     }
 
     /// Fails if a transferred zone is also another view's. Writes nothing.
@@ -56,10 +57,10 @@ impl Rfc2136 {
         apex: &OwnerName,
         sets: &[(OwnerName, RecordSet)],
     ) -> Result<(), PublishError> {
-        self.doubt_claim(apex);
-        let place = self.claim_name(apex);
+        self.invalidate_claim(apex);
+        let claim_name = self.claim_name(apex);
         let stored =
-            sets.iter().find(|(owner, set)| Some(owner) == place.as_ref() && set.record_type == RecordType::TXT);
+            sets.iter().find(|(owner, set)| Some(owner) == claim_name.as_ref() && set.record_type == RecordType::TXT);
         match (stored, self.claim(apex)?) {
             (Some((_, set)), Some((name, claim))) if set.content == claim.content => {
                 self.check_other_keys(apex, &name, &claim).await
@@ -82,21 +83,21 @@ impl Rfc2136 {
         name: &OwnerName,
         claim: &RecordSet,
     ) -> Result<(), PublishError> {
-        for (_, other) in self.other_views.iter().filter(|(theirs, _)| theirs == apex) {
-            let seen = other.query(name, RecordType::TXT).await?.answer(name, RecordType::TXT);
-            if seen.is_some_and(|set| set.content == claim.content) {
-                let words = format!(
+        for (_, other) in self.other_views.iter().filter(|(other_apex, _)| other_apex == apex) {
+            let answer = other.query(name, RecordType::TXT).await?.answer(name, RecordType::TXT);
+            if answer.is_some_and(|set| set.content == claim.content) {
+                let message = format!(
                     "{} and {other} reach the same copy of {apex}, but publish different views; give each key its own \
                      view at the server (BIND: match-clients), then delete the TXT record {name}",
                     self.client
                 );
-                return Err(PublishError::Denied { words });
+                return Err(PublishError::Denied { words: message });
             }
         }
         Ok(())
     }
 
-    /// The label begins like the lease's, so that a delegation may hide it too.
+    /// The name of the claim. It has the lease's label prefix, so that, like the lease, it does not block a delegation.
     fn claim_name(&self, apex: &OwnerName) -> Option<OwnerName> {
         let lease = record_name(self.registry.manager(), apex)?;
         apex.child(&[lease.labels().next()?, b"-view".as_slice()].concat()).ok()
@@ -108,11 +109,11 @@ impl Rfc2136 {
     }
 
     fn claimed_by_another(&self, name: &OwnerName) -> PublishError {
-        let words = format!(
+        let message = format!(
             "at {}, the TXT record {name} reserves the zone for another view; give each key its own view at the server \
              (BIND: match-clients), or delete that record if the zone is meant to hold this publisher's view",
             self.client
         );
-        PublishError::Denied { words }
+        PublishError::Denied { words: message }
     }
 }

@@ -1,4 +1,4 @@
-//! Exchanges with the server, each on its own connection.
+//! The DNS client: TSIG-signed queries, updates and zone transfers, each on its own TCP connection.
 
 use std::{
     collections::BTreeMap,
@@ -32,7 +32,7 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 /// The limit for [`Client::zones_of`], which a change waits for.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Ends a transfer that would never end.
+/// The maximum size of a zone transfer in octets.
 const MAX_TRANSFER: usize = 512 << 20;
 
 pub(crate) struct Client {
@@ -46,7 +46,7 @@ pub(crate) struct Client {
 struct Exchange {
     stream: TcpStream,
     chain: Chain,
-    /// The octets so far.
+    /// The number of octets received so far.
     received: usize,
 }
 
@@ -61,7 +61,8 @@ impl Client {
         if let Some(zone) = known { Ok(zone) } else { self.find_zone(apex).await }
     }
 
-    /// Asks which zone is authoritative for `apex`. A referral is an error, because records below it would be hidden.
+    /// Queries which zone is authoritative for `apex`. A referral is an error, because records below it would be
+    /// hidden.
     pub(crate) async fn find_zone(&self, apex: &OwnerName) -> Result<OwnerName, PublishError> {
         let mut name = apex.clone();
         loop {
@@ -76,8 +77,8 @@ impl Client {
         }
     }
 
-    /// Returns the zones that answer for these names, as far as the server tells in time. All queries share one connection
-    /// (RFC 7766 section 6.2.1.1). Each is for a label below the name, so that the server follows no CNAME.
+    /// Returns the zones that answer for these names, omitting those without a timely response. All queries share one
+    /// connection (RFC 7766 section 6.2.1.1). Each is for a label below the name, so that the server follows no CNAME.
     pub(crate) async fn zones_of<'a>(&self, names: &'a [OwnerName]) -> Vec<(&'a OwnerName, OwnerName)> {
         let mut zones = Vec::new();
         let exchange = async {
@@ -126,7 +127,11 @@ impl Client {
     }
 
     /// Tests the prerequisites of an update without operations. Unlike a query, this sees past wildcards and zone cuts.
-    pub(crate) async fn holds(&self, apex: &OwnerName, prerequisites: &Update) -> Result<bool, PublishError> {
+    pub(crate) async fn prerequisites_hold(
+        &self,
+        apex: &OwnerName,
+        prerequisites: &Update,
+    ) -> Result<bool, PublishError> {
         let response = self.update(apex, prerequisites).await?;
         if response.is_ok() || response.is_conflict() {
             Ok(response.is_ok())
@@ -164,10 +169,10 @@ impl Client {
         Err(self.invalid("the zone transfer exceeds 512 MiB"))
     }
 
-    /// The error for a response that did not give what `request` asked for.
+    /// Converts an unsuccessful response into an error. `request` describes the request for the message.
     pub(crate) fn error(&self, apex: &OwnerName, request: &str, response: &Response) -> PublishError {
-        let words = |help: &str| format!("{self} answers {request} with {}; {help}", status(response));
-        let denied = |help| PublishError::Denied { words: words(help) };
+        let message = |help: &str| format!("{self} answers {request} with {}; {help}", status(response));
+        let denied = |help| PublishError::Denied { words: message(help) };
         match (response.tsig_error(), response.code()) {
             (Some(TsigError::BadTime), _) => denied("synchronise the clocks, which differ by over five minutes"),
             (Some(TsigError::BadSig), _) => denied("the server has another secret for that key"),
@@ -177,9 +182,9 @@ impl Client {
             }
             (None, ResponseCode::NotAuth | ResponseCode::NotZone | ResponseCode::NXDomain | ResponseCode::NoError) => {
                 let help = "check that it is the zone's primary, does not delegate the name, and admits the key";
-                PublishError::NoZone { apex: apex.clone(), words: words(help) }
+                PublishError::NoZone { apex: apex.clone(), words: message(help) }
             }
-            _ => PublishError::Unavailable { words: words("see the server's log") },
+            _ => PublishError::Unavailable { words: message("see the server's log") },
         }
     }
 
@@ -192,7 +197,7 @@ impl Client {
     ) -> Result<Exchange, PublishError> {
         let id = u16::try_from(RandomState::new().hash_one(name) >> 48).unwrap_or_default();
         let (request, chain) = self.request(id, op_code, name, kind, sections)?;
-        Ok(Exchange { stream: self.in_time(self.connect(&request)).await?, chain, received: 0 })
+        Ok(Exchange { stream: self.with_timeout(self.connect(&request)).await?, chain, received: 0 })
     }
 
     /// Encodes and signs a request.
@@ -221,7 +226,7 @@ impl Client {
     }
 
     async fn receive(&self, exchange: &mut Exchange) -> Result<Response, PublishError> {
-        let message = self.in_time(read_message(&mut exchange.stream)).await?;
+        let message = self.with_timeout(read_message(&mut exchange.stream)).await?;
         exchange.received += message.len();
         let response = Response::parse(&message).map_err(|error| self.invalid(error))?;
         // A server cannot sign every rejection (RFC 8945 section 5.3.2). None is taken as a statement about the zone.
@@ -234,7 +239,7 @@ impl Client {
         Ok(response)
     }
 
-    async fn in_time<T>(&self, work: impl Future<Output = io::Result<T>>) -> Result<T, PublishError> {
+    async fn with_timeout<T>(&self, work: impl Future<Output = io::Result<T>>) -> Result<T, PublishError> {
         let why = match tokio::time::timeout(TIMEOUT, work).await {
             Ok(Ok(value)) => return Ok(value),
             Ok(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {

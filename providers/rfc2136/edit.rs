@@ -14,7 +14,7 @@ pub(crate) type ForeignSets = BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>;
 /// The RRsets that a change replaces or depends on.
 #[derive(Debug, Clone)]
 pub(crate) struct Edit {
-    /// The name afterwards.
+    /// The state of the name after the edit.
     pub(crate) result: Standing,
     rrsets: Rrsets,
     /// See [`Edit::cleanup`].
@@ -73,7 +73,7 @@ impl Edit {
         }
         let MarkStep { write, keep, .. } = registry.step(apex, before, change.after()).map_err(|why| why.0)?;
         for mark in keep.into_iter().chain(write) {
-            // A marker that shares its RRset with other text stays as it is.
+            // An ownership record that shares its RRset with other TXT values is left unchanged.
             if let Some(shared) = foreign_set(&mark.owner, RecordType::TXT).filter(|set| contains(set, &mark)) {
                 *edit.rrset(&mark.owner, RecordType::TXT) = Transition { old: Some(shared.clone()), new: Some(shared) };
             } else {
@@ -109,7 +109,7 @@ impl Edit {
         self.rrsets.values().all(|rrset| rrset.old.is_none() || rrset.old == rrset.new)
     }
 
-    /// Whether a CNAME takes the place of existing records.
+    /// Whether a CNAME replaces existing records.
     pub(crate) fn becomes_cname(&self) -> bool {
         let mut rrsets = self.rrsets.iter().filter(|((name, _), _)| name == self.owner());
         rrsets
@@ -140,9 +140,9 @@ impl Edit {
         }
     }
 
-    /// Adds the old records again after the CNAME that replaces them. A server takes either the one or the others (RFC
-    /// 2136 section 3.4.2.2). No prerequisite can say "no other type", so the name would otherwise end up without
-    /// addresses if a rare type has been added since the last transfer.
+    /// Adds the old records again after the CNAME that replaces them. A server keeps either the CNAME or the old
+    /// records (RFC 2136 section 3.4.2.2). No prerequisite can say "no other type", so the name would otherwise end up
+    /// without addresses if a rare type has been added since the last transfer.
     pub(crate) fn write_fallback(&self, update: &mut Update) {
         for set in self.displaced() {
             update.add(self.owner(), set);

@@ -1,4 +1,4 @@
-//! The lease of linked sites: a TXT record that every update requires and replaces.
+//! The publishing lease of linked sites: a TXT record that every update requires and replaces.
 
 use futures::future::BoxFuture;
 use hickory_proto::op::ResponseCode;
@@ -12,7 +12,7 @@ use mcdns_publish::{
 use crate::{Rfc2136, wire::Update};
 
 impl Rfc2136 {
-    /// The beginning of an update that only the current writer can make.
+    /// Starts an update with the prerequisites that make it fail if another site holds the lease.
     pub(crate) fn fenced(&self, apex: &OwnerName, write: &Write<'_>) -> Result<Update, PublishError> {
         match (write.swap(), record_name(self.registry.manager(), apex)) {
             (Some(swap), _) => self.swap(apex, swap),
@@ -23,12 +23,12 @@ impl Rfc2136 {
 
     fn swap(&self, apex: &OwnerName, swap: &Swap) -> Result<Update, PublishError> {
         let name = record_name(self.registry.manager(), apex).ok_or_else(|| no_record_name(apex))?;
-        let stored = self.seen().get(apex).and_then(|seen| seen.lease.clone());
+        let stored = self.cache().get(apex).and_then(|cache| cache.lease.clone());
         let before = swap
             .before
             .as_ref()
             .map(|value| stored.filter(|set| from_txt(set) == *value).unwrap_or_else(|| to_txt(value)));
-        // Beside a CNAME the server would ignore the lease, and every site would believe that it holds it.
+        // If the name had a CNAME, the server would ignore the lease, and every site would believe that it holds it.
         let mut update = absence(&name, RecordType::CNAME);
         update.require(&name, RecordType::TXT, before.as_ref());
         update.delete(&name, RecordType::TXT);
@@ -38,7 +38,7 @@ impl Rfc2136 {
 
     async fn lease_set(&self, apex: &OwnerName) -> Result<Option<RecordSet>, PublishError> {
         let Some(name) = record_name(self.registry.manager(), apex) else { return Ok(None) };
-        // A site that stands by makes no transfer, and must still notice that the apex has moved to another zone.
+        // A standby site makes no transfer, and must still notice that the apex has moved to another zone.
         self.client.find_zone(apex).await?;
         let response = self.client.query(&name, RecordType::TXT).await?;
         let set = response.answer(&name, RecordType::TXT);
@@ -47,7 +47,7 @@ impl Rfc2136 {
             return Ok(set);
         }
         // Any other answer may come from a wildcard.
-        if self.client.holds(apex, &absence(&name, RecordType::TXT)).await? {
+        if self.client.prerequisites_hold(apex, &absence(&name, RecordType::TXT)).await? {
             return Ok(None);
         }
         match set {
@@ -65,7 +65,7 @@ impl LeaseStore for Rfc2136 {
         Box::pin(async move {
             let set = self.lease_set(apex).await?;
             let value = set.as_ref().map(from_txt);
-            self.seen().entry(apex.clone()).or_default().lease = set;
+            self.cache().entry(apex.clone()).or_default().lease = set;
             Ok(value)
         })
     }
@@ -82,7 +82,7 @@ impl LeaseStore for Rfc2136 {
             if response.is_ok() {
                 Ok(None)
             } else if response.is_conflict() {
-                self.doubt_claim(apex);
+                self.invalidate_claim(apex);
                 Err(PublishError::Conflict { words: "the lease has changed, or its name has a CNAME".to_owned() })
             } else {
                 Err(self.client.error(apex, "the update of the lease", &response))

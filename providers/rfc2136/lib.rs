@@ -2,11 +2,11 @@
 //!
 //! ```text
 //!   read    AXFR                                                the whole zone, or an error
-//!   apply   UPDATE  if the RRsets and the lease are as we knew  replace them, with their ownership records
+//!   apply   UPDATE  if the RRsets and the lease are unchanged   replace them, with their ownership records
 //!           UPDATE  if the RRsets are as we wrote               nothing: servers ignore some records with NOERROR
 //! ```
 //!
-//! This crate is internal to mcdns and no interface.
+//! This crate is internal to mcdns and has no stable API.
 
 mod apply;
 mod child_zones;
@@ -39,12 +39,13 @@ use client::Client;
 pub use settings::{HELP as SETTINGS_HELP, overlap};
 pub use tsig::{Key, Keys};
 
-/// A few messages, so that an urgent change does not wait long for a batch.
+/// The maximum number of names in a batch. It fills only a few messages, so an urgent change never waits long.
 const MAX_GROUPS: usize = 250;
-/// The octets of one name's records. A message must hold the old and the new ones, their markers, and the lease twice.
+/// The maximum size of one name's records in octets. A message must hold the old and new records, their ownership
+/// records, and the lease twice.
 const MAX_GROUP_SIZE: usize = 24_000;
 
-/// Creates the publisher, which connects later.
+/// Creates the publisher, which connects on first use.
 pub fn publisher(
     name: &str,
     zones: &[OwnerName],
@@ -63,7 +64,7 @@ pub fn publisher(
     let types = ownable_types().filter(|one| *one != RecordType::DNAME);
     let capabilities = Capabilities { max_groups: MAX_GROUPS, ..Capabilities::plain(types) };
     let (name, zones, view) = (name.to_owned(), zones.to_vec(), view.map(|view| view.name.to_owned()));
-    Ok(Arc::new(Rfc2136 { name, zones, capabilities, registry, client, view, other_views, seen: Mutex::default() }))
+    Ok(Arc::new(Rfc2136 { name, zones, capabilities, registry, client, view, other_views, cache: Mutex::default() }))
 }
 
 struct Rfc2136 {
@@ -73,14 +74,14 @@ struct Rfc2136 {
     registry: TxtRegistry,
     client: Client,
     view: Option<String>,
-    /// How the publishers of other views reach their apexes at this server.
+    /// The apex and the client of each publisher that writes another view to this server.
     other_views: Vec<(OwnerName, Client)>,
-    seen: Mutex<BTreeMap<OwnerName, Seen>>,
+    cache: Mutex<BTreeMap<OwnerName, ZoneCache>>,
 }
 
-/// What was last read of a zone, and is not part of a change.
+/// Data from the last read of a zone that a planned change does not carry.
 #[derive(Default)]
-struct Seen {
+struct ZoneCache {
     foreign: edit::ForeignSets,
     /// The lease as stored, because a prerequisite must match a damaged one too.
     lease: Option<RecordSet>,
@@ -89,8 +90,8 @@ struct Seen {
     children: child_zones::ChildZones,
 }
 
-impl Seen {
-    fn note(&mut self, standing: &Standing) {
+impl ZoneCache {
+    fn update_foreign_sets(&mut self, standing: &Standing) {
         let foreign = standing.all_sets().filter(|(_, ownership)| **ownership != Ownership::Ours);
         let foreign: Vec<_> = foreign.map(|(set, ownership)| (set.clone(), ownership.clone())).collect();
         if foreign.is_empty() {
@@ -102,8 +103,8 @@ impl Seen {
 }
 
 impl Rfc2136 {
-    fn seen(&self) -> MutexGuard<'_, BTreeMap<OwnerName, Seen>> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cache(&self) -> MutexGuard<'_, BTreeMap<OwnerName, ZoneCache>> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -117,7 +118,7 @@ impl Publisher for Rfc2136 {
     }
 
     fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        if let Some(child) = self.seen().get(&wanted.apex).and_then(|seen| seen.children.above(&wanted.owner))
+        if let Some(child) = self.cache().get(&wanted.apex).and_then(|cache| cache.children.above(&wanted.owner))
             && wanted.infrastructure.is_none()
         {
             let why =
@@ -162,12 +163,12 @@ impl Publisher for Rfc2136 {
             let sets: Vec<_> = wire::sets(records).collect();
             self.check_claim(apex, &sets).await?;
             let zone = self.registry.read(apex, sets);
-            let mut seen = self.seen();
-            let seen = seen.entry(apex.clone()).or_default();
-            seen.children.note_transfer(&zone);
-            seen.negative_ttl = negative_ttl;
-            seen.foreign.clear();
-            zone.names.values().for_each(|standing| seen.note(standing));
+            let mut cache = self.cache();
+            let cache = cache.entry(apex.clone()).or_default();
+            cache.children.note_transfer(&zone);
+            cache.negative_ttl = negative_ttl;
+            cache.foreign.clear();
+            zone.names.values().for_each(|standing| cache.update_foreign_sets(standing));
             Ok(zone)
         })
     }
@@ -177,7 +178,10 @@ impl Publisher for Rfc2136 {
     }
 
     fn limits(&self, apex: &OwnerName) -> ZoneLimits {
-        ZoneLimits { negative_ttl: self.seen().get(apex).and_then(|seen| seen.negative_ttl), ..ZoneLimits::default() }
+        ZoneLimits {
+            negative_ttl: self.cache().get(apex).and_then(|cache| cache.negative_ttl),
+            ..ZoneLimits::default()
+        }
     }
 
     fn registry(&self) -> Option<&TxtRegistry> {

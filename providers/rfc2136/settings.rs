@@ -20,7 +20,7 @@ use crate::{
 const SERVER: &str = "the IP address of the primary, such as 192.0.2.53 or, with a port, \"[2001:db8::53]:5353\"";
 const KEY: &str = "the name of a key in serve.keys";
 
-/// Help texts by key: what to write.
+/// The expected value of each key, for help texts.
 pub const HELP: [(&str, &str); 3] = [
     ("server", SERVER),
     ("key", KEY),
@@ -64,7 +64,7 @@ impl Section {
     }
 }
 
-/// Whether two sections lead to the same zones. A server may select a view by the key.
+/// Whether two publishers write to the same zones. A server may select a view by the key.
 pub fn overlap(one: &Value, other: &Value) -> Overlap {
     let [one, other] = [one, other].map(|section| parse_section::<Section>(section, &HELP).0);
     match (one.server() == other.server(), one.key() == other.key()) {

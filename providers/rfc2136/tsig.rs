@@ -69,7 +69,7 @@ impl Chain {
         Ok(Self { signer, covered, unsigned: None })
     }
 
-    /// Checks the next message. Only a signed one proves itself and those before it.
+    /// Verifies the next message. A signed message also authenticates the unsigned messages before it.
     pub(crate) fn verify(&mut self, message: &[u8], response: &Response, now: u64) -> Result<(), ProtoError> {
         let Some((tsig, offset)) = &response.signature else {
             let count = self.unsigned.as_mut().filter(|count| **count < MAX_UNSIGNED);

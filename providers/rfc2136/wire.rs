@@ -1,4 +1,4 @@
-//! Requests and responses.
+//! Encodes DNS requests and parses responses.
 //!
 //! Record data stays in wire format. hickory-proto's `Message` would reject a whole transfer for one foreign record that
 //! it cannot parse, and silently truncates an update that is too large.

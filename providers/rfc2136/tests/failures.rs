@@ -52,7 +52,7 @@ async fn a_rejection_names_its_cause(#[values(Kind::Bind, Kind::Knot)] kind: Kin
 }
 
 #[tokio::test]
-async fn a_partial_or_unproven_response_is_an_error() {
+async fn a_partial_or_unauthenticated_response_is_an_error() {
     let primary = Primary::start(Kind::Bind, &[(APEX, &format!("$GENERATE 1-600 n$ TXT {}", "x".repeat(200)))]);
     let proxy = Proxy::dns(primary.address);
     let (publisher, apex) = (open(proxy.address, &manager()), name(APEX));

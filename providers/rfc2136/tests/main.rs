@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
 
-mod battery;
+mod conformance;
 mod failures;
 mod other_writers;
 mod records;

@@ -1,4 +1,4 @@
-//! The publishing loop in a zone that others write to.
+//! Tests the publishing loop in a zone that has other writers.
 
 use std::sync::Arc;
 
@@ -31,9 +31,9 @@ fn open_zone(bind: &Primary, apex: &str, ownership: serde_json::Value, adopt: bo
 
 /// Publishes these records, and returns the plan afterwards.
 async fn publish(zone: &mut PublishedZone, lines: &[&str]) -> Plan {
-    let wishes = Wishes::of(&name(APEX), lines).unwrap();
-    let step = zone.converge(&wishes, Scope::Zone, Timestamp(0)).await;
-    let plan = zone.preview(&wishes, Timestamp(0)).await.unwrap();
+    let desired = Wishes::of(&name(APEX), lines).unwrap();
+    let step = zone.converge(&desired, Scope::Zone, Timestamp(0)).await;
+    let plan = zone.preview(&desired, Timestamp(0)).await.unwrap();
     assert!(step.error.is_none() && plan.changes.is_empty(), "{step:?} {plan:?}");
     plan
 }
@@ -68,7 +68,7 @@ async fn the_zones_own_name_server_keeps_its_address(#[values(false, true)] adop
     assert!(plan.skipped[0].why.to_string().contains("name server"), "{plan:?}");
     assert_eq!(bind.records(APEX), before);
 
-    // An earlier release has adopted it.
+    // Simulate an earlier release that adopted the name server's address.
     bind.update(APEX, "add _owner-a.ns.example.com 300 TXT heritage=external-dns,external-dns/owner=prod");
     publish(&mut zone, &[]).await;
     assert_eq!(bind.data(APEX, "ns.example.com", "A"), ["127.0.0.1"]);
@@ -76,28 +76,28 @@ async fn the_zones_own_name_server_keeps_its_address(#[values(false, true)] adop
 
 #[rstest]
 #[tokio::test]
-async fn our_addresses_fail_over_beside_the_other_family(
+async fn owned_addresses_fail_over_despite_a_foreign_address_family(
     #[values(false, true)] adopt: bool,
     #[values(false, true)] is_ipv6: bool,
 ) {
     let (ipv4, ipv6) = (("A", "192.0.2."), ("AAAA", "2001:db8::"));
-    let ((ours, network), (theirs, other_network)) = if is_ipv6 { (ipv6, ipv4) } else { (ipv4, ipv6) };
+    let ((owned_type, network), (foreign_type, other_network)) = if is_ipv6 { (ipv6, ipv4) } else { (ipv4, ipv6) };
     let bind = Primary::start(Kind::Bind, &[(APEX, "")]);
     let mut zone = start(&bind, "", adopt);
-    publish(&mut zone, &[&format!("www 60 {ours} {network}1")]).await;
-    bind.update(APEX, &format!("add {WWW} 60 {theirs} {other_network}9"));
-    let plan = publish(&mut zone, &[&format!("www 60 {ours} {network}2")]).await;
-    assert_eq!(bind.data(APEX, WWW, ours), [format!("{network}2")]);
-    assert_eq!(bind.data(APEX, WWW, theirs), [format!("{other_network}9")]);
+    publish(&mut zone, &[&format!("www 60 {owned_type} {network}1")]).await;
+    bind.update(APEX, &format!("add {WWW} 60 {foreign_type} {other_network}9"));
+    let plan = publish(&mut zone, &[&format!("www 60 {owned_type} {network}2")]).await;
+    assert_eq!(bind.data(APEX, WWW, owned_type), [format!("{network}2")]);
+    assert_eq!(bind.data(APEX, WWW, foreign_type), [format!("{other_network}9")]);
     assert!(plan.skipped.is_empty() && zone.notices()[0].to_string().contains("do not fail over"), "{plan:?}");
 
     assert_eq!(publish(&mut zone, &[]).await.held.len(), 1);
-    publish(&mut zone, &[&format!("www 60 {ours} {network}3")]).await;
-    assert_eq!(bind.data(APEX, WWW, ours), [format!("{network}3")]);
+    publish(&mut zone, &[&format!("www 60 {owned_type} {network}3")]).await;
+    assert_eq!(bind.data(APEX, WWW, owned_type), [format!("{network}3")]);
 }
 
 #[tokio::test]
-async fn an_emptied_region_fails_over_beside_the_other_family() {
+async fn an_emptied_region_fails_over_despite_a_foreign_address_family() {
     let (bind, region) = (Primary::start(Kind::Bind, &[(APEX, "")]), "a.b.c.svc.us.example.com");
     let (mut zone, global) = (start(&bind, "", false), "a.b.c.svc 60 A 192.0.2.2");
     publish(&mut zone, &[global, "a.b.c.svc.us 60 A 192.0.2.1"]).await;
@@ -162,7 +162,7 @@ async fn foreign_names_resolve_as_before_unless_the_plan_says_otherwise(
     const LABELS: [&str; 9] = ["www", "shop", "mail", "apps", "one.apps", "api.team.apps", "sub", "db.sub", "eu"];
     let apexes: Vec<_> = (0..4).map(|index| format!("z{index}.example")).collect();
     let bind = Primary::start(Kind::Bind, &apexes.iter().map(|apex| (apex.as_str(), "")).collect::<Vec<_>>());
-    let mut random = support::random::Numbers::from_env();
+    let mut random = support::random::Rng::from_env();
     for apex in &apexes {
         let mut pick = |among: &[&'static str]| among[random.below(among.len())];
         let open = || open_zone(&bind, apex, json!({"formerOwners": former, "prefix": ["us-", "de-"]}), adopt);
@@ -197,17 +197,17 @@ async fn foreign_names_resolve_as_before_unless_the_plan_says_otherwise(
                         .replace('#', &round.to_string())
                 )
             });
-            let wishes = Wishes::of(
+            let desired = Wishes::of(
                 &name(apex),
                 &lines.iter().map(String::as_str).filter(|line| !line.ends_with(' ')).collect::<Vec<_>>(),
             )
             .unwrap();
             let (before, reviewer) = (bind.records(apex), open());
-            let plan = reviewer.preview(&wishes, Timestamp(0)).await.unwrap();
+            let plan = reviewer.preview(&desired, Timestamp(0)).await.unwrap();
 
             // The running publisher has not seen the foreign changes.
-            for scope in [Scope::Names(wishes.0.keys().cloned().collect()), Scope::Zone] {
-                assert_eq!(zone.converge(&wishes, scope, Timestamp(0)).await.error, None);
+            for scope in [Scope::Names(desired.0.keys().cloned().collect()), Scope::Zone] {
+                assert_eq!(zone.converge(&desired, scope, Timestamp(0)).await.error, None);
             }
             let after = bind.records(apex);
             let context = format!(

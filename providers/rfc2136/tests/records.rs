@@ -1,4 +1,4 @@
-//! What servers do with updates, beyond the shared suite.
+//! Tests how BIND, Knot and `PowerDNS` handle updates, in cases that the conformance suite does not cover.
 
 use std::{
     net::{Ipv6Addr, SocketAddr, TcpListener},
@@ -21,7 +21,7 @@ use tokio::sync::watch;
 
 use super::{APEX, keys, manager, name, open};
 
-/// Plans from its last reading, so that a test can change the zone in between.
+/// Plans from its last read, so that a test can change the zone in between.
 pub(super) struct Writer {
     publisher: Arc<dyn Publisher>,
     apex: OwnerName,
@@ -41,7 +41,7 @@ impl Writer {
         plan("primary", &self.apex, &self.current, &desired.collect(), PlanOptions::default()).changes
     }
 
-    /// Applies one plan, and checks the reported results against a new reading.
+    /// Applies one plan, and checks the reported results against a new read.
     pub(super) async fn apply(&mut self, lines: &[&str]) -> Applied {
         let leadership: Arc<dyn Leadership> = Arc::new(watch::channel(true).1);
         let applied = apply_changes(&*self.publisher, &self.apex, &manager(), &leadership, self.plan(lines)).await;
@@ -62,7 +62,7 @@ impl Writer {
 
 #[rstest]
 #[tokio::test]
-async fn a_signed_zone_takes_every_kind_of_change(#[values(Kind::Bind, Kind::Knot, Kind::PowerDns)] kind: Kind) {
+async fn a_signed_zone_accepts_every_kind_of_change(#[values(Kind::Bind, Kind::Knot, Kind::PowerDns)] kind: Kind) {
     let foreign = "mixed TXT theirs\nodd TYPE65280 \\# 1 ff\nodd RP a.example.com. b.example.com.";
     let primary = Primary::start_with(kind, &[(APEX, foreign)], Options { signed: true, ..Options::default() });
     let mut writer = Writer::new(primary.address, APEX).await;
@@ -165,7 +165,7 @@ async fn a_delegation_changes_and_keeps_a_foreign_ds(#[values(Kind::Bind, Kind::
 
 #[rstest]
 #[tokio::test]
-async fn subdomains_share_a_zone_and_no_wildcard_is_their_lease(
+async fn subdomains_share_a_zone_and_do_not_mistake_a_wildcard_for_their_lease(
     #[values(Kind::Bind, Kind::Knot, Kind::PowerDns)] kind: Kind,
 ) {
     let lease = record_name(&manager(), &name("d.example.com")).unwrap();

@@ -1,4 +1,4 @@
-//! The shared suite, with one zone for each case.
+//! Runs the publisher conformance suite against BIND and Knot, with one zone for each case.
 
 use std::{
     future::ready,
@@ -55,8 +55,8 @@ impl Subject for Zone {
         Box::pin(ready(sets))
     }
 
-    fn fail(&self, calls: usize, trouble: Trouble) -> bool {
-        self.proxy.fail(calls, if trouble == Trouble::Crash { CallFault::Cut(0) } else { CallFault::LoseRequest });
+    fn fail(&self, calls: usize, failure: Trouble) -> bool {
+        self.proxy.fail(calls, if failure == Trouble::Crash { CallFault::Cut(0) } else { CallFault::LoseRequest });
         true
     }
 
@@ -69,7 +69,7 @@ impl Subject for Zone {
 #[case::bind(Kind::Bind)]
 #[case::knot(Kind::Knot)]
 #[tokio::test]
-async fn the_battery(#[case] kind: Kind) {
+async fn passes_the_conformance_suite(#[case] kind: Kind) {
     let apexes: Vec<_> = (0..ZONES).map(|index| format!("z{index}.example")).collect();
     let zones: Vec<_> = apexes.iter().map(|apex| (apex.as_str(), "")).collect();
     let (primary, next) = (Arc::new(Primary::start(kind, &zones)), AtomicUsize::new(0));
