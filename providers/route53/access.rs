@@ -31,7 +31,7 @@ use mcdns_aws::Partition;
 
 use crate::settings::Settings;
 
-/// Time limit of one call, including the whole answer.
+/// The timeout of one call, including the response body.
 const CALL: Duration = Duration::from_secs(20);
 /// Time limit for opening a connection.
 const CONNECT: Duration = Duration::from_secs(5);
@@ -65,7 +65,7 @@ impl Access {
         }
     }
 
-    /// True if both lead to the same zones: Route 53 is global in an account.
+    /// Whether both use the same account. The region is ignored, because Route 53 is a global service.
     pub(crate) fn is_same_account(&self, other: &Self) -> bool {
         *self == Self { region: self.region.clone(), ..other.clone() }
     }
@@ -133,7 +133,7 @@ async fn region(access: &Access, http: &SharedHttpClient) -> Region {
     let mut chain = RegionProviderChain::first_try(access.region.clone().map(Region::new))
         .or_else(EnvironmentVariableRegionProvider::new())
         .or_else(profile.build());
-    // An explicit endpoint is often an emulator, far from any instance.
+    // An explicit endpoint is often an emulator outside EC2, where there is no instance metadata.
     if access.endpoint.is_none() {
         chain = chain.or_else(ImdsRegionProvider::builder().configure(&provider).build());
     }
@@ -180,5 +180,4 @@ fn files(access: &Access) -> EnvConfigFiles {
 }
 
 #[cfg(test)]
-#[path = "access_tests.rs"]
 mod tests;

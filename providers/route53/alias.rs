@@ -16,10 +16,10 @@ use std::{
 use mcdns_aws::Partition;
 use mcdns_dns::OwnerName;
 
-/// `CloudFront`, whose targets have no health to follow.
+/// The domain of `CloudFront`, whose distributions do not support `EvaluateTargetHealth`.
 const CLOUDFRONT: &str = "cloudfront.net";
 
-/// Suffixes outside regions.
+/// The suffixes and hosted zones of global services.
 const GLOBAL: [(&str, &str); 2] = [("awsglobalaccelerator.com", "Z2BJ6XQ5FK7U4H"), (CLOUDFRONT, "Z2FDTNDATAQYW2")];
 
 /// Region; zones of Application and Classic load balancers, Network load balancers, interface endpoints, API Gateways.

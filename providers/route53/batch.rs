@@ -1,17 +1,17 @@
 //! Turns changes of names into change batches, within the limits of a request.
 //!
 //! ```text
-//!   Change ──► Part: all that one name and its marks need, DELETE and CREATE ──► pack ──► requests
+//!   Change ──► NameChange: the DELETEs and CREATEs of one name and its ownership records ──► pack ──► requests
 //! ```
 //!
-//! A part is never split. UPSERT is never used: one batch deletes the records as they were read and creates the wanted
-//! ones, so that Route 53 itself compares, and a writer that was frozen cannot undo newer changes. An UPSERT counts
-//! twice towards the limits, so this costs nothing.
+//! A [`NameChange`] is never split. UPSERT is never used: one batch deletes the records as they were read and creates
+//! the wanted ones, so that Route 53 performs a compare-and-swap, and a writer that was frozen cannot undo newer
+//! changes. An UPSERT counts twice towards the limits, so this costs nothing.
 //!
 //! Each DELETE and CREATE costs a token. Without a lease, a name's unchanged sets are replaced too: nothing else shows
-//! that a successor has rewritten one of them. A lease excludes late writers, so there a few [`witnesses`] are enough.
-//! Without a lease, unchanged ownership records are not sent, so a takeover that rewrites only those is noticed at the
-//! next comparison.
+//! that a successor has rewritten one of them. A lease excludes late writers, so there a few [`precondition_sets`] are
+//! enough. Without a lease, unchanged ownership records are not sent, so a takeover that rewrites only those is noticed
+//! at the next comparison.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,29 +44,29 @@ pub(crate) struct Size {
     pub characters: usize,
 }
 
-/// The requests for one change of the plan.
+/// The API changes for one name, which are sent in the same request.
 #[derive(Debug, Clone)]
-pub(crate) struct Part {
+pub(crate) struct NameChange {
     /// The name.
     pub owner: OwnerName,
-    /// DELETE first.
+    /// The deletions, followed by the creations.
     pub changes: Vec<RawChange>,
     /// Names that `changes` affect.
-    pub places: Vec<OwnerName>,
+    pub names: Vec<OwnerName>,
     /// What the name holds afterwards.
     pub after: Option<Standing>,
     /// Size of `changes`.
     pub size: Size,
 }
 
-/// Sets that are spelled differently from ours, as stored; a DELETE must repeat them exactly.
-pub(crate) type Spelled = BTreeMap<(OwnerName, RecordSet), ResourceRecordSet>;
+/// The stored form of sets whose text differs from our encoding. A DELETE must repeat it exactly.
+pub(crate) type StoredForms = BTreeMap<(OwnerName, RecordSet), ResourceRecordSet>;
 
-/// What is known of a zone in addition to the state of the loop.
-pub(crate) struct Known<'a> {
-    pub spelled: &'a Spelled,
-    /// Records of others at the name.
-    pub others: &'a [(RecordSet, Ownership)],
+/// The cached zone data that is needed to encode a change.
+pub(crate) struct ZoneContext<'a> {
+    pub stored_forms: &'a StoredForms,
+    /// Records of other writers at the name.
+    pub foreign_sets: &'a [(RecordSet, Ownership)],
     /// The IDs of managed health checks, by description.
     pub checks: &'a BTreeMap<String, String>,
     /// The request is conditional on the lease.
@@ -96,8 +96,8 @@ impl std::iter::Sum for Size {
     }
 }
 
-impl Part {
-    /// The part for a change.
+impl NameChange {
+    /// Encodes a planned change.
     ///
     /// # Errors
     ///
@@ -106,45 +106,45 @@ impl Part {
         registry: &TxtRegistry,
         apex: &OwnerName,
         change: &Change,
-        known: &Known<'_>,
+        context: &ZoneContext<'_>,
         limits: Limits,
     ) -> Result<Self, String> {
         let (before, after) = (change.before(), change.after());
         let unfolded = |group: Option<&Group>| group.map(unfold).transpose().map(Option::unwrap_or_default);
         let (old_groups, new_groups) = (unfolded(before.map(|before| &before.group))?, unfolded(after)?);
         let step = mark_step(registry, apex, before, &new_groups)?;
-        let mut gone: Vec<(&OwnerName, &RecordSet)> = Vec::new();
+        let mut deleted: Vec<(&OwnerName, &RecordSet)> = Vec::new();
         let mut new: Vec<(&OwnerName, &RecordSet)> = Vec::new();
         for mark in &step.write {
             let stored = before.into_iter().flat_map(|before| &before.marks);
-            let same_place = stored.filter(|one| one.owner == mark.owner && one.set.identifier == mark.set.identifier);
-            gone.extend(same_place.map(|stored| (&stored.owner, &stored.set)));
+            let same_key = stored.filter(|one| one.owner == mark.owner && one.set.identifier == mark.set.identifier);
+            deleted.extend(same_key.map(|stored| (&stored.owner, &stored.set)));
             new.push((&mark.owner, &mark.set));
         }
-        gone.extend(step.remove.iter().map(|mark| (&mark.owner, &mark.set)));
+        deleted.extend(step.remove.iter().map(|mark| (&mark.owner, &mark.set)));
         let mut part = Self {
             owner: change.owner().clone(),
             changes: Vec::new(),
-            places: Vec::new(),
-            after: standing(change, known, step.keep.iter().chain(&step.write).cloned().collect()),
+            names: Vec::new(),
+            after: standing(change, context, step.keep.iter().chain(&step.write).cloned().collect()),
             size: Size::default(),
         };
-        if known.is_leased
+        if context.is_leased
             && let ([old], [wanted]) = (&old_groups[..], &new_groups[..])
-            && let Some(same) = witnesses(registry, apex, old, wanted, &step)
+            && let Some(same) = precondition_sets(registry, apex, old, wanted, &step)
         {
-            let (mut gone, mut new) = ([&gone[..], &same].concat(), [&new[..], &same].concat());
-            sets(&old_groups, &new_groups, false, &mut gone, &mut new);
-            part.fill(&gone, &new, known)?;
+            let (mut deleted, mut new) = ([&deleted[..], &same].concat(), [&new[..], &same].concat());
+            sets(&old_groups, &new_groups, false, &mut deleted, &mut new);
+            part.fill(&deleted, &new, context)?;
             if part.size.fits(limits) {
                 return Ok(part);
             }
         }
         // Replace everything, so that all of it is compared; if that is too large, only what differs.
-        for whole in [true, false] {
-            let (mut gone, mut new) = (gone.clone(), new.clone());
-            sets(&old_groups, &new_groups, whole, &mut gone, &mut new);
-            part.fill(&gone, &new, known)?;
+        for replace_all in [true, false] {
+            let (mut deleted, mut new) = (deleted.clone(), new.clone());
+            sets(&old_groups, &new_groups, replace_all, &mut deleted, &mut new);
+            part.fill(&deleted, &new, context)?;
             if part.size.fits(limits) {
                 return Ok(part);
             }
@@ -160,19 +160,19 @@ impl Part {
 
     fn fill(
         &mut self,
-        gone: &[(&OwnerName, &RecordSet)],
+        deleted: &[(&OwnerName, &RecordSet)],
         new: &[(&OwnerName, &RecordSet)],
-        known: &Known<'_>,
+        context: &ZoneContext<'_>,
     ) -> Result<(), String> {
         let encode = |owner: &OwnerName, set: &RecordSet| {
             let mut raw = encode(owner, set)?;
-            let managed = set.properties.get(MANAGED_CHECK).and_then(|description| known.checks.get(description));
+            let managed = set.properties.get(MANAGED_CHECK).and_then(|description| context.checks.get(description));
             raw.health_check_id = managed.cloned().or(raw.health_check_id);
             Ok::<_, String>(raw)
         };
-        (self.changes, self.places, self.size) = (Vec::new(), Vec::new(), Size::default());
-        for (owner, set) in gone {
-            let raw = match known.spelled.get(&((*owner).clone(), (*set).clone())) {
+        (self.changes, self.names, self.size) = (Vec::new(), Vec::new(), Size::default());
+        for (owner, set) in deleted {
+            let raw = match context.stored_forms.get(&((*owner).clone(), (*set).clone())) {
                 Some(raw) => raw.clone(),
                 None => encode(owner, set)?,
             };
@@ -188,18 +188,18 @@ impl Part {
         self.size = self.size.plus(Size::of(&raw));
         let change = RawChange::builder().action(action).resource_record_set(raw).build();
         self.changes.push(change.map_err(|error| error.to_string())?);
-        if !self.places.contains(owner) {
-            self.places.push(owner.clone());
+        if !self.names.contains(owner) {
+            self.names.push(owner.clone());
         }
         Ok(())
     }
 }
 
-/// Puts parts into requests, each into the first with room; parts stay in their order within one.
-pub(crate) fn pack(parts: Vec<Part>, limits: Limits) -> Vec<Vec<Part>> {
+/// Packs changes into requests, first fit. Their order within a request is preserved.
+pub(crate) fn pack(parts: Vec<NameChange>, limits: Limits) -> Vec<Vec<NameChange>> {
     /// Number of requests that are checked for room. Older ones are too full to be worth it.
     const OPEN: usize = 16;
-    let mut requests: Vec<(Size, Vec<Part>)> = Vec::new();
+    let mut requests: Vec<(Size, Vec<NameChange>)> = Vec::new();
     for part in parts {
         let from = requests.len().saturating_sub(OPEN);
         let room = requests[from..].iter_mut().find(|(size, _)| size.plus(part.size).fits(limits));
@@ -214,8 +214,8 @@ pub(crate) fn pack(parts: Vec<Part>, limits: Limits) -> Vec<Vec<Part>> {
     requests.into_iter().map(|(_, parts)| parts).collect()
 }
 
-/// All changes of some parts in the order that the API needs: deletions first.
-pub(crate) fn changes(parts: &[Part]) -> Vec<RawChange> {
+/// Flattens the changes of several names into the order that the API needs: deletions first.
+pub(crate) fn changes(parts: &[NameChange]) -> Vec<RawChange> {
     let of = |action: ChangeAction| {
         let all = parts.iter().flat_map(|part| &part.changes);
         all.filter(move |change| change.action == action).cloned()
@@ -242,11 +242,12 @@ pub(crate) fn tokens(changes: &[RawChange]) -> u32 {
     u32::try_from(changes.len()).unwrap_or(u32::MAX)
 }
 
-/// What a lease holder replaces by itself beside the sets that differ; none if replacing all sets costs no more.
+/// Selects unchanged sets that a lease holder deletes and recreates as preconditions. Returns `None` if replacing all
+/// sets costs no more.
 ///
-/// Each changed type has one set written, so that the deletions of others cannot leave it empty, and one ownership record
-/// compared, so that it is still ours.
-fn witnesses<'a>(
+/// For each changed type, one set is written, so that another writer's deletions cannot leave the type empty, and one
+/// ownership record is compared, to verify that the type is still owned.
+fn precondition_sets<'a>(
     registry: &TxtRegistry,
     apex: &OwnerName,
     before: &Group,
@@ -275,13 +276,13 @@ fn witnesses<'a>(
     (same.len() < after.sets().iter().filter(|set| before.sets().contains(set)).count()).then_some(same)
 }
 
-/// Replaces a stored set by itself.
+/// Deletes and recreates a stored set, which changes nothing.
 pub(crate) fn replacement(set: &ResourceRecordSet) -> Vec<RawChange> {
     let change = |action| RawChange::builder().action(action).resource_record_set(set.clone()).build();
     [ChangeAction::Delete, ChangeAction::Create].into_iter().filter_map(|action| change(action).ok()).collect()
 }
 
-/// The changes to the marks of a name and of its helpers. `after` is unfolded.
+/// The changes to the ownership records of a name and its helper names. `after` is the result of [`unfold`].
 fn mark_step(
     registry: &TxtRegistry,
     apex: &OwnerName,
@@ -299,13 +300,13 @@ fn mark_step(
     Ok(step)
 }
 
-/// The sets of the name and of its helpers, which are unfolded. An alias is deleted before its target, and created after
-/// it.
+/// Collects the sets to delete and create at a name and its helper names. An alias is deleted before its target, and
+/// created after it.
 fn sets<'a>(
     before: &'a [Group],
     after: &'a [Group],
-    whole: bool,
-    gone: &mut Vec<(&'a OwnerName, &'a RecordSet)>,
+    replace_all: bool,
+    deleted: &mut Vec<(&'a OwnerName, &'a RecordSet)>,
     new: &mut Vec<(&'a OwnerName, &'a RecordSet)>,
 ) {
     // If only ownership records are written, the sets stay.
@@ -314,21 +315,21 @@ fn sets<'a>(
     }
     let is_flat = before.len() <= 1 && after.len() <= 1;
     let differing = |group: &'a Group, other: &'a [Group]| {
-        let stays = move |set| !whole && is_flat && other.iter().any(|other| other.sets().contains(set));
+        let stays = move |set| !replace_all && is_flat && other.iter().any(|other| other.sets().contains(set));
         group.sets().iter().filter(move |set| !stays(*set)).map(|set| (group.owner(), set))
     };
-    gone.extend(before.iter().rev().flat_map(|group| differing(group, after)));
+    deleted.extend(before.iter().rev().flat_map(|group| differing(group, after)));
     new.extend(after.iter().flat_map(|group| differing(group, before)));
 }
 
 /// What the name holds after the change.
-fn standing(change: &Change, known: &Known<'_>, marks: Vec<Mark>) -> Option<Standing> {
-    let others: Vec<(RecordSet, Ownership)> = match change.before() {
+fn standing(change: &Change, context: &ZoneContext<'_>, marks: Vec<Mark>) -> Option<Standing> {
+    let foreign_sets: Vec<(RecordSet, Ownership)> = match change.before() {
         Some(before) => before.beside.iter().map(|beside| (beside.set.clone(), beside.ownership.clone())).collect(),
-        None => known.others.to_vec(),
+        None => context.foreign_sets.to_vec(),
     };
-    let ours = change.after().into_iter().flat_map(Group::sets).map(|set| (set.clone(), Ownership::Ours));
-    let all: Vec<_> = ours.chain(others).collect();
+    let owned = change.after().into_iter().flat_map(Group::sets).map(|set| (set.clone(), Ownership::Ours));
+    let all: Vec<_> = owned.chain(foreign_sets).collect();
     if all.is_empty() {
         return None;
     }
@@ -338,5 +339,4 @@ fn standing(change: &Change, known: &Known<'_>, marks: Vec<Mark>) -> Option<Stan
 }
 
 #[cfg(test)]
-#[path = "batch_tests.rs"]
 mod tests;

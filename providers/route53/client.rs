@@ -1,14 +1,14 @@
-//! The calls to Route 53, and the account that they are made for.
+//! The Route 53 API client of an AWS account, with rate limiting and retries.
 //!
 //! ```text
 //!   Route53 (publisher) ─┐                     ┌─ Limiter: token buckets, leases and changes first
 //!   Route53 (publisher) ─┴─► Account (shared) ─┼─ one change at a time for each hosted zone
-//!                                              ├─ hosted zones and their tags, kept for a while
+//!                                              ├─ hosted zones and their tags, cached
 //!                                              └─ SDK client, made at the first call, without retries of its own
 //! ```
 //!
-//! Publishers with the same endpoint and the same way to credentials share one account, however many there are in the
-//! process: AWS counts requests by account. The SDK never retries by itself, because retries must be counted.
+//! Publishers with the same endpoint and the same source of credentials share one account, however many there are in
+//! the process: AWS counts requests by account. The SDK never retries by itself, because retries must be counted.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -40,61 +40,61 @@ use tracing::debug;
 use crate::{
     access::{Access, connect},
     batch::tokens,
+    error::ApiError,
     limiter::{Limiter, Urgency},
     quotas::Kind,
     settings::Settings,
-    trouble::Trouble,
     wire::{name_text, parse_name},
     zones::{HostedZone, Tags},
 };
 
 /// Number of attempts for a call that is throttled or meets a busy zone.
 const ATTEMPTS: u32 = 6;
-/// Number of attempts for a reading that gets no answer.
+/// Number of attempts for a read that gets no response.
 pub(crate) const READ_ATTEMPTS: u32 = 3;
 /// Delays between attempts, before jitter. Only [`ATTEMPTS`] limits them.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(400), max: Duration::MAX };
 /// Hosted zones on a page (API reference, `ListHostedZones`, "`MaxItems`").
-const ZONES_ON_A_PAGE: i32 = 100;
+const ZONES_PER_PAGE: i32 = 100;
 /// Record sets on a page (API reference, `ListResourceRecordSets`, "`MaxItems`").
-const SETS_ON_A_PAGE: i32 = 300;
+const SETS_PER_PAGE: i32 = 300;
 /// Resources per request for tags (API reference, `ListTagsForResources`).
-pub(crate) const TAGGED_AT_ONCE: usize = 10;
+pub(crate) const MAX_TAG_RESOURCES: usize = 10;
 /// Number of pages after which a list counts as endless: 30 million record sets.
-pub(crate) const MOST_PAGES: usize = 100_000;
+pub(crate) const MAX_PAGES: usize = 100_000;
 
 /// Accounts in use.
 static ACCOUNTS: LazyLock<Mutex<BTreeMap<Access, Weak<Account>>>> = LazyLock::new(Mutex::default);
 
-/// An account of AWS, as far as Route 53 goes.
+/// The client, rate limits and hosted zone cache of an AWS account.
 pub(crate) struct Account {
     access: Access,
-    /// None until the next call, which reads credentials from where they are now.
+    /// `None` makes the next call create a client, which reloads the credentials.
     client: tokio::sync::Mutex<Option<Client>>,
     /// The partition of the last client.
     partition: Mutex<Partition>,
     pub limiter: Limiter,
-    /// The bucket of changes, which the loop waits for.
+    /// The token bucket for record changes, which the publishing loop waits for.
     pub budget: Budget,
-    listed: tokio::sync::Mutex<Listed>,
+    cache: tokio::sync::Mutex<HostedZoneCache>,
     writing: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 /// The known hosted zones.
 #[derive(Debug, Default)]
-struct Listed {
+struct HostedZoneCache {
     /// All zones of the account.
     all: Option<(Instant, Arc<[HostedZone]>)>,
     /// Zones that were requested by id.
     by_id: BTreeMap<String, (Instant, Option<HostedZone>)>,
     tags: BTreeMap<String, (Instant, BTreeMap<String, String>)>,
-    /// Name servers by zone: they stay as long as it does.
+    /// Name servers by zone ID. They never change, so they do not expire.
     servers: BTreeMap<String, Vec<OwnerName>>,
 }
 
-/// Where a reading begins or continues.
+/// The position at which a listing of record sets starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Start {
+pub(crate) struct PageStart {
     name: String,
     record_type: Option<RrType>,
     identifier: Option<String>,
@@ -104,11 +104,11 @@ pub(crate) struct Start {
 pub(crate) struct Page {
     /// The sets, in the order of the service.
     pub sets: Vec<ResourceRecordSet>,
-    /// Where the next begins, if there is one.
-    pub next: Option<Start>,
+    /// The start of the next page, if any.
+    pub next: Option<PageStart>,
 }
 
-impl Start {
+impl PageStart {
     /// Starts at the first set at or after this name.
     pub(crate) fn name(name: &OwnerName) -> Self {
         Self { name: name_text(name), record_type: None, identifier: None }
@@ -132,7 +132,7 @@ impl Account {
             partition: Mutex::new(settings.region.as_deref().map_or(Partition::STANDARD, Partition::of)),
             limiter: Limiter::new(settings),
             budget: Budget::new(settings.quotas.changes()),
-            listed: tokio::sync::Mutex::default(),
+            cache: tokio::sync::Mutex::default(),
             writing: Mutex::default(),
         });
         accounts.insert(access, Arc::downgrade(&account));
@@ -140,26 +140,26 @@ impl Account {
     }
 
     /// All hosted zones of the account, or those with these `ids` if any are given, from a list not older than `age`.
-    pub(crate) async fn zones(&self, ids: &BTreeSet<String>, age: Duration) -> Result<Arc<[HostedZone]>, Trouble> {
-        let mut listed = self.listed.lock().await;
+    pub(crate) async fn zones(&self, ids: &BTreeSet<String>, age: Duration) -> Result<Arc<[HostedZone]>, ApiError> {
+        let mut cache = self.cache.lock().await;
         let fresh = |time: Instant| time.elapsed() <= age;
         if !ids.is_empty() {
             for id in ids {
-                if !listed.by_id.get(id).is_some_and(|(time, _)| fresh(*time)) {
+                if !cache.by_id.get(id).is_some_and(|(time, _)| fresh(*time)) {
                     let zone = self.zone(id).await?;
-                    listed.by_id.insert(id.clone(), (Instant::now(), zone));
+                    cache.by_id.insert(id.clone(), (Instant::now(), zone));
                 }
             }
-            return Ok(ids.iter().filter_map(|id| listed.by_id.get(id)?.1.clone()).collect());
+            return Ok(ids.iter().filter_map(|id| cache.by_id.get(id)?.1.clone()).collect());
         }
-        if let Some((_, zones)) = listed.all.as_ref().filter(|(time, _)| fresh(*time)) {
+        if let Some((_, zones)) = cache.all.as_ref().filter(|(time, _)| fresh(*time)) {
             return Ok(zones.clone());
         }
         let mut found = Vec::new();
         let mut marker = None;
-        for _ in 0..MOST_PAGES {
+        for _ in 0..MAX_PAGES {
             let page = self.list_zones(marker).await?;
-            whole(page.max_items)?;
+            ensure_complete(page.max_items)?;
             found.extend(page.hosted_zones.iter().filter_map(hosted_zone));
             marker = page.next_marker.filter(|_| page.is_truncated);
             if marker.is_none() {
@@ -167,193 +167,195 @@ impl Account {
             }
         }
         let zones: Arc<[HostedZone]> = found.into();
-        listed.all = Some((Instant::now(), zones.clone()));
+        cache.all = Some((Instant::now(), zones.clone()));
         Ok(zones)
     }
 
     /// Tags of these zones, not older than `age`.
-    pub(crate) async fn tags(&self, ids: &BTreeSet<String>, age: Duration) -> Result<Tags, Trouble> {
-        let mut listed = self.listed.lock().await;
-        let known = |listed: &Listed, id: &String| listed.tags.get(id).is_some_and(|(time, _)| time.elapsed() <= age);
-        let missing: Vec<String> = ids.iter().filter(|id| !known(&listed, id)).cloned().collect();
-        for ids in missing.chunks(TAGGED_AT_ONCE) {
-            let answer = self.call(Urgency::Background, READ_ATTEMPTS, |client| {
+    pub(crate) async fn tags(&self, ids: &BTreeSet<String>, age: Duration) -> Result<Tags, ApiError> {
+        let mut cache = self.cache.lock().await;
+        let known =
+            |cache: &HostedZoneCache, id: &String| cache.tags.get(id).is_some_and(|(time, _)| time.elapsed() <= age);
+        let missing: Vec<String> = ids.iter().filter(|id| !known(&cache, id)).cloned().collect();
+        for ids in missing.chunks(MAX_TAG_RESOURCES) {
+            let response = self.call(Urgency::Background, READ_ATTEMPTS, |client| {
                 let request = client.list_tags_for_resources().resource_type(TagResourceType::Hostedzone);
                 request.set_resource_ids(Some(ids.to_vec())).send()
             });
-            let sets = answer.await?.resource_tag_sets;
+            let sets = response.await?.resource_tag_sets;
             if sets.len() != ids.len() {
-                return Err(Trouble::Garbage(format!("tags of {} zones instead of {}", sets.len(), ids.len())));
+                return Err(ApiError::Garbage(format!("tags of {} zones instead of {}", sets.len(), ids.len())));
             }
             for set in sets {
                 let tags = set.tags.iter().flatten();
                 let tags = tags.filter_map(|tag| Some((tag.key.clone()?, tag.value.clone().unwrap_or_default())));
-                listed.tags.insert(set.resource_id.clone().unwrap_or_default(), (Instant::now(), tags.collect()));
+                cache.tags.insert(set.resource_id.clone().unwrap_or_default(), (Instant::now(), tags.collect()));
             }
         }
-        let of = |id: &String| Some((id.clone(), listed.tags.get(id)?.1.clone()));
+        let of = |id: &String| Some((id.clone(), cache.tags.get(id)?.1.clone()));
         Ok(ids.iter().filter_map(of).collect())
     }
 
     /// The name servers that AWS gave a zone.
-    pub(crate) async fn servers(&self, id: &str) -> Result<Vec<OwnerName>, Trouble> {
-        let mut listed = self.listed.lock().await;
-        if let Some(known) = listed.servers.get(id) {
+    pub(crate) async fn servers(&self, id: &str) -> Result<Vec<OwnerName>, ApiError> {
+        let mut cache = self.cache.lock().await;
+        if let Some(known) = cache.servers.get(id) {
             return Ok(known.clone());
         }
-        let answer = self.call(Urgency::Background, READ_ATTEMPTS, |client| client.get_hosted_zone().id(id).send());
-        let set = answer.await?.delegation_set;
-        let told = set.iter().flat_map(DelegationSet::name_servers);
-        let servers: Result<Vec<OwnerName>, _> = told.map(|server| parse_name(server)).collect();
-        let servers = servers.map_err(|why| Trouble::Garbage(format!("a name server of zone {id}: {why}")))?;
-        listed.servers.insert(id.to_owned(), servers.clone());
+        let response = self.call(Urgency::Background, READ_ATTEMPTS, |client| client.get_hosted_zone().id(id).send());
+        let set = response.await?.delegation_set;
+        let names = set.iter().flat_map(DelegationSet::name_servers);
+        let servers: Result<Vec<OwnerName>, _> = names.map(|server| parse_name(server)).collect();
+        let servers = servers.map_err(|why| ApiError::Garbage(format!("a name server of zone {id}: {why}")))?;
+        cache.servers.insert(id.to_owned(), servers.clone());
         Ok(servers)
     }
 
     /// Forgets the list of zones.
     pub(crate) async fn forget_zones(&self) {
-        *self.listed.lock().await = Listed::default();
+        *self.cache.lock().await = HostedZoneCache::default();
     }
 
     /// Reads the credentials again for the next call: the SDK reads a file with keys only once, and they may have been
     /// rotated.
-    pub(crate) async fn connect_anew(&self) {
+    pub(crate) async fn reload_credentials(&self) {
         *self.client.lock().await = None;
     }
 
-    /// One page of at most `most` record sets, starting at `from` or at the first one.
-    pub(crate) async fn page(&self, zone: &str, from: Option<&Start>, most: Option<i32>) -> Result<Page, Trouble> {
-        self.page_as(Urgency::Background, zone, from, most).await
+    /// One page of at most `max` record sets, starting at `from` or at the first one.
+    pub(crate) async fn page(&self, zone: &str, from: Option<&PageStart>, max: Option<i32>) -> Result<Page, ApiError> {
+        self.page_with_urgency(Urgency::Background, zone, from, max).await
     }
 
-    /// Like [`Account::page`], for a reading that changes may wait for.
-    pub(crate) async fn page_as(
+    /// Like [`Account::page`], with an explicit urgency.
+    pub(crate) async fn page_with_urgency(
         &self,
         urgency: Urgency,
         zone: &str,
-        from: Option<&Start>,
-        most: Option<i32>,
-    ) -> Result<Page, Trouble> {
-        let answer = self.call(urgency, READ_ATTEMPTS, |client| {
+        from: Option<&PageStart>,
+        max: Option<i32>,
+    ) -> Result<Page, ApiError> {
+        let response = self.call(urgency, READ_ATTEMPTS, |client| {
             let request = client.list_resource_record_sets().hosted_zone_id(zone);
-            let request = request.max_items(most.unwrap_or(SETS_ON_A_PAGE).min(SETS_ON_A_PAGE));
+            let request = request.max_items(max.unwrap_or(SETS_PER_PAGE).min(SETS_PER_PAGE));
             let request = request.set_start_record_name(from.map(|from| from.name.clone()));
             let request = request.set_start_record_type(from.and_then(|from| from.record_type.clone()));
             request.set_start_record_identifier(from.and_then(|from| from.identifier.clone())).send()
         });
-        let answer = answer.await?;
-        whole(answer.max_items)?;
-        let (record_type, identifier) = (answer.next_record_type, answer.next_record_identifier);
-        let next = answer.next_record_name.filter(|_| answer.is_truncated);
-        if answer.is_truncated && next.is_none() {
-            return Err(Trouble::Garbage(
+        let response = response.await?;
+        ensure_complete(response.max_items)?;
+        let (record_type, identifier) = (response.next_record_type, response.next_record_identifier);
+        let next = response.next_record_name.filter(|_| response.is_truncated);
+        if response.is_truncated && next.is_none() {
+            return Err(ApiError::Garbage(
                 "a list of record sets is truncated and does not say where it continues".to_owned(),
             ));
         }
-        let next = next.map(|name| Start { name, record_type, identifier });
-        Ok(Page { sets: answer.resource_record_sets, next })
+        let next = next.map(|name| PageStart { name, record_type, identifier });
+        Ok(Page { sets: response.resource_record_sets, next })
     }
 
     /// Every record set of a zone.
-    pub(crate) async fn sets(&self, zone: &str) -> Result<Vec<ResourceRecordSet>, Trouble> {
+    pub(crate) async fn sets(&self, zone: &str) -> Result<Vec<ResourceRecordSet>, ApiError> {
         let mut sets = Vec::new();
         let mut from = None;
-        for _ in 0..MOST_PAGES {
+        for _ in 0..MAX_PAGES {
             let page = self.page(zone, from.as_ref(), None).await?;
             sets.extend(page.sets);
             if page.next.is_none() {
                 return Ok(sets);
             }
             if page.next == from {
-                return Err(Trouble::Garbage("a list of record sets continues where it began".to_owned()));
+                return Err(ApiError::Garbage("a list of record sets continues where it began".to_owned()));
             }
             from = page.next;
         }
-        Err(Trouble::Garbage("a list of record sets does not end".to_owned()))
+        Err(ApiError::Garbage("a list of record sets does not end".to_owned()))
     }
 
-    /// Waits for the earlier changes of a zone. Later ones wait until the result is dropped.
-    pub(crate) async fn write_turn(&self, zone: &str) -> tokio::sync::OwnedMutexGuard<()> {
-        let turn = lock(&self.writing).entry(zone.to_owned()).or_default().clone();
-        turn.lock_owned().await
+    /// Acquires the write lock of a hosted zone.
+    pub(crate) async fn lock_zone(&self, zone: &str) -> tokio::sync::OwnedMutexGuard<()> {
+        let mutex = lock(&self.writing).entry(zone.to_owned()).or_default().clone();
+        mutex.lock_owned().await
     }
 
     /// Makes all changes or none, and returns the id of the change. Changes of one zone are made one after the other.
-    pub(crate) async fn change(&self, urgency: Urgency, zone: &str, changes: Vec<Change>) -> Result<String, Trouble> {
+    pub(crate) async fn change(&self, urgency: Urgency, zone: &str, changes: Vec<Change>) -> Result<String, ApiError> {
         let (tokens, was_throttled) = (tokens(&changes), AtomicBool::new(false));
         let batch = ChangeBatch::builder().set_changes(Some(changes)).build();
-        let batch = batch.map_err(|error| Trouble::Refused(vec![error.to_string()]))?;
-        let _turn = self.write_turn(zone).await;
+        let batch = batch.map_err(|error| ApiError::Refused(vec![error.to_string()]))?;
+        let _guard = self.lock_zone(zone).await;
         let refused = |error: &SdkError<ChangeResourceRecordSetsError, HttpResponse>| match error.as_service_error() {
-            // Old answers contain a list, newer ones a text in brackets.
+            // Older API responses contain a list of messages, and newer responses a single string in brackets.
             Some(ChangeResourceRecordSetsError::InvalidChangeBatch(refusal)) if !refusal.messages().is_empty() => {
-                Trouble::Refused(refusal.messages().to_vec())
+                ApiError::Refused(refusal.messages().to_vec())
             }
-            _ => Trouble::of(error),
+            _ => ApiError::of(error),
         };
         let refused = |error: &SdkError<ChangeResourceRecordSetsError, HttpResponse>| {
-            let trouble = refused(error);
-            // If a lease is throttled twice, the batches of all zones stop, and leave the refill to its next attempt.
+            let error = refused(error);
+            // If a lease write is throttled twice, empty the budget. That pauses the batches of all zones, and leaves
+            // the refilled tokens to the next attempt.
             if urgency == Urgency::Lease
-                && matches!(trouble, Trouble::Throttled(_))
+                && matches!(error, ApiError::Throttled(_))
                 && was_throttled.swap(true, Ordering::Relaxed)
             {
                 self.budget.spend(u32::MAX);
             }
-            trouble
+            error
         };
         let request = |client: Client| {
             client.change_resource_record_sets().hosted_zone_id(zone).change_batch(batch.clone()).send()
         };
-        // Without an answer, the change may have been made, so it is not simply repeated.
-        let answer = self.call_as(urgency, 1, request, refused).await;
-        if matches!(answer, Ok(_) | Err(Trouble::Refused(_) | Trouble::Garbage(_) | Trouble::Unavailable(_))) {
+        // Without a response, the change may have been made, so it is not simply repeated.
+        let response = self.call_with(urgency, 1, request, refused).await;
+        if matches!(response, Ok(_) | Err(ApiError::Refused(_) | ApiError::Garbage(_) | ApiError::Unavailable(_))) {
             self.budget.spend(tokens);
         }
-        match answer?.change_info {
+        match response?.change_info {
             Some(info) => Ok(info.id.trim_start_matches("/change/").to_owned()),
-            None => Err(Trouble::Garbage("the change was made, but has no id".to_owned())),
+            None => Err(ApiError::Garbage("the change was made, but has no id".to_owned())),
         }
     }
 
-    /// True if a change is in force everywhere.
-    pub(crate) async fn in_sync(&self, urgency: Urgency, change: &str) -> Result<bool, Trouble> {
-        let answer = self.call(urgency, READ_ATTEMPTS, |client| client.get_change().id(change).send());
-        Ok(answer.await?.change_info.is_some_and(|info| info.status == ChangeStatus::Insync))
+    /// Whether a change has reached all name servers (`INSYNC`).
+    pub(crate) async fn in_sync(&self, urgency: Urgency, change: &str) -> Result<bool, ApiError> {
+        let response = self.call(urgency, READ_ATTEMPTS, |client| client.get_change().id(change).send());
+        Ok(response.await?.change_info.is_some_and(|info| info.status == ChangeStatus::Insync))
     }
 
     async fn list_zones(
         &self,
         marker: Option<String>,
-    ) -> Result<aws_sdk_route53::operation::list_hosted_zones::ListHostedZonesOutput, Trouble> {
+    ) -> Result<aws_sdk_route53::operation::list_hosted_zones::ListHostedZonesOutput, ApiError> {
         let request =
-            |client: Client| client.list_hosted_zones().max_items(ZONES_ON_A_PAGE).set_marker(marker.clone()).send();
+            |client: Client| client.list_hosted_zones().max_items(ZONES_PER_PAGE).set_marker(marker.clone()).send();
         self.call(Urgency::Background, READ_ATTEMPTS, request).await
     }
 
-    /// The zone with this id; none if there is none.
-    async fn zone(&self, id: &str) -> Result<Option<HostedZone>, Trouble> {
+    /// Gets a hosted zone by ID; `None` if it does not exist.
+    async fn zone(&self, id: &str) -> Result<Option<HostedZone>, ApiError> {
         match self.call(Urgency::Background, READ_ATTEMPTS, |client| client.get_hosted_zone().id(id).send()).await {
-            Ok(answer) => match answer.hosted_zone.as_ref().and_then(hosted_zone) {
+            Ok(response) => match response.hosted_zone.as_ref().and_then(hosted_zone) {
                 Some(zone) => Ok(Some(zone)),
-                None => Err(Trouble::Garbage("the answer does not contain the requested zone".to_owned())),
+                None => Err(ApiError::Garbage("the answer does not contain the requested zone".to_owned())),
             },
-            Err(Trouble::NoZone(_)) => Ok(None),
-            Err(trouble) => Err(trouble),
+            Err(ApiError::NoZone(_)) => Ok(None),
+            Err(error) => Err(error),
         }
     }
 
     pub(crate) async fn call<T, E, F>(
         &self,
         urgency: Urgency,
-        silent: u32,
+        max_unanswered: u32,
         request: impl Fn(Client) -> F,
-    ) -> Result<T, Trouble>
+    ) -> Result<T, ApiError>
     where
         E: ProvideErrorMetadata + std::error::Error + 'static,
         F: Future<Output = Result<T, SdkError<E, HttpResponse>>>,
     {
-        self.call_as(urgency, silent, request, Trouble::of).await
+        self.call_with(urgency, max_unanswered, request, ApiError::of).await
     }
 
     async fn connected(&self) -> Client {
@@ -373,15 +375,15 @@ impl Account {
         *lock(&self.partition)
     }
 
-    /// Makes a call, with retries while the service is throttling or busy, and up to `silent` attempts if there is no
-    /// answer. A throttled [`Urgency::Change`] is not retried.
-    async fn call_as<T, E, F>(
+    /// Makes a call, with retries while the service is throttling or busy, and up to `max_unanswered` attempts if there
+    /// is no response. A throttled [`Urgency::Change`] is not retried.
+    async fn call_with<T, E, F>(
         &self,
         urgency: Urgency,
-        silent: u32,
+        max_unanswered: u32,
         request: impl Fn(Client) -> F,
-        meaning: impl Fn(&SdkError<E, HttpResponse>) -> Trouble,
-    ) -> Result<T, Trouble>
+        classify: impl Fn(&SdkError<E, HttpResponse>) -> ApiError,
+    ) -> Result<T, ApiError>
     where
         F: Future<Output = Result<T, SdkError<E, HttpResponse>>>,
     {
@@ -389,29 +391,29 @@ impl Account {
         loop {
             let client = self.connected().await;
             self.limiter.request(urgency).await;
-            let trouble = match request(client).await {
-                Ok(answer) => return Ok(answer),
-                Err(error) => meaning(&error),
+            let error = match request(client).await {
+                Ok(response) => return Ok(response),
+                Err(error) => classify(&error),
             };
             let wait = jittered(BACKOFF.delay(attempt - 1));
-            if matches!(trouble, Trouble::Throttled(_)) {
+            if matches!(error, ApiError::Throttled(_)) {
                 // The limit applies to the whole account, not only to this call.
                 self.limiter.pause(Kind::Requests, wait);
             }
-            let most = match trouble {
-                Trouble::Throttled(_) if urgency == Urgency::Change => 1,
-                Trouble::Throttled(_) | Trouble::Busy(_) => ATTEMPTS,
-                Trouble::Unavailable(_) => silent,
-                Trouble::Denied(_) => {
-                    self.connect_anew().await;
-                    return Err(trouble);
+            let max = match error {
+                ApiError::Throttled(_) if urgency == Urgency::Change => 1,
+                ApiError::Throttled(_) | ApiError::Busy(_) => ATTEMPTS,
+                ApiError::Unavailable(_) => max_unanswered,
+                ApiError::Denied(_) => {
+                    self.reload_credentials().await;
+                    return Err(error);
                 }
-                _ => return Err(trouble),
+                _ => return Err(error),
             };
-            if attempt >= most {
-                return Err(trouble);
+            if attempt >= max {
+                return Err(error);
             }
-            debug!(attempt, ?wait, ?trouble, "retrying a call");
+            debug!(attempt, ?wait, trouble = ?error, "retrying a call");
             sleep(wait).await;
             attempt += 1;
         }
@@ -426,15 +428,15 @@ fn hosted_zone(raw: &RawZone) -> Option<HostedZone> {
 
 /// Refuses a truncated list. The SDK accepts a truncated document as if it were complete; the element `MaxItems` comes
 /// last in a list and is always present.
-pub(crate) fn whole(max_items: i32) -> Result<(), Trouble> {
-    if max_items > 0 { Ok(()) } else { Err(Trouble::Garbage("the list is incomplete".to_owned())) }
+pub(crate) fn ensure_complete(max_items: i32) -> Result<(), ApiError> {
+    if max_items > 0 { Ok(()) } else { Err(ApiError::Garbage("the list is incomplete".to_owned())) }
 }
 
-/// Between three quarters and all of it, so that programs that were throttled together do not come back together.
+/// Returns a random 75% to 100% of `wait`, so that clients that were throttled together do not retry together.
 fn jittered(wait: Duration) -> Duration {
     use std::hash::{BuildHasher, Hasher, RandomState};
-    let chance = RandomState::new().build_hasher().finish() % 256;
-    wait.mul_f64(1.0 - f64::from(u32::try_from(chance).unwrap_or_default()) / 1024.0)
+    let random = RandomState::new().build_hasher().finish() % 256;
+    wait.mul_f64(1.0 - f64::from(u32::try_from(random).unwrap_or_default()) / 1024.0)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -1,4 +1,4 @@
-//! Access to a hosted zone without ownership records or plans, for `cargo xtask aws`. This module is no interface.
+//! Access to a hosted zone without ownership records or plans, for `cargo xtask aws`. This module has no stable API.
 
 use std::{fmt, sync::Arc, time::Duration};
 
@@ -21,7 +21,7 @@ pub struct DirectZone {
     account: Arc<Account>,
 }
 
-/// A record set as the API spells it.
+/// A record set in the API's representation.
 #[derive(Debug, Clone)]
 pub struct RawSet(ResourceRecordSet);
 
@@ -29,10 +29,10 @@ impl DirectZone {
     /// Opens the hosted zone in the section's `zoneIds`.
     pub async fn open(section: &serde_json::Value) -> Result<Self, String> {
         let settings =
-            Settings::read(section).map_err(|faults| mcdns_publish::SettingError::texts(faults).join("\n"))?;
+            Settings::read(section).map_err(|errors| mcdns_publish::SettingError::texts(errors).join("\n"))?;
         let account = Account::of(&settings);
         let zones = account.zones(&settings.zone_ids, Duration::ZERO).await;
-        let zones = zones.map_err(|error| error.for_loop(&OwnerName::root()).to_string())?;
+        let zones = zones.map_err(|error| error.into_publish_error(&OwnerName::root()).to_string())?;
         let zone = zones.iter().find(|zone| settings.zone_ids.contains(&zone.id));
         let zone = zone.ok_or("the account has no such zone; `aws route53 list-hosted-zones` shows the IDs")?;
         Ok(Self { id: zone.id.clone(), name: zone.name.clone(), is_private: zone.private, account })
@@ -40,7 +40,7 @@ impl DirectZone {
 
     /// Lists all record sets.
     pub async fn list(&self) -> Result<Vec<RawSet>, PublishError> {
-        let sets = self.account.sets(&self.id).await.map_err(|error| error.for_loop(&self.name))?;
+        let sets = self.account.sets(&self.id).await.map_err(|error| error.into_publish_error(&self.name))?;
         Ok(sets.into_iter().map(RawSet).collect())
     }
 
@@ -49,22 +49,25 @@ impl DirectZone {
         let build = |(action, RawSet(set))| Change::builder().action(action).resource_record_set(set).build();
         let changes = changes.into_iter().map(build).collect::<Result<_, _>>();
         let changes = changes.map_err(|error| PublishError::Garbage { words: error.to_string() })?;
-        self.account.change(Urgency::Background, &self.id, changes).await.map_err(|error| error.for_loop(&self.name))
+        self.account
+            .change(Urgency::Background, &self.id, changes)
+            .await
+            .map_err(|error| error.into_publish_error(&self.name))
     }
 
     /// Whether a change has reached all name servers.
     pub async fn is_in_sync(&self, change: &str) -> Result<bool, PublishError> {
-        self.account.in_sync(Urgency::Background, change).await.map_err(|error| error.for_loop(&self.name))
+        self.account.in_sync(Urgency::Background, change).await.map_err(|error| error.into_publish_error(&self.name))
     }
 
     /// Waits for the writes that this process has begun.
     pub async fn finish_writes(&self) {
-        drop(self.account.write_turn(&self.id).await);
+        drop(self.account.lock_zone(&self.id).await);
     }
 }
 
 impl RawSet {
-    /// Spells a set as the publisher does.
+    /// Encodes a set as the publisher does.
     pub fn encode(owner: &OwnerName, set: &RecordSet) -> Result<Self, String> {
         wire::encode(owner, set).map(Self)
     }

@@ -1,4 +1,4 @@
-//! The lease of linked sites: a TXT record that every change batch deletes and creates.
+//! The publishing lease of linked sites: a TXT record that every change batch deletes and creates.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,17 +17,17 @@ use mcdns_publish::{
 use crate::{
     Route53,
     batch::Limits,
-    client::Start,
+    client::PageStart,
+    error::ApiError,
     limiter::Urgency,
+    rejection::{Subject, parse_errors},
     settings::{BATCH_CHARACTERS, BATCH_RECORDS},
-    trouble::Trouble,
-    verdict::{About, complaints},
     wire::{decode, encode, name_text},
 };
 
 /// The longest value of a record (API reference, `ResourceRecord`).
 const MAX_VALUE: usize = 4000;
-/// Record sets per read of the lease. Its name has only one, unless somebody has added others.
+/// Record sets per read of the lease. Its name has a single set, unless another writer has added more.
 const PAGE: i32 = 10;
 
 impl Route53 {
@@ -41,22 +41,22 @@ impl Route53 {
     }
 
     /// Sends one request of a batch, unless another site holds the lease.
-    pub(crate) async fn send(&self, batch: &Batch, zone: &str, changes: Vec<Change>) -> Result<String, Trouble> {
-        let write = Write::begin(&*batch.leadership).await.map_err(Trouble::Lease)?;
+    pub(crate) async fn send(&self, batch: &Batch, zone: &str, changes: Vec<Change>) -> Result<String, ApiError> {
+        let write = Write::begin(&*batch.leadership).await.map_err(ApiError::Lease)?;
         let Some(swap) = write.swap() else { return self.account.change(Urgency::Change, zone, changes).await };
-        let changes = self.with_swap(&batch.apex, swap, changes).map_err(Trouble::Lease)?;
+        let changes = self.with_swap(&batch.apex, swap, changes).map_err(ApiError::Lease)?;
         let result = self.account.change(Urgency::Change, zone, changes).await;
         match &result {
             Ok(_) => write.confirm(),
-            Err(Trouble::Refused(texts)) => {
-                write.check().await.map_err(Trouble::Lease)?;
-                // Somebody has changed only its TTL or spelling, which the next request knows.
+            Err(ApiError::Refused(texts)) => {
+                write.check().await.map_err(ApiError::Lease)?;
+                // Only the lease's TTL or formatting was changed. It has been read again, so a retry will match.
                 let lease = record_name(&self.manager, &batch.apex);
-                if complaints(texts)
+                if parse_errors(texts)
                     .iter()
-                    .any(|one| matches!(&one.about, About::Name(name) if lease.as_ref() == Some(name)))
+                    .any(|one| matches!(&one.subject, Subject::Name(name) if lease.as_ref() == Some(name)))
                 {
-                    return Err(Trouble::Lease(PublishError::Conflict { words: texts.join("; ") }));
+                    return Err(ApiError::Lease(PublishError::Conflict { words: texts.join("; ") }));
                 }
             }
             Err(_) => {}
@@ -72,7 +72,7 @@ impl Route53 {
 
     fn with_swap(&self, apex: &OwnerName, swap: &Swap, changes: Vec<Change>) -> Result<Vec<Change>, PublishError> {
         let name = record_name(&self.manager, apex).ok_or_else(|| no_record_name(apex))?;
-        let invalid = |words| PublishError::Garbage { words };
+        let invalid = |message| PublishError::Garbage { words: message };
         let set_of = |value: &[u8]| encode(&name, &to_txt(value)).map_err(invalid);
         let change = |action, set| {
             Change::builder()
@@ -99,10 +99,10 @@ impl LeaseStore for Route53 {
     fn read_lease<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<Option<Vec<u8>>, PublishError>> {
         Box::pin(async move {
             let Some(name) = record_name(&self.manager, apex) else { return Ok(None) };
-            let (zone, start) = (self.zone(apex, Duration::MAX).await?, Start::name(&name));
-            let sets = match self.account.page_as(Urgency::Lease, &zone.id, Some(&start), Some(PAGE)).await {
+            let (zone, start) = (self.zone(apex, Duration::MAX).await?, PageStart::name(&name));
+            let sets = match self.account.page_with_urgency(Urgency::Lease, &zone.id, Some(&start), Some(PAGE)).await {
                 Ok(page) => lease_sets(&name, &page.sets),
-                Err(trouble) => return Err(self.failed(trouble, apex).await),
+                Err(error) => return Err(self.handle_error(error, apex).await),
             };
             let value = value_of(&sets);
             self.leases().insert(apex.clone(), sets);
@@ -119,11 +119,11 @@ impl LeaseStore for Route53 {
             let zone = self.zone(apex, Duration::MAX).await?;
             match self.account.change(Urgency::Lease, &zone.id, self.with_swap(apex, swap, Vec::new())?).await {
                 Ok(receipt) => Ok(Some(receipt)),
-                Err(trouble) => {
-                    if matches!(trouble, Trouble::Forbidden(_)) {
-                        self.account.connect_anew().await;
+                Err(error) => {
+                    if matches!(error, ApiError::Forbidden(_)) {
+                        self.account.reload_credentials().await;
                     }
-                    Err(self.failed(trouble, apex).await)
+                    Err(self.handle_error(error, apex).await)
                 }
             }
         })
@@ -135,7 +135,7 @@ pub(crate) fn is_leased(batch: &Batch) -> bool {
     batch.leadership.fence().is_some_and(Fence::is_leased)
 }
 
-/// The lease, or the sets that are in its place.
+/// The TXT and CNAME sets at the name of the lease.
 fn lease_sets(name: &OwnerName, sets: &[ResourceRecordSet]) -> Vec<ResourceRecordSet> {
     let name = name_text(name);
     sets.iter().filter(|set| set.name == name && matches!(set.r#type, RrType::Txt | RrType::Cname)).cloned().collect()

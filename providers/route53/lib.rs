@@ -1,49 +1,49 @@
-//! Amazon Route 53.
+//! Publishes to Amazon Route 53.
 //!
 //! ```text
 //!   WantedName ──translate──► Group ──┐
 //!                                     ├─ loop ──► Batch ──batch──► requests ──client──► Route 53
-//!   hosted zone ──reading──► Standing ┘                   ◄─verdict── what was refused, and who is to blame
+//!   hosted zone ───read────► Standing ┘                   ◄─rejection── the names that were refused
 //! ```
 //!
-//! * `wire`: record sets between our form and that of the API, pure.
+//! * `wire`: converts record sets to and from the API's types.
 //! * `alias`, `translate`, `routing`: ALIAS records for host names of AWS, and routing policies.
 //! * `policy`, `nested`, `checks`: traffic policies as nested record sets, their helper names and their health checks.
-//! * `batch`, `verdict`, `forbidden`: what goes into a request, and what follows when it is refused or not allowed.
-//! * `access`, `proxy`, `client`, `limiter`, `quotas`, `trouble`: accounts, calls, their rate, and errors.
-//! * `zones`, `reading`: the hosted zone to use, and its content.
+//! * `batch`, `rejection`, `access_denied`: builds requests, and handles those that are rejected or denied.
+//! * `access`, `client`, `limiter`, `quotas`, `error`: accounts, calls, their rate, and errors.
+//! * `zones`, `read`: the hosted zone to use, and its content.
 //! * `lease`: the record that lets one of several linked sites write.
-//! * `verify`: waits until a change is in force.
+//! * `verify`: waits until a change has propagated.
 //!
 //! Invariants:
 //! * A name and its ownership records are in one request, with DELETE of what was read and CREATE of what is wanted, so
-//!   that Route 53 compares. Nothing is overwritten unseen.
-//! * A refused request has changed nothing. Names that AWS complains about are taken out and the rest is sent again; if
-//!   it names none, the request is halved until one name is left. So is a request that is not allowed, since a policy can
-//!   depend on names, unless nothing of ours may be written any more.
+//!   that Route 53 performs a compare-and-swap. No record is overwritten without having been read.
+//! * A refused request has changed nothing. The names in AWS's error are removed, and the rest is sent again. If the
+//!   error has no name, the request is bisected. So is a denied request, since an IAM policy can depend on names,
+//!   unless all writes are denied.
 //! * All calls of an account are counted by one limiter, and changes of one hosted zone are made one after the other.
 //!
 //! Hosted zones and Route 53's own traffic policies are never created.
 
 mod access;
+mod access_denied;
 mod alias;
 mod batch;
 mod checks;
 mod client;
 #[doc(hidden)]
 pub mod direct;
-mod forbidden;
+mod error;
 mod lease;
 mod limiter;
 mod nested;
 mod policy;
 mod quotas;
-mod reading;
+mod read;
+mod rejection;
 mod routing;
 mod settings;
 mod translate;
-mod trouble;
-mod verdict;
 mod verify;
 mod wire;
 mod zones;
@@ -70,29 +70,29 @@ use mcdns_publish::{
 use tracing::warn;
 
 use self::{
-    batch::{Known, Limits, Part, Spelled, changes},
+    access_denied::DenialSearch,
+    batch::{Limits, NameChange, StoredForms, ZoneContext, changes},
     checks::{Checks, Descriptions},
-    client::{Account, Start},
-    forbidden::Forbidden,
+    client::{Account, PageStart},
+    error::ApiError,
     limiter::Urgency,
     quotas::Kind,
-    reading::Reading,
+    read::ParsedZone,
+    rejection::{Subject, parse_errors},
     settings::{Settings, ZoneType},
     translate::Translator,
-    trouble::Trouble,
-    verdict::{About, complaints},
     zones::HostedZone,
 };
 
-/// Groups per call of `apply`: so many that at most a twentieth of its requests are not full, if the budget allows
-/// batches of that size.
+/// The maximum number of names in one `apply`. At this size, if the budget allows it, at most 5% of the requests are
+/// partly filled.
 const MAX_GROUPS: usize = 10_000;
-/// A list of zones that lacks the wanted one is requested again if it is older than this.
-const ZONES_ANEW: Duration = Duration::from_secs(30);
-/// Number of times that a name may differ from its reading before the change counts as refused.
-const MAX_OUTDATED: u32 = 3;
-/// Number of refusals in a row because a zone is full, before all new names that are left count as refused too.
-const MAX_FULL: usize = 32;
+/// A cached list of hosted zones that lacks the required zone is refreshed if it is older than this.
+const ZONES_REFRESH: Duration = Duration::from_secs(30);
+/// The number of consecutive write conflicts at a name after which its change counts as refused.
+const MAX_CONFLICTS: u32 = 3;
+/// After this many consecutive refusals because the zone is full, all remaining new names count as refused too.
+const MAX_ZONE_FULL_ERRORS: usize = 32;
 
 /// The publisher.
 struct Route53 {
@@ -103,22 +103,22 @@ struct Route53 {
     limits: Limits,
     registry: TxtRegistry,
     account: Arc<Account>,
-    seen: Mutex<BTreeMap<OwnerName, Seen>>,
-    /// Managed health checks by apex. Lock it after `seen`.
+    cache: Mutex<BTreeMap<OwnerName, ZoneCache>>,
+    /// Managed health checks by apex. Lock it after `cache`.
     checks: Mutex<BTreeMap<OwnerName, Checks>>,
-    /// Held while checks are listed, created or deleted, so that a listing undoes no newer knowledge.
+    /// Held while checks are listed, created or deleted, so that a listing cannot overwrite newer results.
     checking: tokio::sync::Mutex<()>,
     /// Ids of the hosted zones chosen for apexes that match both a public and a private one.
-    settled: Mutex<BTreeMap<OwnerName, String>>,
+    chosen_zones: Mutex<BTreeMap<OwnerName, String>>,
     /// The lease of each zone as it was last read; a DELETE must repeat even a damaged one exactly.
     leases: Mutex<BTreeMap<OwnerName, Vec<ResourceRecordSet>>>,
-    /// True once the missing permission to follow changes has been logged.
-    told: AtomicBool,
+    /// Whether the missing `GetChange` permission has been logged.
+    has_logged_denial: AtomicBool,
 }
 
-/// Data of a zone that is kept in addition to the state of the loop.
+/// The Route 53-specific data that is cached for a zone.
 #[derive(Debug, Default)]
-struct Seen {
+struct ZoneCache {
     zone: Option<HostedZone>,
     /// The size of the hosted zone at the last listing, adjusted by our changes since.
     record_sets: Option<usize>,
@@ -127,17 +127,17 @@ struct Seen {
     delegation: Option<OwnerName>,
     /// See [`Publisher::hiding_zones`].
     hiding: Vec<OwnerName>,
-    spelled: Spelled,
-    others: BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>,
-    /// Number of times in a row that a name differed from its reading.
+    stored_forms: StoredForms,
+    foreign_sets: BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>,
+    /// The number of consecutive write conflicts at each name.
     outdated: BTreeMap<OwnerName, u32>,
-    /// Sets of ours as they are stored, from at most two names.
+    /// Owned sets from at most two names, as stored, for testing the write permission.
     samples: Vec<ResourceRecordSet>,
-    /// Names that were not allowed by themselves, when others were.
+    /// The names that IAM denied individually while it allowed other writes.
     forbidden: BTreeSet<OwnerName>,
 }
 
-/// Makes a publisher from the section `route53` of its settings. It connects later.
+/// Creates a publisher from the settings in `publish.to[].route53`. It connects on first use.
 pub fn open(
     name: &str,
     zones: &[OwnerName],
@@ -147,7 +147,7 @@ pub fn open(
     // The zones are listed from the account.
     let _ = zones;
     let settings = Settings::read(section)?;
-    let registry = settings.registry(manager).map_err(|fault| vec![fault])?;
+    let registry = settings.registry(manager).map_err(|error| vec![error])?;
     let types = ownable_types().filter(|one| *one != RecordType::DNAME);
     let plain = Capabilities::plain(types);
     let capabilities = Capabilities { alias: true, identifiers: true, max_groups: MAX_GROUPS, ..plain };
@@ -162,12 +162,12 @@ pub fn open(
         limits,
         registry,
         account,
-        seen: Mutex::default(),
+        cache: Mutex::default(),
         checks: Mutex::default(),
         checking: tokio::sync::Mutex::default(),
-        settled: Mutex::default(),
+        chosen_zones: Mutex::default(),
         leases: Mutex::default(),
-        told: AtomicBool::default(),
+        has_logged_denial: AtomicBool::default(),
     }))
 }
 
@@ -197,7 +197,7 @@ impl Publisher for Route53 {
     fn translate_routed(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
         let apex = &name.wanted.apex;
         if let Some(SkipReason::Unpublishable(why)) =
-            self.seen().get(apex).and_then(|seen| seen.delegation.as_ref()).map(SkipReason::occluded)
+            self.cache().get(apex).and_then(|cache| cache.delegation.as_ref()).map(SkipReason::occluded)
         {
             return Err(Unpublishable(why));
         }
@@ -214,12 +214,12 @@ impl Publisher for Route53 {
 
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {
         Box::pin(async move {
-            let nowhere = OwnerName::root();
+            let root = OwnerName::root();
             let age = self.settings.zones_cache;
-            let trouble = |trouble: Trouble| trouble.for_loop(&nowhere);
-            let all = self.account.zones(&self.settings.zone_ids, age).await.map_err(trouble)?;
+            let convert = |error: ApiError| error.into_publish_error(&root);
+            let all = self.account.zones(&self.settings.zone_ids, age).await.map_err(convert)?;
             let eligible = zones::eligible(&self.settings, &all);
-            let tags = self.tags(&eligible, None, age).await.map_err(trouble)?;
+            let tags = self.tags(&eligible, None, age).await.map_err(convert)?;
             let tagged = eligible.iter().filter(|zone| zones::tagged(&self.settings, &tags, zone));
             let names: BTreeSet<OwnerName> = tagged.map(|zone| zone.name.clone()).collect();
             Ok(names.into_iter().collect())
@@ -236,7 +236,7 @@ impl Publisher for Route53 {
     fn servers<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<Option<Vec<OwnerName>>, PublishError>> {
         Box::pin(async move {
             let zone = self.zone(apex, Duration::MAX).await?;
-            self.account.servers(&zone.id).await.map(Some).map_err(|trouble| trouble.for_loop(apex))
+            self.account.servers(&zone.id).await.map(Some).map_err(|error| error.into_publish_error(apex))
         })
     }
 
@@ -244,26 +244,27 @@ impl Publisher for Route53 {
         Box::pin(async move {
             let zone = self.zone(apex, self.settings.zones_cache).await?;
             let all = self.account.zones(&self.settings.zone_ids, Duration::MAX).await;
-            let hiding = zones::hiding(&zone, &all.map_err(|trouble| trouble.for_loop(apex))?);
+            let hiding = zones::hiding(&zone, &all.map_err(|error| error.into_publish_error(apex))?);
             let sets = match self.account.sets(&zone.id).await {
                 Ok(sets) => sets,
-                Err(trouble) => return Err(self.failed(trouble, apex).await),
+                Err(error) => return Err(self.handle_error(error, apex).await),
             };
-            let reading = self.understand(apex, &zone.id, &sets).await;
-            let Reading { current, spelled, others } = reading.map_err(|trouble| trouble.for_loop(apex))?;
-            let samples = reading::samples(&current, &sets);
-            let mut seen = self.seen();
-            let seen = seen.entry(apex.clone()).or_default();
-            let forbidden = std::mem::take(&mut seen.forbidden);
-            let delegation = reading::delegation_above(&zone.name, apex, &sets);
-            *seen = Seen {
+            let parsed = self.parse_zone(apex, &zone.id, &sets).await;
+            let ParsedZone { current, stored_forms, foreign_sets } =
+                parsed.map_err(|error| error.into_publish_error(apex))?;
+            let samples = read::samples(&current, &sets);
+            let mut cache = self.cache();
+            let cache = cache.entry(apex.clone()).or_default();
+            let forbidden = std::mem::take(&mut cache.forbidden);
+            let delegation = read::delegation_above(&zone.name, apex, &sets);
+            *cache = ZoneCache {
                 zone: Some(zone),
                 record_sets: Some(sets.len()),
-                negative_ttl: reading::negative_ttl(&sets),
+                negative_ttl: read::negative_ttl(&sets),
                 delegation,
                 hiding,
-                spelled,
-                others,
+                stored_forms,
+                foreign_sets,
                 outdated: BTreeMap::new(),
                 samples,
                 forbidden,
@@ -279,26 +280,25 @@ impl Publisher for Route53 {
     ) -> BoxFuture<'a, Result<ReadName, PublishError>> {
         Box::pin(async move {
             let zone = self.zone(apex, Duration::MAX).await?;
-            let read =
-                reading::name(&self.account, &zone.id, &self.registry, apex, owner, &self.descriptions(apex)).await;
-            let mut reading = match read {
-                Ok(Some(reading)) => reading,
+            let read = read::name(&self.account, &zone.id, &self.registry, apex, owner, &self.descriptions(apex)).await;
+            let mut parsed = match read {
+                Ok(Some(parsed)) => parsed,
                 Ok(None) => return Ok(ReadName::Costly),
-                Err(trouble) => return Err(self.failed(trouble, apex).await),
+                Err(error) => return Err(self.handle_error(error, apex).await),
             };
-            if reading.current.unreadable.contains_key(owner) {
-                // The result for a single name cannot express that.
+            if parsed.current.unreadable.contains_key(owner) {
+                // `ReadName` cannot express an unreadable name, so request a zone read.
                 return Ok(ReadName::Costly);
             }
-            let mut seen = self.seen();
-            let seen = seen.entry(apex.clone()).or_default();
-            seen.spelled.retain(|(name, _), _| name != owner);
-            seen.spelled.extend(reading.spelled);
-            match reading.others.remove(owner) {
-                Some(others) => seen.others.insert(owner.clone(), others),
-                None => seen.others.remove(owner),
+            let mut cache = self.cache();
+            let cache = cache.entry(apex.clone()).or_default();
+            cache.stored_forms.retain(|(name, _), _| name != owner);
+            cache.stored_forms.extend(parsed.stored_forms);
+            match parsed.foreign_sets.remove(owner) {
+                Some(foreign_sets) => cache.foreign_sets.insert(owner.clone(), foreign_sets),
+                None => cache.foreign_sets.remove(owner),
             };
-            Ok(ReadName::Standing(reading.current.names.remove(owner).map(Box::new)))
+            Ok(ReadName::Standing(parsed.current.names.remove(owner).map(Box::new)))
         })
     }
 
@@ -321,9 +321,9 @@ impl Publisher for Route53 {
 
     fn limits(&self, apex: &OwnerName) -> ZoneLimits {
         let (read, wanted) =
-            (self.seen().get(apex).and_then(|seen| Some(seen.zone.as_ref()?.private)), self.settings.zone_type);
+            (self.cache().get(apex).and_then(|cache| Some(cache.zone.as_ref()?.private)), self.settings.zone_type);
         let (record_sets, negative_ttl) =
-            self.seen().get(apex).map(|seen| (seen.record_sets, seen.negative_ttl)).unwrap_or_default();
+            self.cache().get(apex).map(|cache| (cache.record_sets, cache.negative_ttl)).unwrap_or_default();
         ZoneLimits {
             min_ttl: 0,
             negative_ttl,
@@ -333,7 +333,7 @@ impl Publisher for Route53 {
     }
 
     fn hiding_zones(&self, apex: &OwnerName) -> Vec<OwnerName> {
-        self.seen().get(apex).map(|seen| seen.hiding.clone()).unwrap_or_default()
+        self.cache().get(apex).map(|cache| cache.hiding.clone()).unwrap_or_default()
     }
 
     fn budget(&self) -> Option<&Budget> {
@@ -372,8 +372,8 @@ impl Publisher for Route53 {
 
 impl Route53 {
     fn with_translator<T>(&self, apex: &OwnerName, translate: impl FnOnce(Translator<'_>) -> T) -> T {
-        let (seen, checks) = (self.seen(), self.checks());
-        let (zone, checks) = (seen.get(apex).and_then(|seen| seen.zone.as_ref()), checks.get(apex));
+        let (cache, checks) = (self.cache(), self.checks());
+        let (zone, checks) = (cache.get(apex).and_then(|cache| cache.zone.as_ref()), checks.get(apex));
         let (limits, partition) = (self.limits, self.account.partition());
         translate(Translator { settings: &self.settings, registry: &self.registry, limits, partition, zone, checks })
     }
@@ -382,35 +382,35 @@ impl Route53 {
     /// again.
     async fn zone(&self, apex: &OwnerName, age: Duration) -> Result<HostedZone, PublishError> {
         let mut missing = None;
-        for age in [age, ZONES_ANEW.min(age)] {
-            let trouble = |trouble: Trouble| trouble.for_loop(apex);
-            let all = self.account.zones(&self.settings.zone_ids, age).await.map_err(trouble)?;
+        for age in [age, ZONES_REFRESH.min(age)] {
+            let convert = |error: ApiError| error.into_publish_error(apex);
+            let all = self.account.zones(&self.settings.zone_ids, age).await.map_err(convert)?;
             let eligible = zones::eligible(&self.settings, &all);
-            let tags = self.tags(&eligible, Some(apex), age).await.map_err(trouble)?;
+            let tags = self.tags(&eligible, Some(apex), age).await.map_err(convert)?;
             match zones::choose(&self.settings, &eligible, &tags, apex) {
                 Ok(zone) => match zones::of_other_kind(&self.settings, &eligible, &tags, apex, &zone) {
-                    Some(other) => return self.settle(apex, zone, other).await,
+                    Some(other) => return self.choose_zone(apex, zone, other).await,
                     None => return Ok(zone),
                 },
                 Err(error) => missing = Some(error),
             }
         }
-        let words = String::new();
-        Err(missing.unwrap_or(PublishError::NoZone { apex: apex.clone(), words }))
+        let message = String::new();
+        Err(missing.unwrap_or(PublishError::NoZone { apex: apex.clone(), words: message }))
     }
 
-    /// The hosted zone with the longer name, unless only the other one has records of ours.
-    async fn settle(
+    /// Chooses between a public and a private hosted zone. The longer name wins, unless only `other` has owned records.
+    async fn choose_zone(
         &self,
         apex: &OwnerName,
         longer: HostedZone,
         other: HostedZone,
     ) -> Result<HostedZone, PublishError> {
-        let known = self.settled.lock().unwrap_or_else(PoisonError::into_inner).get(apex).cloned();
+        let known = self.chosen_zones.lock().unwrap_or_else(PoisonError::into_inner).get(apex).cloned();
         if let Some(known) = known {
             return Ok(if known == other.id { other } else { longer });
         }
-        let stays = self.has_ours(apex, &other).await? && !self.has_ours(apex, &longer).await?;
+        let stays = self.has_owned_records(apex, &other).await? && !self.has_owned_records(apex, &longer).await?;
         let zone = if stays { other } else { longer };
         if stays {
             warn!(
@@ -420,42 +420,42 @@ impl Route53 {
                 "both a public and a private hosted zone match; keeping the one that has our records; set zoneType"
             );
         }
-        self.settled.lock().unwrap_or_else(PoisonError::into_inner).insert(apex.clone(), zone.id.clone());
+        self.chosen_zones.lock().unwrap_or_else(PoisonError::into_inner).insert(apex.clone(), zone.id.clone());
         Ok(zone)
     }
 
-    /// True if the first page of records at or below the apex has some of ours, with their ownership records.
-    async fn has_ours(&self, apex: &OwnerName, zone: &HostedZone) -> Result<bool, PublishError> {
-        match self.account.page(&zone.id, Some(&Start::name(apex)), None).await {
+    /// Whether the first page of records at or below the apex contains owned records.
+    async fn has_owned_records(&self, apex: &OwnerName, zone: &HostedZone) -> Result<bool, PublishError> {
+        match self.account.page(&zone.id, Some(&PageStart::name(apex)), None).await {
             Ok(page) => {
-                let reading = reading::understand(&self.registry, apex, &page.sets, &Descriptions::default());
-                Ok(reading.current.ours().next().is_some())
+                let parsed = read::parse_zone(&self.registry, apex, &page.sets, &Descriptions::default());
+                Ok(parsed.current.ours().next().is_some())
             }
             // Without permission to read it, we have not written there either.
-            Err(Trouble::Forbidden(_)) => Ok(false),
-            Err(trouble) => Err(trouble.for_loop(apex)),
+            Err(ApiError::Forbidden(_)) => Ok(false),
+            Err(error) => Err(error.into_publish_error(apex)),
         }
     }
 
-    /// Tags of the zones to choose from; none if the settings have no tags.
+    /// Tags of the zones to choose from; `None` if the settings have no tags.
     async fn tags(
         &self,
         zones: &[&HostedZone],
         apex: Option<&OwnerName>,
         age: Duration,
-    ) -> Result<zones::Tags, Trouble> {
+    ) -> Result<zones::Tags, ApiError> {
         if self.settings.zone_tags.is_empty() {
             return Ok(zones::Tags::new());
         }
         self.account.tags(&zones::to_tag(zones, apex), age).await
     }
 
-    /// The error for the loop. If the zone is gone, the list of zones is forgotten.
-    async fn failed(&self, trouble: Trouble, apex: &OwnerName) -> PublishError {
-        if let Trouble::NoZone(_) = trouble {
+    /// Converts an API error. If the zone no longer exists, it also clears the cached list of zones.
+    async fn handle_error(&self, error: ApiError, apex: &OwnerName) -> PublishError {
+        if let ApiError::NoZone(_) = error {
             self.account.forget_zones().await;
         }
-        trouble.for_loop(apex)
+        error.into_publish_error(apex)
     }
 
     async fn apply_all(&self, batch: &Batch) -> Result<ApplyReport, PublishError> {
@@ -471,155 +471,161 @@ impl Route53 {
             }
             match self.part(batch, change, limits) {
                 Ok(part) => parts.push(part),
-                Err(words) => {
-                    report.outcomes.insert(change.owner().clone(), Outcome::Refused(words));
+                Err(message) => {
+                    report.outcomes.insert(change.owner().clone(), Outcome::Refused(message));
                 }
             }
         }
-        let suspects = self.seen().get(&batch.apex).map(|seen| seen.forbidden.clone()).unwrap_or_default();
-        let mut forbidden = Forbidden::new(suspects);
-        let mut open = forbidden.requests(parts, limits);
+        let suspects = self.cache().get(&batch.apex).map(|cache| cache.forbidden.clone()).unwrap_or_default();
+        let mut forbidden = DenialSearch::new(suspects);
+        let mut pending = forbidden.requests(parts, limits);
         let (mut full, mut was_refused) = (0, false);
-        while let Some(parts) = open.pop_front() {
+        while let Some(parts) = pending.pop_front() {
             if !batch.leadership.holds() {
-                open.push_front(parts);
-                leave(&mut report, open, &PublishError::NotLeader);
+                pending.push_front(parts);
+                defer(&mut report, pending, &PublishError::NotLeader);
                 break;
             }
             let result = self.send(batch, &zone.id, changes(&parts)).await;
-            let is_bisecting = std::mem::replace(&mut was_refused, matches!(result, Err(Trouble::Refused(_))));
+            let is_bisecting = std::mem::replace(&mut was_refused, matches!(result, Err(ApiError::Refused(_))));
             match result {
-                // The refusal may have used up the tokens. Handed back without any result, the batch would only repeat it.
-                Err(Trouble::Throttled(_)) if is_bisecting && report.outcomes.is_empty() => {
+                // The refused request may have used up the tokens. Wait here, because a batch that returns without any
+                // outcome would be retried and refused again.
+                Err(ApiError::Throttled(_)) if is_bisecting && report.outcomes.is_empty() => {
                     let tokens = batch::tokens(&changes(&parts)) + 2;
                     tokio::time::sleep(self.account.budget.limit().refill_time(tokens.into())).await;
-                    open.push_front(parts);
+                    pending.push_front(parts);
                 }
                 Ok(receipt) => {
-                    // Changes of one hosted zone are made one after the other: the last tells of all.
+                    // Changes of a hosted zone are sequential, so only the last needs to be polled.
                     report.receipt = Some(receipt);
                     forbidden.allowed(&parts);
                     full = 0;
                     self.done(&batch.apex, parts, &mut report);
                 }
-                Err(Trouble::Refused(texts)) if full >= MAX_FULL && speaks_of_limit(&texts) => {
-                    open.push_front(parts);
-                    refuse_new(&mut report, &mut open, &texts.join("; "));
+                Err(ApiError::Refused(texts)) if full >= MAX_ZONE_FULL_ERRORS && is_zone_full(&texts) => {
+                    pending.push_front(parts);
+                    refuse_new(&mut report, &mut pending, &texts.join("; "));
                     full = 0;
                 }
-                Err(Trouble::Refused(texts)) => {
-                    full = if speaks_of_limit(&texts) { full + 1 } else { 0 };
-                    for rest in self.judge(&batch.apex, parts, &texts, &mut report).into_iter().rev() {
-                        open.push_front(rest);
+                Err(ApiError::Refused(texts)) => {
+                    full = if is_zone_full(&texts) { full + 1 } else { 0 };
+                    for rest in self.handle_rejection(&batch.apex, parts, &texts, &mut report).into_iter().rev() {
+                        pending.push_front(rest);
                     }
                 }
-                Err(Trouble::Forbidden(words)) => {
-                    let may_write =
-                        if forbidden.is_unsure() { Some(self.may_write(&zone, &batch.apex).await) } else { None };
-                    forbidden.take(parts, &words, may_write, &mut open);
+                Err(ApiError::Forbidden(message)) => {
+                    let may_write = if forbidden.needs_test_write() {
+                        Some(self.may_write(&zone, &batch.apex).await)
+                    } else {
+                        None
+                    };
+                    forbidden.denied(parts, &message, may_write, &mut pending);
                 }
-                Err(trouble) => {
-                    let error = self.failed(trouble, &batch.apex).await;
+                Err(error) => {
+                    let error = self.handle_error(error, &batch.apex).await;
                     if report.outcomes.is_empty() && forbidden.is_empty() {
                         self.release_checks(batch, None);
                         return Err(error);
                     }
                     if error.leaves_doubt() {
-                        let unknown = |part: &Part| (part.owner.clone(), Outcome::Unknown(error.to_string()));
+                        let unknown = |part: &NameChange| (part.owner.clone(), Outcome::Unknown(error.to_string()));
                         report.outcomes.extend(parts.iter().map(unknown));
                     } else {
-                        open.push_front(parts);
+                        pending.push_front(parts);
                     }
-                    leave(&mut report, open, &error);
+                    defer(&mut report, pending, &error);
                     break;
                 }
             }
         }
         self.release_checks(batch, report.receipt.as_ref());
-        let (outcomes, suspects) = forbidden.end();
+        let (outcomes, suspects) = forbidden.finish();
         report.outcomes.extend(outcomes);
-        // The loop acts on one error, and a wait for checks must not hide that of a request.
+        // The publishing loop acts on one error, and a wait for checks must not hide that of a request.
         let left = report.outcomes.values().find(|outcome| matches!(outcome, Outcome::Left(_))).cloned();
         report.outcomes.extend(unchecked.into_iter().map(|(owner, outcome)| (owner, left.clone().unwrap_or(outcome))));
         match suspects {
-            Some(suspects) => self.seen().entry(batch.apex.clone()).or_default().forbidden = suspects,
-            None => self.account.connect_anew().await,
+            Some(suspects) => self.cache().entry(batch.apex.clone()).or_default().forbidden = suspects,
+            None => self.account.reload_credentials().await,
         }
         Ok(report)
     }
 
-    /// True if a set of ours may be written: it is replaced by itself. Route 53 checks the permission first, and changes
-    /// nothing if the set is a different one by now.
+    /// Tests the write permission by deleting and recreating an owned set. Route 53 checks the permission first, and
+    /// changes nothing if the set has been modified.
     async fn may_write(&self, zone: &HostedZone, apex: &OwnerName) -> bool {
-        let samples = self.seen().get(apex).map(|seen| seen.samples.clone()).unwrap_or_default();
+        let samples = self.cache().get(apex).map(|cache| cache.samples.clone()).unwrap_or_default();
         for sample in samples {
             let changes = batch::replacement(&sample);
-            if matches!(self.account.change(Urgency::Change, &zone.id, changes).await, Ok(_) | Err(Trouble::Refused(_)))
-            {
+            if matches!(
+                self.account.change(Urgency::Change, &zone.id, changes).await,
+                Ok(_) | Err(ApiError::Refused(_))
+            ) {
                 return true;
             }
         }
         false
     }
 
-    fn part(&self, batch: &Batch, change: &Change, limits: Limits) -> Result<Part, String> {
-        let (apex, seen) = (&batch.apex, self.seen());
-        let (seen, checks, nothing) = (seen.get(apex), self.checks(), (Spelled::new(), BTreeMap::new()));
-        let known = Known {
-            spelled: seen.map_or(&nothing.0, |seen| &seen.spelled),
-            others: seen.and_then(|seen| seen.others.get(change.owner())).map_or(&[], Vec::as_slice),
-            checks: checks.get(apex).map_or(&nothing.1, Checks::ids),
+    fn part(&self, batch: &Batch, change: &Change, limits: Limits) -> Result<NameChange, String> {
+        let (apex, cache) = (&batch.apex, self.cache());
+        let (cache, checks, empty) = (cache.get(apex), self.checks(), (StoredForms::new(), BTreeMap::new()));
+        let known = ZoneContext {
+            stored_forms: cache.map_or(&empty.0, |cache| &cache.stored_forms),
+            foreign_sets: cache.and_then(|cache| cache.foreign_sets.get(change.owner())).map_or(&[], Vec::as_slice),
+            checks: checks.get(apex).map_or(&empty.1, Checks::ids),
             is_leased: lease::is_leased(batch),
         };
-        Part::new(&self.registry, apex, change, &known, limits)
+        NameChange::new(&self.registry, apex, change, &known, limits)
     }
 
-    fn done(&self, apex: &OwnerName, parts: Vec<Part>, report: &mut ApplyReport) {
-        let mut seen = self.seen();
-        let seen = seen.entry(apex.clone()).or_default();
+    fn done(&self, apex: &OwnerName, parts: Vec<NameChange>, report: &mut ApplyReport) {
+        let mut cache = self.cache();
+        let cache = cache.entry(apex.clone()).or_default();
         let created = parts.iter().flat_map(|part| &part.changes).rfind(|change| change.action == ChangeAction::Create);
         if let Some(set) = created.and_then(|change| change.resource_record_set.clone()) {
-            seen.samples = vec![set];
+            cache.samples = vec![set];
         }
         for part in parts {
-            if !seen.spelled.is_empty() {
-                seen.spelled.retain(|(name, _), _| !part.places.contains(name));
+            if !cache.stored_forms.is_empty() {
+                cache.stored_forms.retain(|(name, _), _| !part.names.contains(name));
             }
-            seen.outdated.remove(&part.owner);
-            seen.record_sets = seen.record_sets.map(|count| count.saturating_add_signed(part.growth()));
+            cache.outdated.remove(&part.owner);
+            cache.record_sets = cache.record_sets.map(|count| count.saturating_add_signed(part.growth()));
             report.outcomes.insert(part.owner, Outcome::Done(part.after.map(Box::new)));
         }
     }
 
-    /// The requests to send instead of a refused one. Names that caused the refusal go into the report.
-    fn judge(
+    /// Reports the names that caused a rejection, and returns the requests to send instead.
+    fn handle_rejection(
         &self,
         apex: &OwnerName,
-        mut parts: Vec<Part>,
+        mut parts: Vec<NameChange>,
         texts: &[String],
         report: &mut ApplyReport,
-    ) -> Vec<Vec<Part>> {
+    ) -> Vec<Vec<NameChange>> {
         let all = texts.join("; ");
-        let mut blamed: BTreeMap<usize, (bool, String)> = BTreeMap::new();
-        for complaint in complaints(texts) {
-            let Some(at) = culprit(&parts, &complaint.about) else { continue };
-            let (outdated, words) = blamed.entry(at).or_insert((true, String::new()));
-            *outdated &= complaint.outdated;
-            words.push_str(if words.is_empty() { "" } else { "; " });
-            words.push_str(&complaint.words);
+        let mut rejected: BTreeMap<usize, (bool, String)> = BTreeMap::new();
+        for error in parse_errors(texts) {
+            let Some(at) = find_change(&parts, &error.subject) else { continue };
+            let (outdated, message) = rejected.entry(at).or_insert((true, String::new()));
+            *outdated &= error.outdated;
+            message.push_str(if message.is_empty() { "" } else { "; " });
+            message.push_str(&error.message);
         }
-        if blamed.is_empty() && parts.len() == 1 {
-            blamed.insert(0, (false, all));
+        if rejected.is_empty() && parts.len() == 1 {
+            rejected.insert(0, (false, all));
         }
-        if blamed.is_empty() {
+        if rejected.is_empty() {
             let rest = parts.split_off(parts.len() / 2);
             return vec![parts, rest];
         }
         let mut rest = Vec::new();
         for (at, part) in parts.into_iter().enumerate() {
-            match blamed.remove(&at) {
-                Some((outdated, words)) => {
-                    let outcome = self.outcome(apex, &part.owner, outdated, words);
+            match rejected.remove(&at) {
+                Some((outdated, message)) => {
+                    let outcome = self.outcome(apex, &part.owner, outdated, message);
                     report.outcomes.insert(part.owner, outcome);
                 }
                 None => rest.push(part),
@@ -628,55 +634,55 @@ impl Route53 {
         if rest.is_empty() { Vec::new() } else { vec![rest] }
     }
 
-    /// A name that differs from its reading is read again, unless that has not helped before.
-    fn outcome(&self, apex: &OwnerName, owner: &OwnerName, outdated: bool, words: String) -> Outcome {
+    /// A write conflict makes the publishing loop read the name again. Repeated conflicts count as a refusal.
+    fn outcome(&self, apex: &OwnerName, owner: &OwnerName, outdated: bool, message: String) -> Outcome {
         if !outdated {
-            return Outcome::Refused(words);
+            return Outcome::Refused(message);
         }
-        let mut seen = self.seen();
-        let times = seen.entry(apex.clone()).or_default().outdated.entry(owner.clone()).or_default();
+        let mut cache = self.cache();
+        let times = cache.entry(apex.clone()).or_default().outdated.entry(owner.clone()).or_default();
         *times += 1;
-        if *times > MAX_OUTDATED { Outcome::Refused(words) } else { Outcome::Unknown(words) }
+        if *times > MAX_CONFLICTS { Outcome::Refused(message) } else { Outcome::Unknown(message) }
     }
 
-    fn seen(&self) -> MutexGuard<'_, BTreeMap<OwnerName, Seen>> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cache(&self) -> MutexGuard<'_, BTreeMap<OwnerName, ZoneCache>> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// True if a refusal says that the zone has as many record sets as it may have.
-fn speaks_of_limit(texts: &[String]) -> bool {
+fn is_zone_full(texts: &[String]) -> bool {
     texts.iter().any(|text| text.contains("MAX_RRSETS_BY_ZONE"))
 }
 
-/// Takes out what would add records to the zone, as refused. The rest may make room.
-fn refuse_new(report: &mut ApplyReport, open: &mut VecDeque<Vec<Part>>, words: &str) {
-    for parts in open.iter_mut() {
+/// Refuses the queued changes that add record sets. The remaining changes may free up quota.
+fn refuse_new(report: &mut ApplyReport, pending: &mut VecDeque<Vec<NameChange>>, message: &str) {
+    for parts in pending.iter_mut() {
         let new = parts.extract_if(.., |part| part.growth() > 0);
-        report.outcomes.extend(new.map(|part| (part.owner, Outcome::Refused(words.to_owned()))));
+        report.outcomes.extend(new.map(|part| (part.owner, Outcome::Refused(message.to_owned()))));
     }
-    open.retain(|parts| !parts.is_empty());
+    pending.retain(|parts| !parts.is_empty());
 }
 
 /// Reports the changes that were not attempted.
-fn leave(report: &mut ApplyReport, open: VecDeque<Vec<Part>>, error: &PublishError) {
-    let left = |part: Part| (part.owner, Outcome::Left(error.clone()));
-    report.outcomes.extend(open.into_iter().flatten().map(left));
+fn defer(report: &mut ApplyReport, pending: VecDeque<Vec<NameChange>>, error: &PublishError) {
+    let left = |part: NameChange| (part.owner, Outcome::Left(error.clone()));
+    report.outcomes.extend(pending.into_iter().flatten().map(left));
 }
 
-/// The part that a complaint is about.
-fn culprit(parts: &[Part], about: &About) -> Option<usize> {
-    match about {
-        About::Name(name) => parts.iter().position(|part| part.places.contains(name)),
-        About::Value(value) => {
-            let has = |part: &Part| {
+/// The index of the change that an error refers to.
+fn find_change(parts: &[NameChange], subject: &Subject) -> Option<usize> {
+    match subject {
+        Subject::Name(name) => parts.iter().position(|part| part.names.contains(name)),
+        Subject::Value(value) => {
+            let has = |part: &NameChange| {
                 let sets = part.changes.iter().filter_map(|change| change.resource_record_set.as_ref());
                 sets.flat_map(ResourceRecordSet::resource_records).any(|record| record.value == *value)
             };
             let mut with = parts.iter().enumerate().filter(|(_, part)| has(part)).map(|(at, _)| at);
-            // If several parts have the value, it identifies none.
+            // The value is ambiguous if several changes contain it.
             with.next().filter(|_| with.next().is_none())
         }
-        About::Nothing => None,
+        Subject::Unknown => None,
     }
 }

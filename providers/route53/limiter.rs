@@ -3,8 +3,8 @@
 //! All publishers of one account share one limiter, which counts every call, including retries. It cannot see other
 //! clients of the account, so its buckets are estimates that `Throttling` corrects.
 //!
-//! Leases and batches get their requests in the order of arrival, before any reading, and a zone has one of them at a
-//! time. Only the loop waits for change tokens, so a lease never does.
+//! Lease and batch requests are served in order of arrival, before any read, and each zone has one in flight. Only the
+//! publishing loop waits for change tokens, so a lease request never does.
 
 use std::{
     collections::VecDeque,
@@ -27,9 +27,9 @@ const WINDOW: Duration = Duration::from_millis(1_040);
 pub(crate) enum Urgency {
     /// Reads or replaces a lease.
     Lease,
-    /// The loop of a zone waits for it. If it is throttled, the loop decides what goes next.
+    /// A call that the publishing loop waits for. If it is throttled, the publishing loop decides what to retry.
     Change,
-    /// A reading or a poll.
+    /// A read or a poll.
     Background,
 }
 
@@ -46,8 +46,8 @@ struct Inner {
     /// In the order of [`Kind`].
     buckets: [Bucket; 3],
     /// `requestsPerSecond`, and the requests of the last second.
-    most: usize,
-    made: VecDeque<Instant>,
+    max: usize,
+    sent: VecDeque<Instant>,
 }
 
 #[derive(Debug)]
@@ -66,7 +66,7 @@ impl Limiter {
         let at = Instant::now();
         let buckets =
             settings.buckets().map(|quota| Bucket { quota, tokens: quota.burst.into(), at, paused_until: at });
-        let inner = Inner { buckets, most: usize::MAX, made: VecDeque::new() };
+        let inner = Inner { buckets, max: usize::MAX, sent: VecDeque::new() };
         let limiter = Self { inner: Mutex::new(inner), queue: tokio::sync::Mutex::default() };
         limiter.lower(settings);
         limiter
@@ -75,7 +75,7 @@ impl Limiter {
     /// Adds a publisher; the lowest limits of all that share the limiter apply.
     pub(crate) fn lower(&self, settings: &Settings) {
         let mut inner = self.lock();
-        inner.most = inner.most.min(settings.requests_per_second.map_or(usize::MAX, |most| most as usize));
+        inner.max = inner.max.min(settings.requests_per_second.map_or(usize::MAX, |max| max as usize));
         for (Bucket { quota, .. }, other) in inner.buckets.iter_mut().zip(settings.buckets()) {
             *quota = Quota { burst: quota.burst.min(other.burst), per_second: quota.per_second.min(other.per_second) };
         }
@@ -84,7 +84,7 @@ impl Limiter {
     /// Waits until a request may be made, and counts it.
     pub(crate) async fn request(&self, urgency: Urgency) {
         loop {
-            let turn = self.queue.lock().await;
+            let guard = self.queue.lock().await;
             let wait = self.lock().take_request(urgency);
             if wait.is_zero() {
                 return;
@@ -93,7 +93,7 @@ impl Limiter {
                 sleep(wait).await;
                 return self.lock().count_request();
             }
-            drop(turn);
+            drop(guard);
             sleep(wait).await;
         }
     }
@@ -151,27 +151,27 @@ impl Inner {
 
     fn count_request(&mut self) {
         self.bucket(Kind::Requests).tokens -= 1.0;
-        self.made.push_back(Instant::now());
+        self.sent.push_back(Instant::now());
     }
 
-    /// Background calls leave a fifth of the bucket, and one request of each second.
+    /// Background calls leave a fifth of the bucket, and one request per second, for other calls.
     fn time_until_request(&mut self, urgency: Urgency) -> Duration {
         let now = Instant::now();
-        while self.made.front().is_some_and(|made| *made + WINDOW <= now) {
-            self.made.pop_front();
+        while self.sent.front().is_some_and(|sent| *sent + WINDOW <= now) {
+            self.sent.pop_front();
         }
         let Bucket { quota, paused_until, .. } = *self.bucket(Kind::Requests);
-        let (most, reserve, earliest) = match urgency {
-            Urgency::Background => ((self.most - 1).max(1), quota.burst as usize / 5, paused_until),
-            Urgency::Lease | Urgency::Change => (self.most, 0, now),
+        let (max, reserve, earliest) = match urgency {
+            Urgency::Background => ((self.max - 1).max(1), quota.burst as usize / 5, paused_until),
+            Urgency::Lease | Urgency::Change => (self.max, 0, now),
         };
-        let in_window = self.made.iter().nth_back(most - 1).map_or(now, |made| *made + WINDOW);
+        let in_window = self.sent.iter().nth_back(max - 1).map_or(now, |sent| *sent + WINDOW);
         self.bucket(Kind::Requests).time_until(1 + reserve).max(earliest.max(in_window) - now)
     }
 }
 
 impl Bucket {
-    /// The time until it has had this many tokens.
+    /// The time until this many tokens have accumulated.
     fn time_until(&self, tokens: usize) -> Duration {
         let missing = f64::from(u32::try_from(tokens).unwrap_or(u32::MAX)) - self.tokens;
         Duration::from_secs_f64(missing.max(0.0) / self.quota.per_second)
@@ -188,7 +188,7 @@ mod tests {
         Settings::read(section).expect("settings")
     }
 
-    /// Tenths of a second of virtual time.
+    /// Measures the virtual time that `work` takes, in tenths of a second.
     async fn tenths(work: impl Future) -> u128 {
         let began = Instant::now();
         work.await;
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn readings_leave_requests_and_pause_alone() {
+    async fn background_calls_leave_a_reserve_and_only_they_are_paused() {
         let limiter = Limiter::new(&settings(&json!({})));
         assert_eq!(requests(&limiter, Urgency::Background, 60).await, 20);
         limiter.pause(Kind::Requests, Duration::from_secs(3));
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_lease_gets_its_turn_among_endless_calls() {
+    async fn other_calls_do_not_starve_a_lease_request() {
         let limiter = Limiter::new(&settings(&json!({"quotas": {"requests": {"burst": 1, "perSecond": 1}}})));
         let busy = async |urgency| {
             for _ in 0..100 {

@@ -7,9 +7,9 @@
 //!   _mcdns-1.www  A  weight 20  52.0.1.1
 //! ```
 //!
-//! For the loop, the sets of a helper are sets of the name that uses it. So they are planned, guarded and replaced with
-//! that name, in one request, and none is left behind. In Route 53, each has an ownership record like any other set.
-//! A helper refers only to helpers with lower numbers.
+//! For the publishing loop, the sets of a helper are sets of the name that uses it. So they are planned, guarded and
+//! replaced with that name, in one request, and none is left behind. In Route 53, each has an ownership record like any
+//! other set. A helper refers only to helpers with lower numbers.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use mcdns_plan::{Content, CurrentZone, Group, Ownership, RecordSet, Standing};
 /// The property with the first label of the helper that holds a set.
 const AT: &str = "mcdns/at";
 const PREFIX: &str = "_mcdns-";
-/// Stands in for `*`, which is a wildcard only as the first label.
+/// Replaces `*`, which is a wildcard only as the first label.
 const WILDCARD: &[u8] = b"_wildcard";
 
 /// The name of a helper.
@@ -32,8 +32,8 @@ pub(crate) fn helper(owner: &OwnerName, number: u32) -> Result<OwnerName, String
     name.map_err(|_| "the name is too long to have helper names below it".to_owned())
 }
 
-/// The name that a helper belongs to, and its number; none for any other name.
-pub(crate) fn user(name: &OwnerName) -> Option<(OwnerName, u32)> {
+/// The name that a helper belongs to, and its number; `None` for any other name.
+pub(crate) fn base_name(name: &OwnerName) -> Option<(OwnerName, u32)> {
     let number = number(std::str::from_utf8(name.labels().next()?).ok()?)?;
     let base = name.parent()?;
     let owner = if base.labels().next() == Some(WILDCARD) { base.parent()?.child(b"*").ok()? } else { base };
@@ -44,14 +44,14 @@ fn number(label: &str) -> Option<u32> {
     label.strip_prefix(PREFIX)?.parse().ok().filter(|number| label == format!("{PREFIX}{number}"))
 }
 
-/// A set of a helper, as a set of the name that uses it.
+/// Converts a helper's set into a set of the name that uses the helper.
 pub(crate) fn fold_set(number: u32, mut set: RecordSet) -> RecordSet {
     set.identifier = Some(format!("{number}/{}", set.identifier.unwrap_or_default()));
     set.properties.insert(AT.to_owned(), format!("{PREFIX}{number}"));
     set
 }
 
-/// The names that a group stands for, in the order of their creation: its helpers, then the name itself.
+/// Splits a group into one group per DNS name, in creation order: the helpers, then the name itself.
 pub(crate) fn unfold(group: &Group) -> Result<Vec<Group>, String> {
     let (mut helpers, mut own) = (BTreeMap::<u32, Vec<RecordSet>>::new(), Vec::new());
     for mut set in group.sets().iter().cloned() {
@@ -72,14 +72,14 @@ pub(crate) fn without_dangling_aliases(group: Group) -> Group {
     let rest = group.filtered(|set| {
         let Content::Alias(target) = &set.content else { return true };
         let mut helpers = group.sets_of(set.record_type).filter_map(|other| number(other.properties.get(AT)?));
-        user(target).is_none_or(|(_, wanted)| helpers.any(|helper| helper == wanted))
+        base_name(target).is_none_or(|(_, wanted)| helpers.any(|helper| helper == wanted))
     });
     if rest == group { group } else { without_dangling_aliases(rest) }
 }
 
 /// Moves our helpers, with their ownership records, into the names that they belong to.
 pub(crate) fn fold(zone: &mut CurrentZone, apex: &OwnerName) {
-    let helpers = zone.ours().filter_map(|name| Some((name.clone(), user(name)?)));
+    let helpers = zone.ours().filter_map(|name| Some((name.clone(), base_name(name)?)));
     let helpers: Vec<_> = helpers.filter(|(_, (owner, _))| owner.is_at_or_below(apex)).collect();
     for (name, (owner, number)) in helpers {
         let Some(helper) = zone.names.remove(&name).filter(|_| !zone.unreadable.contains_key(&owner)) else { continue };
@@ -106,10 +106,10 @@ mod tests {
         let name = |text: &str| OwnerName::parse(text).expect("a name");
         for (owner, expected) in [("a.test", "_mcdns-12.a.test"), ("*.a.test", "_mcdns-12._wildcard.a.test")] {
             assert_eq!(helper(&name(owner), 12), Ok(name(expected)));
-            assert_eq!(user(&name(expected)), Some((name(owner), 12)));
+            assert_eq!(base_name(&name(expected)), Some((name(owner), 12)));
         }
         for other in ["_mcdns-01.a.test", "_mcdns-x.a.test", "_owner-a._mcdns-1.a.test"] {
-            assert_eq!(user(&name(other)), None);
+            assert_eq!(base_name(&name(other)), None);
         }
         assert!(helper(&name(&["a".repeat(61).as_str(); 4].join(".")), 1).is_err());
     }

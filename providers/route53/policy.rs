@@ -4,8 +4,8 @@
 //!   failover by rank ─► latency by region ─► weighted by pool ─► the pool's addresses or load balancers
 //! ```
 //!
-//! A level with one branch is left out. If Route 53 cannot express a step, mcdns's static result stands in for that
-//! step, and the other steps stay native: a canary must not get half of the traffic because a quota is used up.
+//! A level with one branch is left out. If Route 53 cannot express a step, mcdns's static result is used for that step,
+//! and the other steps stay native: a canary must not get half of the traffic because a quota is used up.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,7 +38,7 @@ const NEEDS_MCDNS: &str = "mcdns publishes its own choice, so failover needs mcd
 /// A policy in the form of Route 53.
 #[derive(Default)]
 pub(crate) struct Native {
-    /// The address sets with those of their helpers; none if the static result is published.
+    /// The address sets with those of their helpers; `None` if the static result is published.
     pub sets: Option<Vec<RecordSet>>,
     /// What is left out, as `FIELD: what happens instead`.
     pub limitations: BTreeSet<String>,
@@ -65,7 +65,7 @@ struct Builder<'a> {
     /// The check that Route 53 is to run.
     check: Option<&'a HealthCheck>,
     record_type: RecordType,
-    /// Whether the sets say more than the static result.
+    /// Whether the sets express routing that plain records cannot.
     is_routed: bool,
     limitations: BTreeSet<String>,
 }
@@ -153,7 +153,7 @@ impl Translator<'_> {
         pools
     }
 
-    /// An alias for each target; none unless all are load balancers that Route 53 knows.
+    /// An alias for each target; `None` unless all are load balancers that Route 53 knows.
     fn aliases<'p>(&self, owner: &OwnerName, pool: &'p RoutedPool) -> Option<Vec<(&'p ClusterTarget, RecordSet)>> {
         let alias = |target: &'p ClusterTarget| {
             let host = host_name(&target.target).filter(|_| !self.settings.prefer_cname)?;
@@ -174,7 +174,7 @@ impl Translator<'_> {
 }
 
 impl Builder<'_> {
-    /// The sets of both families; none if the static result says the same.
+    /// Builds the sets of both address families; `None` if plain records are equivalent.
     fn sets(&mut self, pools: &[RoutedPool]) -> Result<Option<Vec<RecordSet>>, String> {
         let mut ranks: BTreeMap<usize, Vec<&RoutedPool>> = BTreeMap::new();
         for pool in pools {
@@ -197,14 +197,14 @@ impl Builder<'_> {
             sets.extend(own);
         }
         let group = Group::new(self.wanted.owner.clone(), sets.iter().cloned());
-        if let Some(why) = self.translator.checks.and_then(|checks| checks.obstacle(&group)) {
+        if let Some(why) = self.translator.checks.and_then(|checks| checks.unavailable_reason(&group)) {
             return Err(why);
         }
         self.translator.check_size(&self.wanted.apex, &group).map_err(|why| why.0)?;
         Ok(Some(sets))
     }
 
-    /// The first rank that has the address family, backed by the others.
+    /// Builds the failover level. The first rank that has the address family is the primary.
     fn failover(&mut self, ranks: &[Vec<&RoutedPool>]) -> Result<Option<Node>, String> {
         let Some((first, others)) = ranks.split_first() else { return Ok(None) };
         let Some(primary) = self.nearest(first)? else { return self.failover(others) };
@@ -223,7 +223,7 @@ impl Builder<'_> {
         Ok(Some(Node::Choice(vec![branch("PRIMARY", primary), branch("SECONDARY", secondary)])))
     }
 
-    /// The pools of one rank; none if they lack the family.
+    /// Builds the latency level for the pools of one rank; `None` if they lack the address family.
     fn nearest(&mut self, pools: &[&RoutedPool]) -> Result<Option<Node>, String> {
         let mut pools = pools.to_vec();
         pools.retain(|pool| pool.targets.iter().any(|target| self.addresses(target).next().is_some()));
@@ -254,7 +254,7 @@ impl Builder<'_> {
         Ok(Some(choice(branches.collect::<Result<_, String>>()?)))
     }
 
-    /// Pools that are equally near. Without weights they answer together, unless one is an alias.
+    /// Builds the weighted level for equally near pools. Without weights they answer together, unless one is an alias.
     fn weighted(&mut self, pools: &[&RoutedPool]) -> Result<Node, String> {
         let has_weights = self.policy.spec.weights.is_some() && self.policy.spec.affinity == Affinity::None;
         if !has_weights && pools.iter().all(|pool| self.translator.aliases(&self.wanted.owner, pool).is_none()) {
@@ -361,7 +361,7 @@ impl Builder<'_> {
         Ok(sets)
     }
 
-    /// An alias that is healthy while a set of the helper is.
+    /// An alias that is healthy as long as any set of the helper is healthy.
     fn alias_to(&self, helper: OwnerName) -> RecordSet {
         // Only estimates are made before the hosted zone is read.
         let zone = self.translator.zone.map_or("unread", |zone| &zone.id);

@@ -46,7 +46,7 @@ struct Override {
     per_second: Option<f64>,
 }
 
-/// A settings file passes fractions on as text.
+/// Accepts a string too, because the settings parser passes fractions as strings.
 fn rate<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<f64>, D::Error> {
     let Some(value) = Option::<Value>::deserialize(deserializer)? else { return Ok(None) };
     let rate = value.as_f64().or_else(|| value.as_str()?.parse().ok());
@@ -73,7 +73,7 @@ impl Quotas {
         })
     }
 
-    /// The most record sets in a hosted zone. Asking AWS for it would need another permission.
+    /// The maximum number of record sets in a hosted zone. Querying it from AWS would need another permission.
     pub(crate) fn record_sets(&self) -> usize {
         self.record_sets.as_ref().and_then(count).unwrap_or(10_000)
     }
@@ -86,34 +86,33 @@ impl Quotas {
     }
 
     /// An error for each figure that is out of range.
-    pub(crate) fn faults(&self) -> Vec<SettingError> {
-        let mut faults = Vec::new();
+    pub(crate) fn errors(&self) -> Vec<SettingError> {
+        let mut errors = Vec::new();
         if let Some(value) = self.record_sets.as_ref().filter(|value| count(value).is_none()) {
             let problem = if value.is_i64() { "is out of range" } else { "is not a positive whole number" };
-            faults.push(
+            errors.push(
                 SettingError::new("quotas.recordSets", format!("{value} {problem}"))
                     .with_help("write the hosted zone's quota, such as 10000"),
             );
         }
-        // The lowest rates leave room beside the renewals of leases.
-        for (bucket, set, least_rate) in [
+        // The minimum rates leave capacity for more than lease renewals.
+        for (bucket, set, min_rate) in [
             ("requests", self.requests, 1.0),
             ("changes", self.changes, 10.0),
             ("createHealthCheck", self.create_health_check, 0.01),
             ("deleteHealthCheck", self.delete_health_check, 0.01),
         ] {
-            for (key, value, least) in
-                [("burst", set.burst.map(f64::from), 1.0), ("perSecond", set.per_second, least_rate)]
+            for (key, value, min) in [("burst", set.burst.map(f64::from), 1.0), ("perSecond", set.per_second, min_rate)]
             {
-                if let Some(value) = value.filter(|value| !(least..=MAX).contains(value)) {
-                    let help = format!("write a number from {least} to {MAX}");
-                    faults.push(
+                if let Some(value) = value.filter(|value| !(min..=MAX).contains(value)) {
+                    let help = format!("write a number from {min} to {MAX}");
+                    errors.push(
                         SettingError::new(format!("quotas.{bucket}.{key}"), format!("{value} is out of range"))
                             .with_help(help),
                     );
                 }
             }
         }
-        faults
+        errors
     }
 }

@@ -14,15 +14,16 @@ use crate::{
     alias::is_cloudfront,
     translate::{MAX_IDENTIFIER, MAX_SETS, Translator},
     wire::{
-        CIDR_COLLECTION, CIDR_LOCATION, CONTINENT, COUNTRY, EVALUATE, FAILOVER, HEALTH_CHECK, MULTI_VALUE, NEAR_BIAS,
-        NEAR_GROUP, NEAR_PLACE, NEAR_REGION, REGION, SUBDIVISION, TARGET_ZONE, WEIGHT,
+        CIDR_COLLECTION, CIDR_LOCATION, CONTINENT, COUNTRY, EVALUATE, FAILOVER, GEOPROXIMITY_BIAS,
+        GEOPROXIMITY_COORDINATES, GEOPROXIMITY_REGION, GEOPROXIMITY_ZONE_GROUP, HEALTH_CHECK, MULTI_VALUE, REGION,
+        SUBDIVISION, TARGET_ZONE, WEIGHT,
     },
 };
 
 const ALIAS: &str = Routing::ALIAS;
 /// Restricts a set to one hosted zone.
 const HOSTED_ZONE: &str = "aws/hosted-zone-id";
-/// Most geoproximity sets of one name and type (AWS, "Quotas").
+/// The maximum number of geoproximity sets of one name and type (AWS, "Quotas").
 const MAX_GEOPROXIMITY_SETS: usize = 30;
 
 /// Each routing policy with its properties.
@@ -32,12 +33,12 @@ const POLICIES: [(&str, &[&str]); 7] = [
     ("failover", &[FAILOVER]),
     ("multivalue", &[MULTI_VALUE]),
     ("geolocation", &[CONTINENT, COUNTRY, SUBDIVISION]),
-    ("geoproximity", &[NEAR_REGION, NEAR_GROUP, NEAR_PLACE, NEAR_BIAS]),
+    ("geoproximity", &[GEOPROXIMITY_REGION, GEOPROXIMITY_ZONE_GROUP, GEOPROXIMITY_COORDINATES, GEOPROXIMITY_BIAS]),
     ("IP-based", &[CIDR_COLLECTION, CIDR_LOCATION]),
 ];
 
 impl Translator<'_> {
-    /// The routed sets of a name. What has no effect is added to `ignored`.
+    /// Translates the routed sets of a name. Properties without effect are reported in `ignored`.
     pub(crate) fn routed(&self, name: &RoutedName, ignored: &mut Vec<String>) -> Result<Vec<RecordSet>, Unpublishable> {
         if name.routed.is_empty() {
             return Ok(Vec::new());
@@ -45,11 +46,11 @@ impl Translator<'_> {
         let mut name = name.clone();
         name.routed.retain_mut(|set| {
             let Some(id) = set.routing.properties.remove(HOSTED_ZONE) else { return true };
-            let is_here = self.zone.is_none_or(|zone| zone.id == id.trim_start_matches("/hostedzone/"));
-            if !is_here {
+            let is_this_zone = self.zone.is_none_or(|zone| zone.id == id.trim_start_matches("/hostedzone/"));
+            if !is_this_zone {
                 ignored.push(format!("{}: {HOSTED_ZONE} selects the hosted zone {}", set.record_type, shorten(&id)));
             }
-            is_here
+            is_this_zone
         });
         let written = name.routed_sets()?;
         // A CNAME cannot coexist with an alias, so entries become aliases by default only if all of them can.
@@ -169,20 +170,20 @@ fn take_policy(rest: &mut BTreeMap<String, String>) -> Result<BTreeMap<String, S
     }
     let has = |name: &str| rest.contains_key(name);
     // Properties that Route 53 would not store stay in `rest`.
-    let is_near = has(NEAR_REGION) || has(NEAR_GROUP) || has(NEAR_PLACE);
+    let is_geoproximity = has(GEOPROXIMITY_REGION) || has(GEOPROXIMITY_ZONE_GROUP) || has(GEOPROXIMITY_COORDINATES);
     let (has_continent, has_cidr) = (has(CONTINENT), has(CIDR_COLLECTION) && has(CIDR_LOCATION));
     let names = POLICIES.iter().flat_map(|(_, names)| *names).chain([&HEALTH_CHECK]).filter(|name| match **name {
         COUNTRY | SUBDIVISION => !has_continent,
-        NEAR_BIAS => is_near,
+        GEOPROXIMITY_BIAS => is_geoproximity,
         CIDR_COLLECTION | CIDR_LOCATION => has_cidr,
         _ => true,
     });
-    let mut taken = BTreeMap::from_iter(is_near.then(|| (NEAR_BIAS.to_owned(), "0".to_owned())));
+    let mut taken = BTreeMap::from_iter(is_geoproximity.then(|| (GEOPROXIMITY_BIAS.to_owned(), "0".to_owned())));
     for (name, value) in names.filter_map(|name| rest.remove_entry(*name)) {
         let text = value.trim();
         let canonical = match name.as_str() {
             WEIGHT => text.parse::<u8>().map(|weight| weight.to_string()).map_err(|_| "0 to 255"),
-            NEAR_BIAS => {
+            GEOPROXIMITY_BIAS => {
                 let bias = text.parse::<i8>().ok().filter(|bias| (-99..=99).contains(bias));
                 bias.map(|bias| bias.to_string()).ok_or("-99 to 99")
             }
@@ -190,7 +191,7 @@ fn take_policy(rest: &mut BTreeMap<String, String>) -> Result<BTreeMap<String, S
                 .filter(|role| role == "PRIMARY" || role == "SECONDARY")
                 .ok_or("PRIMARY or SECONDARY"),
             MULTI_VALUE => Ok(String::new()),
-            NEAR_PLACE => Ok(text.replace(' ', "")),
+            GEOPROXIMITY_COORDINATES => Ok(text.replace(' ', "")),
             _ => Ok(text.to_owned()),
         };
         let canonical = canonical.map_err(|valid| format!("{name} is `{}`; write {valid}", shorten(&value)))?;
@@ -199,7 +200,7 @@ fn take_policy(rest: &mut BTreeMap<String, String>) -> Result<BTreeMap<String, S
     Ok(taken)
 }
 
-/// Makes the sets of one type agree as Route 53 requires, and returns what that changed.
+/// Makes the sets of one type consistent, as Route 53 requires, and describes any adjustment.
 fn reconcile(sets: &mut [&mut RecordSet]) -> Result<Option<String>, String> {
     let kinds: BTreeSet<_> = sets.iter().map(|set| policy(set)).collect();
     if kinds.len() > 1 {

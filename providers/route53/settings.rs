@@ -24,9 +24,9 @@ use crate::{
     quotas::{Quota, Quotas},
 };
 
-/// Most records of one request, an UPSERT counted twice (AWS, "Quotas").
+/// The maximum number of records of one request, an UPSERT counted twice (AWS, "Quotas").
 pub(crate) const BATCH_RECORDS: usize = 1000;
-/// Most characters of values in one request, an UPSERT counted twice (AWS, "Quotas").
+/// The maximum number of characters of values in one request, an UPSERT counted twice (AWS, "Quotas").
 pub(crate) const BATCH_CHARACTERS: usize = 32_000;
 /// Default lifetime of the list of zones, which rarely changes; a missing zone is looked up at once.
 const ZONES_CACHE: Duration = Duration::from_hours(1);
@@ -80,11 +80,11 @@ pub(crate) struct Settings {
     pub health_checks: BTreeMap<String, String>,
     /// Create and delete the health checks of traffic policies.
     pub managed_health_checks: bool,
-    /// Most records of a request.
+    /// The maximum number of records of a request.
     pub batch_records: usize,
-    /// Most characters of a request.
+    /// The maximum number of characters of a request.
     pub batch_characters: usize,
-    /// Most requests in any second for the whole account, whatever `quotas` allows.
+    /// The maximum number of requests in any second for the whole account, whatever `quotas` allows.
     pub requests_per_second: Option<u32>,
     /// The token buckets of the account.
     pub quotas: Quotas,
@@ -105,7 +105,7 @@ pub(crate) enum ZoneType {
     Private,
 }
 
-/// Help texts of the keys of the first release: what to write.
+/// The expected value of each key of the first release, for help texts.
 pub const HELP: [(&str, &str); 20] = [
     ("endpoint", "a URL, such as http://127.0.0.1:4566"),
     ("stsEndpoint", "a URL, such as https://sts.eu-central-1.amazonaws.com"),
@@ -166,7 +166,7 @@ impl Default for Settings {
     }
 }
 
-/// How much of what one section leads to is reached by another one too.
+/// Whether two publishers write to the same zones.
 pub fn overlap(one: &Value, other: &Value) -> Overlap {
     match (Settings::read(one), Settings::read(other)) {
         (Ok(one), Ok(other)) => one.overlap(&other),
@@ -180,16 +180,16 @@ pub fn may_share_zone(one: &Value, other: &Value) -> bool {
     let (Ok(one), Ok(other)) = (Settings::read(one), Settings::read(other)) else { return false };
     let (ids, other_ids) = (&one.zone_ids, &other.zone_ids);
     one.overlap(&other) != Overlap::Nothing
-        && [false, true].into_iter().any(|private| one.zone_type.takes(private) && other.zone_type.takes(private))
+        && [false, true].into_iter().any(|private| one.zone_type.allows(private) && other.zone_type.allows(private))
         && (ids.is_empty() || other_ids.is_empty() || ids.iter().any(|id| other_ids.contains(id)))
 }
 
 impl Settings {
     /// Reads the section.
     pub(crate) fn read(section: &Value) -> Result<Self, Vec<SettingError>> {
-        let (settings, mut faults): (Self, _) = parse_section(section, &help());
-        faults.extend(settings.out_of_range());
-        if faults.is_empty() { Ok(settings) } else { Err(faults) }
+        let (settings, mut errors): (Self, _) = parse_section(section, &help());
+        errors.extend(settings.out_of_range());
+        if errors.is_empty() { Ok(settings) } else { Err(errors) }
     }
 
     /// The ownership records of this manager.
@@ -208,7 +208,7 @@ impl Settings {
         self.quotas.resolve(self.requests_per_second)
     }
 
-    /// Only the account can tell which of its zones the settings choose.
+    /// Different zone filters may still select the same zones; only a listing of the account would show that.
     fn overlap(&self, other: &Self) -> Overlap {
         let choice = |settings: &Self| (settings.zone_type, settings.zone_ids.clone(), settings.zone_tags.clone());
         if !Access::of(self).is_same_account(&Access::of(other)) {
@@ -228,26 +228,26 @@ impl Settings {
             ("batchCharacters", self.batch_characters, 4096..=BATCH_CHARACTERS),
             ("requestsPerSecond", self.requests_per_second.unwrap_or(1) as usize, 1..=100_000),
         ];
-        let mut faults = self.quotas.faults();
+        let mut errors = self.quotas.errors();
         for (key, value, range) in ranges {
             if !range.contains(&value) {
-                let (least, most) = range.into_inner();
-                faults.push(
+                let (min, max) = range.into_inner();
+                errors.push(
                     SettingError::new(key, format!("{value} is out of range"))
-                        .with_help(format!("write a number from {least} to {most}")),
+                        .with_help(format!("write a number from {min} to {max}")),
                 );
             }
         }
         if self.external_id.is_some() && self.assume_role.is_none() {
-            faults.push(SettingError::new("externalId", "there is no role to assume").with_help("add assumeRole"));
+            errors.push(SettingError::new("externalId", "there is no role to assume").with_help("add assumeRole"));
         }
-        faults
+        errors
     }
 }
 
 impl ZoneType {
     /// True if a zone of this kind is used.
-    pub(crate) fn takes(self, private: bool) -> bool {
+    pub(crate) fn allows(self, private: bool) -> bool {
         match self {
             Self::Any => true,
             Self::Public => !private,
@@ -266,7 +266,7 @@ impl fmt::Display for ZoneType {
     }
 }
 
-/// A text, which may look like a number or a boolean.
+/// Converts a string, number or boolean to a string.
 fn plain(value: Value) -> Result<String, String> {
     match value {
         Value::String(text) if !text.is_empty() => Ok(text),
@@ -373,7 +373,7 @@ mod tests {
     #[case(json!({"zonesCache": "soon"}), "zonesCache: `soon` is not a valid duration; help: write a duration, such as 1h")]
     #[case(json!({"externalId": "x"}), "externalId: there is no role to assume; help: add assumeRole")]
     #[case(json!({"region": []}), "region: is not text; help: write a region, such as us-east-1 or cn-northwest-1")]
-    fn what_is_wrong_is_told_with_its_key(#[case] section: Value, #[case] expected: &str) {
+    fn invalid_settings_are_reported_with_key_and_help(#[case] section: Value, #[case] expected: &str) {
         assert_eq!(Settings::read(&section).map(|_| ()).map_err(SettingError::texts), Err(vec![expected.to_owned()]));
     }
 

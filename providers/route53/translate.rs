@@ -2,9 +2,9 @@
 //!
 //! | targets in use at a name | becomes |
 //! |---|---|
-//! | one host name that AWS knows | ALIAS, A and AAAA |
-//! | several such | ALIAS sets, one for each cluster and host name, weighted so that each cluster has the same share |
-//! | addresses, or host names of others among them | A and AAAA as resolved |
+//! | one AWS host name | ALIAS, A and AAAA |
+//! | several AWS host names | an ALIAS set per cluster and host name, weighted to give clusters equal shares |
+//! | addresses, or any host name outside AWS | A and AAAA as resolved |
 //! | one host name, with `preferCname` | CNAME, but not at the apex |
 //!
 //! A single alias has both address families: an AAAA alias to a load balancer without IPv6 gives no records, and needs
@@ -33,27 +33,27 @@ use crate::{
     zones::HostedZone,
 };
 
-/// Most sets of one name and type (AWS, "Quotas").
+/// The maximum number of sets of one name and type (AWS, "Quotas").
 pub(crate) const MAX_SETS: usize = 100;
-/// Most records of one set (AWS, "Quotas").
+/// The maximum number of records of one set (AWS, "Quotas").
 const MAX_RECORDS: usize = 400;
-/// Most characters of one TXT value (AWS, "Supported DNS record types").
+/// The maximum number of characters of one TXT value (AWS, "Supported DNS record types").
 const MAX_VALUE: usize = 4000;
 /// Longest identifier of a set (API reference, `ResourceRecordSet`).
 pub(crate) const MAX_IDENTIFIER: usize = 128;
 /// Sum of the weights of a cluster's sets: at most 255 is possible, and this is divisible by 1 to 6, 8, 10 and 12.
 const CLUSTER_WEIGHT: usize = 120;
 
-/// What the form of a name depends on.
+/// The settings and zone state that a translation depends on.
 #[derive(Clone, Copy)]
 pub(crate) struct Translator<'a> {
     pub settings: &'a Settings,
     pub registry: &'a TxtRegistry,
     pub limits: Limits,
     pub partition: Partition,
-    /// None until the zone has been read.
+    /// `None` until the zone has been read.
     pub zone: Option<&'a HostedZone>,
-    /// None until the zone has been read.
+    /// `None` until the zone has been read.
     pub checks: Option<&'a Checks>,
 }
 
@@ -65,7 +65,7 @@ impl Translator<'_> {
     /// Route 53 cannot hold it, or could not replace it in one request.
     pub(crate) fn translate(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
         let (wanted, mut ignored) = (name.unrouted(), Vec::new());
-        if nested::user(&wanted.owner).is_some() {
+        if nested::base_name(&wanted.owner).is_some() {
             return refused("names that start with _mcdns- and a number are reserved for nested routing".to_owned());
         }
         let mut sets = self.routed(name, &mut ignored)?;
@@ -84,7 +84,7 @@ impl Translator<'_> {
     /// Refuses a group that one request could not replace.
     pub(crate) fn check_size(&self, apex: &OwnerName, group: &Group) -> Result<(), Unpublishable> {
         let groups = nested::unfold(group).map_err(Unpublishable)?;
-        // A record without room for its ownership record is never written.
+        // Reject a name that is too long to have an ownership record.
         let marks = groups.iter().map(|group| self.registry.marks(apex, group)).collect::<Result<Vec<_>, _>>()?;
         let marks = marks.iter().flatten().map(|mark| (&mark.owner, &mark.set));
         let sets = groups.iter().flat_map(|group| group.sets().iter().map(|set| (group.owner(), set)));
@@ -113,7 +113,7 @@ impl Translator<'_> {
         Ok(())
     }
 
-    /// The sets that replace address records or a CNAME; none if those stay unchanged. A preferred CNAME is possible
+    /// The sets that replace address records or a CNAME; `None` if those stay unchanged. A preferred CNAME is possible
     /// only if the name has no routed sets.
     fn addresses(&self, wanted: &WantedName, is_unrouted: bool) -> Option<Vec<RecordSet>> {
         let hosts = hosts(wanted)?;
@@ -195,7 +195,7 @@ pub(crate) fn host_name(target: &Target) -> Option<OwnerName> {
     }
 }
 
-/// The host names behind all addresses of a name, each once and with its cluster; none if some address has no host
+/// The host names behind all addresses of a name, each once and with its cluster; `None` if some address has no host
 /// name.
 fn hosts(wanted: &WantedName) -> Option<BTreeSet<(String, OwnerName)>> {
     if let Some(cname) = wanted.rrset(RecordType::CNAME) {
@@ -215,7 +215,7 @@ pub(crate) fn has_only_targets(wanted: &WantedName) -> bool {
     data.peek().is_some() && data.all(|data| address(data).is_some_and(|address| known.contains(&address)))
 }
 
-/// The cluster's name; with the host name behind it where the cluster has several.
+/// The set identifier: the cluster's name, followed by the host name if the cluster has several.
 fn identifier(cluster: &str, host: &OwnerName, alone: bool) -> String {
     let text = if alone { cluster.to_owned() } else { format!("{cluster}/{host}") };
     if text.len() <= MAX_IDENTIFIER {
@@ -235,10 +235,9 @@ fn is_address(record_type: RecordType) -> bool {
     matches!(record_type, RecordType::A | RecordType::AAAA)
 }
 
-fn refused<T>(words: String) -> Result<T, Unpublishable> {
-    Err(Unpublishable(words))
+fn refused<T>(message: String) -> Result<T, Unpublishable> {
+    Err(Unpublishable(message))
 }
 
 #[cfg(test)]
-#[path = "translate_tests.rs"]
 mod tests;

@@ -1,4 +1,4 @@
-//! Converts record sets between our form and that of the API.
+//! Converts record sets between [`RecordSet`] and the API's type.
 //!
 //! ```text
 //!   RecordSet  (RDATA in wire format)  ──encode──►  ResourceRecordSet  (text, octal escapes)
@@ -37,15 +37,15 @@ pub(crate) const MULTI_VALUE: &str = "aws/multi-value-answer";
 pub(crate) const CONTINENT: &str = "aws/geolocation-continent-code";
 pub(crate) const COUNTRY: &str = "aws/geolocation-country-code";
 pub(crate) const SUBDIVISION: &str = "aws/geolocation-subdivision-code";
-pub(crate) const NEAR_REGION: &str = "aws/geoproximity-region";
-pub(crate) const NEAR_GROUP: &str = "aws/geoproximity-local-zone-group";
-pub(crate) const NEAR_PLACE: &str = "aws/geoproximity-coordinates";
-pub(crate) const NEAR_BIAS: &str = "aws/geoproximity-bias";
+pub(crate) const GEOPROXIMITY_REGION: &str = "aws/geoproximity-region";
+pub(crate) const GEOPROXIMITY_ZONE_GROUP: &str = "aws/geoproximity-local-zone-group";
+pub(crate) const GEOPROXIMITY_COORDINATES: &str = "aws/geoproximity-coordinates";
+pub(crate) const GEOPROXIMITY_BIAS: &str = "aws/geoproximity-bias";
 pub(crate) const CIDR_COLLECTION: &str = "aws/cidr-collection-id";
 pub(crate) const CIDR_LOCATION: &str = "aws/cidr-location";
 const TRAFFIC_POLICY: &str = "aws/traffic-policy-instance-id";
 
-/// The form of the API.
+/// Converts a set to the API's type.
 ///
 /// # Errors
 ///
@@ -58,14 +58,14 @@ pub(crate) fn encode(owner: &OwnerName, set: &RecordSet) -> Result<ResourceRecor
         Content::Data(data) => {
             for data in data {
                 let value = octal(&display_rdata(set.record_type, data));
-                out = out.resource_records(ResourceRecord::builder().value(value).build().map_err(words)?);
+                out = out.resource_records(ResourceRecord::builder().value(value).build().map_err(error_text)?);
             }
         }
         Content::Alias(target) => {
             let zone = set.properties.get(TARGET_ZONE).ok_or("an alias has no hosted zone")?;
-            let follows = set.properties.get(EVALUATE).is_some_and(|value| value == "true");
+            let evaluates = set.properties.get(EVALUATE).is_some_and(|value| value == "true");
             let alias = AliasTarget::builder().hosted_zone_id(zone).dns_name(name_text(target));
-            out = out.alias_target(alias.evaluate_target_health(follows).build().map_err(words)?);
+            out = out.alias_target(alias.evaluate_target_health(evaluates).build().map_err(error_text)?);
         }
     }
     let property = |name: &str| set.properties.get(name).map(String::as_str);
@@ -76,25 +76,28 @@ pub(crate) fn encode(owner: &OwnerName, set: &RecordSet) -> Result<ResourceRecor
     out = out.set_health_check_id(property(HEALTH_CHECK).map(str::to_owned));
     out = out.set_traffic_policy_instance_id(property(TRAFFIC_POLICY).map(str::to_owned));
     if [CONTINENT, COUNTRY, SUBDIVISION].iter().any(|name| property(name).is_some()) {
-        let place = GeoLocation::builder().set_continent_code(property(CONTINENT).map(str::to_owned));
-        let place = place.set_country_code(property(COUNTRY).map(str::to_owned));
-        out = out.geo_location(place.set_subdivision_code(property(SUBDIVISION).map(str::to_owned)).build());
+        let position = GeoLocation::builder().set_continent_code(property(CONTINENT).map(str::to_owned));
+        let position = position.set_country_code(property(COUNTRY).map(str::to_owned));
+        out = out.geo_location(position.set_subdivision_code(property(SUBDIVISION).map(str::to_owned)).build());
     }
-    if [NEAR_REGION, NEAR_GROUP, NEAR_PLACE].iter().any(|name| property(name).is_some()) {
-        let near = GeoProximityLocation::builder().set_aws_region(property(NEAR_REGION).map(str::to_owned));
-        let near = near.set_local_zone_group(property(NEAR_GROUP).map(str::to_owned));
-        let near = near.set_coordinates(property(NEAR_PLACE).map(coordinates).transpose()?);
-        let bias = property(NEAR_BIAS).map(|text| number(NEAR_BIAS, text)).transpose()?;
+    if [GEOPROXIMITY_REGION, GEOPROXIMITY_ZONE_GROUP, GEOPROXIMITY_COORDINATES]
+        .iter()
+        .any(|name| property(name).is_some())
+    {
+        let near = GeoProximityLocation::builder().set_aws_region(property(GEOPROXIMITY_REGION).map(str::to_owned));
+        let near = near.set_local_zone_group(property(GEOPROXIMITY_ZONE_GROUP).map(str::to_owned));
+        let near = near.set_coordinates(property(GEOPROXIMITY_COORDINATES).map(coordinates).transpose()?);
+        let bias = property(GEOPROXIMITY_BIAS).map(|text| number(GEOPROXIMITY_BIAS, text)).transpose()?;
         out = out.geo_proximity_location(near.set_bias(bias).build());
     }
     if let (Some(collection), Some(location)) = (property(CIDR_COLLECTION), property(CIDR_LOCATION)) {
         let cidr = CidrRoutingConfig::builder().collection_id(collection).location_name(location);
-        out = out.cidr_routing_config(cidr.build().map_err(words)?);
+        out = out.cidr_routing_config(cidr.build().map_err(error_text)?);
     }
-    out.build().map_err(words)
+    out.build().map_err(error_text)
 }
 
-/// Our form, without the name.
+/// Converts a set from the API's type, without its name.
 ///
 /// # Errors
 ///
@@ -115,7 +118,7 @@ pub(crate) fn decode(raw: &ResourceRecordSet) -> Result<RecordSet, String> {
         data.map(Content::Data).or_else(|why| Content::unparsed(record_type).ok_or(why))?
     };
     let ttl = match raw.ttl {
-        // An alias has the TTL of its target, whatever the answer contains.
+        // An alias has the TTL of its target, whatever the response contains.
         _ if raw.alias_target.is_some() => None,
         Some(ttl) => Some(ttl.try_into().map_err(|_| format!("TTL {ttl}"))?),
         None => None,
@@ -125,7 +128,7 @@ pub(crate) fn decode(raw: &ResourceRecordSet) -> Result<RecordSet, String> {
 
 /// True if the API would accept one for the other in a deletion: they are equal except for the spelling of the name and
 /// the order of records.
-pub(crate) fn same_spelling(a: &ResourceRecordSet, b: &ResourceRecordSet) -> bool {
+pub(crate) fn same_representation(a: &ResourceRecordSet, b: &ResourceRecordSet) -> bool {
     let plain = |raw: &ResourceRecordSet| {
         let mut raw = raw.clone();
         raw.name.clear();
@@ -138,7 +141,7 @@ pub(crate) fn same_spelling(a: &ResourceRecordSet, b: &ResourceRecordSet) -> boo
     plain(a) == plain(b)
 }
 
-/// A name as the API wants it: octal escapes, a trailing dot, and `*` as it is.
+/// Formats a name for the API: octal escapes, a trailing dot, and an unescaped wildcard label.
 pub(crate) fn name_text(name: &OwnerName) -> String {
     use std::fmt::Write as _;
     let mut text = String::with_capacity(name.as_wire().len() + 8);
@@ -159,7 +162,7 @@ pub(crate) fn name_text(name: &OwnerName) -> String {
     if text.is_empty() { ".".to_owned() } else { text }
 }
 
-/// A name as the API gives it.
+/// Parses a name from an API response.
 pub(crate) fn parse_name(text: &str) -> Result<OwnerName, String> {
     OwnerName::parse(&decimal(text)).map_err(|error| format!("`{text}` is not a valid name: {error}"))
 }
@@ -171,7 +174,7 @@ pub(crate) fn size(raw: &ResourceRecordSet) -> (usize, usize) {
     (records.len().max(1), records.iter().map(|record| record.value.chars().count()).sum())
 }
 
-/// Presentation format with octal escapes in place of decimal ones; outside quotes, of all.
+/// Converts decimal escapes to octal. Outside quotes, every escape becomes octal.
 fn octal(text: &str) -> String {
     use std::fmt::Write as _;
     let mut out = String::with_capacity(text.len());
@@ -179,16 +182,16 @@ fn octal(text: &str) -> String {
     let mut rest = text;
     while let Some(at) = rest.find(['\\', '"']) {
         out.push_str(&rest[..at]);
-        let behind = &rest[at + 1..];
+        let tail = &rest[at + 1..];
         if rest.as_bytes()[at] == b'"' {
             quoted = !quoted;
             out.push('"');
-            rest = behind;
+            rest = tail;
             continue;
         }
-        let Some((octet, length)) = escaped(behind, 10) else {
+        let Some((octet, length)) = escaped(tail, 10) else {
             // Our presentation format never ends with a backslash.
-            rest = behind;
+            rest = tail;
             continue;
         };
         match octet {
@@ -196,40 +199,40 @@ fn octal(text: &str) -> String {
             // Writing to a string does not fail.
             _ => _ = write!(out, "\\{octet:03o}"),
         }
-        rest = &behind[length..];
+        rest = &tail[length..];
     }
     out + rest
 }
 
-/// Presentation format with decimal escapes in place of octal ones.
+/// Converts octal escapes to decimal.
 fn decimal(text: &str) -> String {
     use std::fmt::Write as _;
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(at) = rest.find('\\') {
         out.push_str(&rest[..at]);
-        let behind = &rest[at + 1..];
-        if let Some((octet, 3)) = escaped(behind, 8) {
+        let tail = &rest[at + 1..];
+        if let Some((octet, 3)) = escaped(tail, 8) {
             // Writing to a string does not fail.
             _ = write!(out, "\\{octet:03}");
-            rest = &behind[3..];
+            rest = &tail[3..];
         } else {
             // The next character is literal, even a backslash.
-            let length = behind.chars().next().map_or(0, char::len_utf8);
+            let length = tail.chars().next().map_or(0, char::len_utf8);
             out.push('\\');
-            out.push_str(&behind[..length]);
-            rest = &behind[length..];
+            out.push_str(&tail[..length]);
+            rest = &tail[length..];
         }
     }
     out + rest
 }
 
 /// The octet given by the three digits or the ASCII character after a backslash, and the number of characters read.
-fn escaped(behind: &str, radix: u32) -> Option<(u8, usize)> {
-    let digits = behind.get(..3).filter(|digits| digits.bytes().all(|octet| octet.is_ascii_digit()));
+fn escaped(tail: &str, radix: u32) -> Option<(u8, usize)> {
+    let digits = tail.get(..3).filter(|digits| digits.bytes().all(|octet| octet.is_ascii_digit()));
     match digits.and_then(|digits| u8::from_str_radix(digits, radix).ok()) {
         Some(octet) => Some((octet, 3)),
-        None => behind.bytes().next().filter(u8::is_ascii).map(|octet| (octet, 1)),
+        None => tail.bytes().next().filter(u8::is_ascii).map(|octet| (octet, 1)),
     }
 }
 
@@ -238,7 +241,7 @@ pub(crate) fn properties(raw: &ResourceRecordSet) -> BTreeMap<String, String> {
     let geo = raw.geo_location.as_ref();
     let near = raw.geo_proximity_location.as_ref();
     let cidr = raw.cidr_routing_config.as_ref();
-    let place = near.and_then(|near| near.coordinates.as_ref());
+    let position = near.and_then(|near| near.coordinates.as_ref());
     let found = [
         (WEIGHT, raw.weight.map(|weight| weight.to_string())),
         (REGION, raw.region.as_ref().map(|region| region.as_str().to_owned())),
@@ -247,10 +250,10 @@ pub(crate) fn properties(raw: &ResourceRecordSet) -> BTreeMap<String, String> {
         (CONTINENT, geo.and_then(|geo| geo.continent_code.clone())),
         (COUNTRY, geo.and_then(|geo| geo.country_code.clone())),
         (SUBDIVISION, geo.and_then(|geo| geo.subdivision_code.clone())),
-        (NEAR_REGION, near.and_then(|near| near.aws_region.clone())),
-        (NEAR_GROUP, near.and_then(|near| near.local_zone_group.clone())),
-        (NEAR_PLACE, place.map(|place| format!("{},{}", place.latitude, place.longitude))),
-        (NEAR_BIAS, near.and_then(|near| near.bias).map(|bias| bias.to_string())),
+        (GEOPROXIMITY_REGION, near.and_then(|near| near.aws_region.clone())),
+        (GEOPROXIMITY_ZONE_GROUP, near.and_then(|near| near.local_zone_group.clone())),
+        (GEOPROXIMITY_COORDINATES, position.map(|position| format!("{},{}", position.latitude, position.longitude))),
+        (GEOPROXIMITY_BIAS, near.and_then(|near| near.bias).map(|bias| bias.to_string())),
         (CIDR_COLLECTION, cidr.map(|cidr| cidr.collection_id.clone())),
         (CIDR_LOCATION, cidr.map(|cidr| cidr.location_name.clone())),
         (HEALTH_CHECK, raw.health_check_id.clone()),
@@ -260,18 +263,18 @@ pub(crate) fn properties(raw: &ResourceRecordSet) -> BTreeMap<String, String> {
 }
 
 fn coordinates(text: &str) -> Result<Coordinates, String> {
-    let (latitude, longitude) = text.split_once(',').ok_or_else(|| format!("{NEAR_PLACE} is `{text}`"))?;
-    Coordinates::builder().latitude(latitude).longitude(longitude).build().map_err(words)
+    let (latitude, longitude) =
+        text.split_once(',').ok_or_else(|| format!("{GEOPROXIMITY_COORDINATES} is `{text}`"))?;
+    Coordinates::builder().latitude(latitude).longitude(longitude).build().map_err(error_text)
 }
 
 fn number<T: std::str::FromStr>(name: &str, text: &str) -> Result<T, String> {
     text.parse().map_err(|_| format!("{name} is `{text}`"))
 }
 
-fn words(error: impl std::fmt::Display) -> String {
+fn error_text(error: impl std::fmt::Display) -> String {
     error.to_string()
 }
 
 #[cfg(test)]
-#[path = "wire_tests.rs"]
 mod tests;

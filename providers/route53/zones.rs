@@ -1,10 +1,9 @@
-//! Finds the hosted zone for the records of a zone of ours.
+//! Selects the hosted zone that stores a published zone.
 //!
-//! It is the one with the longest name at or above the apex, among those that the settings allow (`zoneType`,
+//! It is the hosted zone with the longest name at or above the apex, among those that the settings allow (`zoneType`,
 //! `zoneIds`, `zoneTags`). So `fed.example.com` may live in the hosted zone `example.com`. If two of the same name
-//! remain (a public and a private one), it is an error. If one of the other kind, with a shorter
-//! name, has our records already, it is kept: a private zone that somebody creates for a VPC must not take over from the
-//! public one.
+//! remain (a public and a private one), it is an error. If a zone of the other type, with a shorter name, has our
+//! records already, it is kept: a private zone that somebody creates for a VPC must not take over from the public one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +16,7 @@ use crate::settings::{Settings, ZoneType};
 pub(crate) type Tags = BTreeMap<String, BTreeMap<String, String>>;
 
 /// Number of zones that an error lists; the rest are counted.
-const TOLD: usize = 5;
+const MAX_LISTED_ZONES: usize = 5;
 
 /// A hosted zone.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,7 +32,8 @@ pub(crate) struct HostedZone {
 /// The zones that match the settings, not considering tags.
 pub(crate) fn eligible<'a>(settings: &Settings, zones: &'a [HostedZone]) -> Vec<&'a HostedZone> {
     let passes = |zone: &&HostedZone| {
-        settings.zone_type.takes(zone.private) && (settings.zone_ids.is_empty() || settings.zone_ids.contains(&zone.id))
+        settings.zone_type.allows(zone.private)
+            && (settings.zone_ids.is_empty() || settings.zone_ids.contains(&zone.id))
     };
     zones.iter().filter(passes).collect()
 }
@@ -67,20 +67,20 @@ pub(crate) fn choose(
     let chosen: Vec<&&&HostedZone> = above.iter().filter(|zone| Some(zone.name.label_count()) == longest).collect();
     match chosen[..] {
         [zone] => Ok((**zone).clone()),
-        [] => Err(PublishError::NoZone { apex: apex.clone(), words: none(settings, zones, apex) }),
+        [] => Err(PublishError::NoZone { apex: apex.clone(), words: no_match_message(settings, zones, apex) }),
         _ => {
-            let told: Vec<String> = chosen.iter().map(|zone| told(zone)).collect();
-            let words = format!(
+            let matching: Vec<String> = chosen.iter().map(|zone| describe(zone)).collect();
+            let message = format!(
                 "{} hosted zones match: {}; choose one with zoneType, zoneIds or zoneTags",
-                told.len(),
-                told.join(", ")
+                matching.len(),
+                matching.join(", ")
             );
-            Err(PublishError::NoZone { apex: apex.clone(), words })
+            Err(PublishError::NoZone { apex: apex.clone(), words: message })
         }
     }
 }
 
-/// The best zone of the other kind (private if the chosen one is public, or public); none if the settings decide.
+/// The best zone of the other kind (private if the chosen one is public, or public); `None` if the settings decide.
 pub(crate) fn of_other_kind(
     settings: &Settings,
     zones: &[&HostedZone],
@@ -92,14 +92,15 @@ pub(crate) fn of_other_kind(
     choose(settings, &others, tags, apex).ok().filter(|_| settings.zone_ids.is_empty())
 }
 
-/// The private zones below a private zone. A VPC that has both asks only the lower one, even without NS records.
+/// The private zones below a private zone. A VPC that has both resolves from the child zone only, even without NS
+/// records.
 pub(crate) fn hiding(zone: &HostedZone, all: &[HostedZone]) -> Vec<OwnerName> {
     let below = all.iter().filter(|other| zone.private && other.private && other.name.is_below(&zone.name));
     below.map(|other| other.name.clone()).collect()
 }
 
 /// The error text if no zone matches.
-fn none(settings: &Settings, zones: &[&HostedZone], apex: &OwnerName) -> String {
+fn no_match_message(settings: &Settings, zones: &[&HostedZone], apex: &OwnerName) -> String {
     let mut filters = Vec::new();
     if settings.zone_type != ZoneType::Any {
         filters.push(format!("of type {}", settings.zone_type));
@@ -111,18 +112,18 @@ fn none(settings: &Settings, zones: &[&HostedZone], apex: &OwnerName) -> String 
         filters.push("with the tags of zoneTags".to_owned());
     }
     let which = if filters.is_empty() { String::new() } else { format!(" {}", filters.join(", ")) };
-    let mut words = format!("the account has no hosted zone for {apex}{which}");
+    let mut message = format!("the account has no hosted zone for {apex}{which}");
     if !zones.is_empty() {
-        let shown: Vec<String> = zones.iter().take(TOLD).map(|zone| told(zone)).collect();
-        words = format!("{words}; it has {}", shown.join(", "));
-        if zones.len() > TOLD {
-            words = format!("{words} and {} more", zones.len() - TOLD);
+        let shown: Vec<String> = zones.iter().take(MAX_LISTED_ZONES).map(|zone| describe(zone)).collect();
+        message = format!("{message}; it has {}", shown.join(", "));
+        if zones.len() > MAX_LISTED_ZONES {
+            message = format!("{message} and {} more", zones.len() - MAX_LISTED_ZONES);
         }
     }
-    words
+    message
 }
 
-fn told(zone: &HostedZone) -> String {
+fn describe(zone: &HostedZone) -> String {
     let kind = if zone.private { "private" } else { "public" };
     format!("{} ({}, {kind})", zone.name, zone.id)
 }
@@ -147,7 +148,7 @@ mod tests {
         let apex = OwnerName::parse(apex).expect("a name");
         match choose(&settings, &eligible(&settings, zones), &tags, &apex) {
             Ok(zone) => Ok(zone.id),
-            Err(PublishError::NoZone { words, .. }) => Err(words),
+            Err(PublishError::NoZone { words: message, .. }) => Err(message),
             Err(other) => Err(other.to_string()),
         }
     }
@@ -173,7 +174,7 @@ mod tests {
     #[case::by_long_id(json!({"zoneIds": ["/hostedzone/Z4", "Z2"]}), "bar.example.org", "Z4")]
     #[case::by_tag(json!({"zoneTags": {"team": "dns"}}), "example.org", "Z1")]
     #[case::by_tags(json!({"zoneTags": {"team": "web", "stage": 1}}), "example.org", "Z2")]
-    fn the_longest_of_those_that_count_is_chosen(#[case] section: Value, #[case] apex: &str, #[case] id: &str) {
+    fn the_longest_eligible_zone_is_chosen(#[case] section: Value, #[case] apex: &str, #[case] id: &str) {
         assert_eq!(chosen(&section, &account(), apex), Ok(id.to_owned()));
     }
 
@@ -182,12 +183,12 @@ mod tests {
     #[case(json!({"zoneIds": ["Z9"]}), "example.org", "the account has no hosted zone for example.org among zoneIds")]
     #[case(json!({"zoneTags": {"team": "x"}, "zoneType": "public"}), "example.org", "the account has no hosted zone for example.org of type public, with the tags of zoneTags; it has example.org (Z1, public), bar.example.org (Z3, public), longfoo.bar.example.org (Z5, public)")]
     #[case(json!({"zoneType": "private"}), "kubernetes.io", "the account has no hosted zone for kubernetes.io of type private; it has example.org (Z2, private), bar.example.org (Z4, private)")]
-    fn what_is_missing_or_ambiguous_is_told(#[case] section: Value, #[case] apex: &str, #[case] words: &str) {
-        assert_eq!(chosen(&section, &account(), apex), Err(words.to_owned()));
+    fn a_missing_or_ambiguous_zone_is_reported(#[case] section: Value, #[case] apex: &str, #[case] message: &str) {
+        assert_eq!(chosen(&section, &account(), apex), Err(message.to_owned()));
     }
 
     #[test]
-    fn a_name_that_only_ends_alike_is_another() {
+    fn zones_match_only_at_label_boundaries() {
         let zones = [zone("Z1", "example.org", false)];
         assert!(chosen(&json!({}), &zones, "anexample.org").is_err());
     }

@@ -9,17 +9,17 @@ use aws_sdk_route53::{
 };
 
 use crate::{
-    client::{Account, MOST_PAGES, READ_ATTEMPTS},
+    client::{Account, MAX_PAGES, READ_ATTEMPTS},
+    error::ApiError,
     limiter::Urgency,
-    trouble::Trouble,
 };
 
 impl Account {
     /// All health checks of the account. If a page is cut short, missing checks are created again, and the next listing
     /// finds the duplicates; nothing that is in use is deleted.
-    pub(super) async fn health_checks(&self, urgency: Urgency) -> Result<Vec<HealthCheck>, Trouble> {
+    pub(super) async fn health_checks(&self, urgency: Urgency) -> Result<Vec<HealthCheck>, ApiError> {
         let (mut found, mut marker) = (Vec::new(), None);
-        for _ in 0..MOST_PAGES {
+        for _ in 0..MAX_PAGES {
             let request = |client: Client| client.list_health_checks().set_marker(marker.clone()).send();
             let page = self.call(urgency, READ_ATTEMPTS, request).await?;
             found.extend(page.health_checks);
@@ -31,25 +31,25 @@ impl Account {
             }
             marker = page.next_marker;
         }
-        Err(Trouble::Garbage("a list of health checks does not end".to_owned()))
+        Err(ApiError::Garbage("a list of health checks does not end".to_owned()))
     }
 
-    /// Creates a check and returns its ID. Without an answer, only a listing shows whether it exists.
+    /// Creates a check and returns its ID. Without a response, only a listing shows whether it exists.
     pub(super) async fn create_health_check(
         &self,
         reference: &str,
         config: &HealthCheckConfig,
-    ) -> Result<String, Trouble> {
+    ) -> Result<String, ApiError> {
         let request = |client: Client| {
             client.create_health_check().caller_reference(reference).health_check_config(config.clone()).send()
         };
         let created = self.call(Urgency::Change, 1, request).await?.health_check;
         let id = created.map(|check| check.id).filter(|id| !id.is_empty());
-        id.ok_or_else(|| Trouble::Garbage("the new health check has no ID".to_owned()))
+        id.ok_or_else(|| ApiError::Garbage("the new health check has no ID".to_owned()))
     }
 
     /// Deletes a check, unless it is gone already.
-    pub(super) async fn delete_health_check(&self, id: &str) -> Result<(), Trouble> {
+    pub(super) async fn delete_health_check(&self, id: &str) -> Result<(), ApiError> {
         let request = |client: Client| async move {
             match client.delete_health_check().health_check_id(id).send().await {
                 Err(error)
@@ -63,8 +63,8 @@ impl Account {
         self.call(Urgency::Change, READ_ATTEMPTS, request).await
     }
 
-    /// Those of at most ten checks that have a tag with this key.
-    pub(super) async fn health_checks_with_tag(&self, ids: &[String], key: &str) -> Result<BTreeSet<String>, Trouble> {
+    /// Returns the IDs, out of at most ten, of the checks that have a tag with this key.
+    pub(super) async fn health_checks_with_tag(&self, ids: &[String], key: &str) -> Result<BTreeSet<String>, ApiError> {
         let request = |client: Client| {
             let request = client.list_tags_for_resources().resource_type(TagResourceType::Healthcheck);
             request.set_resource_ids(Some(ids.to_vec())).send()
@@ -74,7 +74,7 @@ impl Account {
         Ok(tagged.filter_map(|set| set.resource_id).collect())
     }
 
-    pub(super) async fn tag_health_check(&self, id: &str, tags: &[(&str, &str)]) -> Result<(), Trouble> {
+    pub(super) async fn tag_health_check(&self, id: &str, tags: &[(&str, &str)]) -> Result<(), ApiError> {
         let request = |client: Client| {
             let tags = tags.iter().map(|(key, value)| Tag::builder().key(*key).value(*value).build());
             let request = client.change_tags_for_resource().resource_type(TagResourceType::Healthcheck);

@@ -84,7 +84,7 @@ fn described(check: &HealthCheck, address: Option<IpAddr>, host: Option<&OwnerNa
     config.build().ok().as_ref().and_then(describe).ok_or_else(|| "the check is incomplete".to_owned())
 }
 
-/// The description of a check; none if somebody has disabled or inverted it.
+/// The description of a check; `None` if somebody has disabled or inverted it.
 pub(super) fn describe(config: &HealthCheckConfig) -> Option<String> {
     if config.disabled == Some(true) || config.inverted == Some(true) {
         return None;
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_description_holds_the_whole_check() {
+    fn a_description_survives_a_round_trip() {
         let check = HealthCheck {
             path: "/up?a= port=1 path=x".to_owned(),
             host: Some("Shop.example.com".to_owned()),

@@ -1,4 +1,4 @@
-//! Creates health checks without holding up the zone: a few in each batch, and never after waiting for a token.
+//! Creates health checks without delaying record changes: a few per batch, and only while the rate limit has tokens.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,11 +14,11 @@ use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
 use super::{PAUSE, config, descriptions, reference_prefix};
-use crate::{Route53, limiter::Urgency, quotas::Kind, trouble::Trouble};
+use crate::{Route53, error::ApiError, limiter::Urgency, quotas::Kind};
 
-/// Most creations in one batch: enough for a dual-stack name in three clusters.
-const CREATED_AT_ONCE: usize = 6;
-/// How long one batch may spend on them.
+/// The maximum number of creations in one batch: enough for a dual-stack name in three clusters.
+const MAX_CREATIONS: usize = 6;
+/// The time that one batch may spend on creating checks.
 const DEADLINE: Duration = Duration::from_secs(5);
 
 impl Route53 {
@@ -40,12 +40,13 @@ impl Route53 {
         let time = || self.account.limiter.time_until_spare(Kind::CreateCheck, checks);
         match checks {
             0 => Duration::ZERO,
-            1..=CREATED_AT_ONCE => time(),
+            1..=MAX_CREATIONS => time(),
             _ => time().max(PAUSE),
         }
     }
 
-    /// Creates some of the checks that a batch needs, and returns the outcome of each change that has to do without.
+    /// Creates some of the checks that a batch needs. Returns the outcome of each change whose checks are still
+    /// missing.
     pub(crate) async fn create_checks(&self, batch: &Batch) -> BTreeMap<OwnerName, Outcome> {
         let (apex, began) = (&batch.apex, Instant::now());
         let timed_out =
@@ -57,7 +58,7 @@ impl Route53 {
             Err(error @ (PublishError::NotLeader | PublishError::Denied { .. })) => error,
             Err(error) => {
                 warn!(publisher = self.name, zone = %apex, %error, "health check not created; retrying");
-                // The names come back during the pause, and so get their interim form.
+                // The names are retried during the pause, and are then published without checks for now.
                 self.account.limiter.pause(Kind::CreateCheck, PAUSE.max(began.elapsed() * 10));
                 later(Duration::ZERO)
             }
@@ -65,8 +66,9 @@ impl Route53 {
         self.with_checks(apex, |checks| {
             let groups = batch.changes.iter().filter_map(Change::after);
             let lacking = groups.filter(|group| descriptions(group).any(|one| !checks.ids.contains_key(one)));
-            // After a refusal, the loop plans the name again, and the translation does without checks.
-            let outcome = |group| checks.obstacle(group).map_or_else(|| Outcome::Left(error.clone()), Outcome::Unknown);
+            // After a refusal, the name is planned again and translated without checks.
+            let outcome =
+                |group| checks.unavailable_reason(group).map_or_else(|| Outcome::Left(error.clone()), Outcome::Unknown);
             lacking.map(|group| (group.owner().clone(), outcome(group))).collect()
         })
     }
@@ -76,11 +78,11 @@ impl Route53 {
         for group in batch.changes.iter().filter_map(Change::after) {
             for description in descriptions(group) {
                 if self.with_checks(&batch.apex, |checks| {
-                    checks.ids.contains_key(description) || checks.obstacle(group).is_some()
+                    checks.ids.contains_key(description) || checks.unavailable_reason(group).is_some()
                 }) {
                     continue;
                 }
-                if created == CREATED_AT_ONCE || !self.time_to_create(1).is_zero() {
+                if created == MAX_CREATIONS || !self.time_to_create(1).is_zero() {
                     return Ok(());
                 }
                 created += 1;
@@ -93,9 +95,9 @@ impl Route53 {
 
     /// Creates a check, or notes why Route 53 refuses to.
     async fn create_check(&self, batch: &Batch, description: &String) -> Result<(), PublishError> {
-        let (apex, _turn) = (&batch.apex, self.checking.lock().await);
+        let (apex, _guard) = (&batch.apex, self.checking.lock().await);
         if self.with_checks(apex, |checks| checks.is_incomplete) {
-            self.list_checks(Urgency::Change, apex).await.map_err(|trouble| trouble.for_loop(apex))?;
+            self.list_checks(Urgency::Change, apex).await.map_err(|error| error.into_publish_error(apex))?;
         }
         if self.with_checks(apex, |checks| checks.ids.contains_key(description)) {
             return Ok(());
@@ -111,9 +113,9 @@ impl Route53 {
         let config = config::parse(description);
         let created = match &config {
             Some(config) => self.account.create_health_check(&reference, config).await,
-            None => Err(Trouble::Refused(vec![format!("`{description}` is incomplete")])),
+            None => Err(ApiError::Refused(vec![format!("`{description}` is incomplete")])),
         };
-        let (refused, words) = match created {
+        let (refused, message) = match created {
             Ok(id) => {
                 info!(publisher = self.name, zone = %apex, id, check = description, "health check created");
                 if config.is_some_and(|config| config.r#type == HealthCheckType::Https) {
@@ -126,19 +128,19 @@ impl Route53 {
                 });
                 return Ok(());
             }
-            Err(Trouble::Forbidden(words)) => (None, words),
-            Err(Trouble::Refused(texts)) => {
-                let words = texts.join("; ");
-                ((!words.contains("TooManyHealthChecks")).then(|| description.clone()), words)
+            Err(ApiError::Forbidden(message)) => (None, message),
+            Err(ApiError::Refused(texts)) => {
+                let message = texts.join("; ");
+                ((!message.contains("TooManyHealthChecks")).then(|| description.clone()), message)
             }
-            Err(trouble) => {
-                let error = trouble.for_loop(apex);
+            Err(error) => {
+                let error = error.into_publish_error(apex);
                 self.with_checks(apex, |checks| checks.is_incomplete = error.leaves_doubt());
                 return Err(error);
             }
         };
-        warn!(publisher = self.name, zone = %apex, check = description, words, "health check not created");
-        let why = format!("a health check cannot be created: {words}");
+        warn!(publisher = self.name, zone = %apex, check = description, words = message, "health check not created");
+        let why = format!("a health check cannot be created: {message}");
         self.with_checks(apex, |checks| checks.refusals.insert(refused, (Instant::now(), why)));
         Ok(())
     }

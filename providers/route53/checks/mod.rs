@@ -5,11 +5,11 @@
 //! ```
 //!
 //! Invariants:
-//! * A check is ours if its caller reference starts with the hash of manager, hosted zone and apex. The reference is
+//! * A check is owned if its caller reference starts with the hash of manager, hosted zone and apex. The reference is
 //!   written by the call that creates the check, so no crash can leave a check that the next listing does not
 //!   recognise. Tags are for people, and decide nothing.
 //! * A reference ends in a random part, because that of a deleted check cannot be used again.
-//! * A check is deleted only if no set of the hosted zone uses it, and the change that released it is in force.
+//! * A check is deleted only if no set of the hosted zone uses it, and the change that released it has propagated.
 //! * A deletion cannot be conditional. A linked site therefore first retires the ID in the lease, and no later holder
 //!   uses the check, however late the deletion arrives.
 
@@ -34,11 +34,11 @@ use tracing::{info, warn};
 pub(crate) use self::config::{of_address, of_host};
 use crate::{
     Route53,
-    client::TAGGED_AT_ONCE,
+    client::MAX_TAG_RESOURCES,
+    error::ApiError,
     limiter::Urgency,
     quotas::Kind,
-    reading::{self, Reading},
-    trouble::Trouble,
+    read::{self, ParsedZone},
     wire::HEALTH_CHECK,
 };
 
@@ -47,36 +47,37 @@ pub(crate) const MANAGED_CHECK: &str = "mcdns/health-check";
 /// Starts the identifier of a set with a managed check, so that such sets are recognised after the setting is turned off.
 pub(crate) const CHECKED: &str = "checked/";
 const MANAGER_TAG: &str = "mcdns.io/manager";
-/// How long a refusal to create checks stands. Each new attempt may create and delete the checks that fit the quota.
+/// How long a refusal to create checks is cached. Each new attempt may create and delete the checks that fit the quota.
 const REFUSAL_LIFETIME: Duration = Duration::from_mins(30);
-/// Most deletions between two steps of the loop, which waits for them.
-const DELETED_AT_ONCE: usize = 10;
+/// The maximum number of deletions between two steps of the publishing loop, which waits for them.
+const MAX_DELETIONS: usize = 10;
 /// The pause of creations or deletions after one was throttled.
 const PAUSE: Duration = Duration::from_secs(2);
-/// How long maintenance keeps the loop waiting when it cannot make a call yet.
+/// How long maintenance keeps the publishing loop waiting when it cannot make a call yet.
 const POLL: Duration = Duration::from_millis(50);
 
 /// The managed checks of one zone.
 #[derive(Debug, Default)]
 pub(crate) struct Checks {
-    /// The ID of the hosted zone that they were listed for.
+    /// The ID of the hosted zone that the checks belong to.
     hosted_zone: String,
-    /// The IDs of all that exist.
+    /// The IDs of all existing checks.
     existing: BTreeSet<String>,
-    /// The ID to use for each description. Two leaders may have created the same check; the other one becomes unused.
+    /// The ID to use for each description. Two leaders may have created the same check; the duplicate becomes unused.
     ids: BTreeMap<String, String>,
     tagged: BTreeSet<String>,
     /// IDs that a lease has retired. They are never in `ids`.
     retired: BTreeSet<String>,
-    /// IDs in sets that the loop knows by ID or not at all, as of the last reading.
+    /// The checks that must not be deleted, because foreign sets or sets with an explicit check ID used them at the
+    /// last read.
     pinned: BTreeSet<String>,
     /// Why checks cannot be listed.
-    unlisted: Option<String>,
+    list_error: Option<String>,
     /// When and why one description, or any (`None`), could not be created.
     refusals: BTreeMap<Option<String>, (Instant, String)>,
     /// The last change that took a check out of use.
     released_by: Option<String>,
-    /// A creation got no answer, so a check may exist that is not known.
+    /// A creation got no response, so a check may exist that is not known.
     is_incomplete: bool,
     needs_maintenance: bool,
 }
@@ -103,22 +104,22 @@ impl Checks {
         &self.ids
     }
 
-    /// Why the checks of a group cannot be had now, if so.
-    pub(crate) fn obstacle(&self, group: &Group) -> Option<String> {
+    /// Returns the reason why a group's checks cannot be listed or created, if there is one.
+    pub(crate) fn unavailable_reason(&self, group: &Group) -> Option<String> {
         descriptions(group).find_map(|description| {
             let refusals = [None, Some(description.clone())].into_iter().filter_map(|key| self.refusals.get(&key));
             let mut refusals = refusals.filter(|(at, _)| at.elapsed() < REFUSAL_LIFETIME);
             let refusal = refusals.next().filter(|_| !self.ids.contains_key(description));
-            self.unlisted.as_ref().or(refusal.map(|(_, why)| why)).cloned()
+            self.list_error.as_ref().or(refusal.map(|(_, why)| why)).cloned()
         })
     }
 
-    /// Notes the checks in use by sets that the loop does not know as ours, or knows with an ID.
+    /// Protects from deletion the checks that are used by foreign sets, or by sets with an explicit check ID.
     fn pin(&mut self, sets: &[ResourceRecordSet], zone: &CurrentZone, known: &Descriptions) {
-        let ours =
+        let owned =
             zone.ours().filter_map(|name| zone.names.get(name)).flat_map(|standing| descriptions(&standing.group));
         let mut uses: BTreeMap<&String, usize> = BTreeMap::new();
-        for description in ours {
+        for description in owned {
             *uses.entry(description).or_default() += 1;
         }
         let ids = sets.iter().filter_map(ResourceRecordSet::health_check_id).filter(|id| {
@@ -128,7 +129,7 @@ impl Checks {
         self.pinned = ids.map(str::to_owned).collect();
     }
 
-    /// Takes over a listing of our checks. A description keeps its ID while that exists.
+    /// Replaces the cache with a new listing. A description keeps its ID as long as that check exists.
     fn replace(&mut self, mut listed: Vec<HealthCheck>) {
         let in_use: BTreeSet<String> = std::mem::take(&mut self.ids).into_values().collect();
         listed.sort_by_key(|check| (in_use.contains(&check.id), check.id.clone()));
@@ -138,7 +139,7 @@ impl Checks {
         self.retired.retain(|id| self.existing.contains(id));
         self.tagged.retain(|id| self.existing.contains(id));
         self.refusals.retain(|_, (at, _)| at.elapsed() < REFUSAL_LIFETIME);
-        (self.unlisted, self.is_incomplete, self.needs_maintenance) = (None, false, true);
+        (self.list_error, self.is_incomplete, self.needs_maintenance) = (None, false, true);
     }
 
     fn retire(&mut self, ids: impl IntoIterator<Item = String>) {
@@ -151,7 +152,7 @@ impl Checks {
         let groups = zone.names.values().map(|standing| &standing.group);
         let used: BTreeSet<&String> = groups.flat_map(descriptions).filter_map(|text| self.ids.get(text)).collect();
         let all = self.existing.intersection(&self.retired).chain(self.existing.difference(&self.retired));
-        all.filter(|id| !used.contains(id) && !self.pinned.contains(*id)).take(DELETED_AT_ONCE).cloned().collect()
+        all.filter(|id| !used.contains(id) && !self.pinned.contains(*id)).take(MAX_DELETIONS).cloned().collect()
     }
 }
 
@@ -171,38 +172,38 @@ impl Route53 {
         })
     }
 
-    /// Interprets the sets of a zone together with its checks. Without managed checks, now or left over, this makes no
-    /// call.
-    pub(crate) async fn understand(
+    /// Parses the record sets of a zone and lists its checks. It makes no call if managed checks are off and none
+    /// remain.
+    pub(crate) async fn parse_zone(
         &self,
         apex: &OwnerName,
         hosted_zone: &str,
         sets: &[ResourceRecordSet],
-    ) -> Result<Reading, Trouble> {
+    ) -> Result<ParsedZone, ApiError> {
         let is_checked = |set: &ResourceRecordSet| set.set_identifier().is_some_and(|one| one.starts_with(CHECKED));
         let has_some = self.with_checks(apex, |checks| !checks.existing.is_empty());
         if !(self.settings.managed_health_checks || has_some || sets.iter().any(is_checked)) {
-            return Ok(reading::understand(&self.registry, apex, sets, &Descriptions::default()));
+            return Ok(read::parse_zone(&self.registry, apex, sets, &Descriptions::default()));
         }
-        let _turn = self.checking.lock().await;
+        let _guard = self.checking.lock().await;
         self.with_checks(apex, |checks| {
             hosted_zone.clone_into(&mut checks.hosted_zone);
             checks.retire(self.retired_checks(apex, sets));
         });
         match self.list_checks(Urgency::Background, apex).await {
-            Err(Trouble::Forbidden(words)) => {
-                let why = format!("health checks cannot be listed: {words}");
-                self.with_checks(apex, |checks| checks.unlisted = Some(why));
+            Err(ApiError::Forbidden(message)) => {
+                let why = format!("health checks cannot be listed: {message}");
+                self.with_checks(apex, |checks| checks.list_error = Some(why));
             }
             other => other?,
         }
         let known = self.descriptions(apex);
-        let reading = reading::understand(&self.registry, apex, sets, &known);
-        self.with_checks(apex, |checks| checks.pin(sets, &reading.current, &known));
-        Ok(reading)
+        let parsed = read::parse_zone(&self.registry, apex, sets, &known);
+        self.with_checks(apex, |checks| checks.pin(sets, &parsed.current, &known));
+        Ok(parsed)
     }
 
-    async fn list_checks(&self, urgency: Urgency, apex: &OwnerName) -> Result<(), Trouble> {
+    async fn list_checks(&self, urgency: Urgency, apex: &OwnerName) -> Result<(), ApiError> {
         let mut listed = self.account.health_checks(urgency).await?;
         self.with_checks(apex, |checks| {
             let managers = self.settings.ownership.former_owners.iter().map(String::as_str);
@@ -228,7 +229,7 @@ impl Route53 {
         }
     }
 
-    /// Deletes unused checks and tags the others. After an error, the next reading of the zone starts it again.
+    /// Deletes unused checks and tags the others. After an error, the next read of the zone starts it again.
     pub(crate) async fn maintain_checks(
         &self,
         apex: &OwnerName,
@@ -238,16 +239,16 @@ impl Route53 {
         if !self.checks().get(apex).is_some_and(|checks| checks.needs_maintenance) {
             return false;
         }
-        let Some(_turn) = self.checking.try_lock().ok().filter(|_| self.has_spare(Kind::DeleteCheck)) else {
+        let Some(_guard) = self.checking.try_lock().ok().filter(|_| self.has_spare(Kind::DeleteCheck)) else {
             sleep(POLL).await;
             return true;
         };
-        let progress = self.maintain_some(apex, zone, leadership).await.unwrap_or_else(|trouble| {
-            if matches!(trouble, Trouble::Throttled(_)) {
+        let progress = self.maintain_some(apex, zone, leadership).await.unwrap_or_else(|error| {
+            if matches!(error, ApiError::Throttled(_)) {
                 self.account.limiter.pause(Kind::DeleteCheck, PAUSE);
                 return Progress::More;
             }
-            let error = trouble.for_loop(apex);
+            let error = error.into_publish_error(apex);
             warn!(publisher = self.name, zone = %apex, %error, "cannot delete or tag health checks");
             Progress::Done
         });
@@ -264,15 +265,15 @@ impl Route53 {
         apex: &OwnerName,
         zone: &CurrentZone,
         leadership: &dyn Leadership,
-    ) -> Result<Progress, Trouble> {
+    ) -> Result<Progress, ApiError> {
         if self.with_checks(apex, |checks| checks.is_incomplete) {
             self.list_checks(Urgency::Change, apex).await?;
         }
         if let Some(change) = self.with_checks(apex, |checks| checks.released_by.clone()) {
-            // As for records, a change that cannot be followed counts as in force.
+            // As for records, a change whose status cannot be polled counts as propagated.
             match self.account.in_sync(Urgency::Change, &change).await {
                 Ok(false) => return Ok(Progress::Waiting),
-                Err(trouble @ Trouble::Throttled(_)) => return Err(trouble),
+                Err(error @ ApiError::Throttled(_)) => return Err(error),
                 _ => self.with_checks(apex, |checks| checks.released_by = None),
             }
         }
@@ -281,21 +282,21 @@ impl Route53 {
             let mut retired = self.with_checks(apex, |checks| &checks.retired & &checks.existing);
             retired.extend(unused.iter().cloned());
             let renewal = fence.renew(Some(retired)).await;
-            // Without an answer, the lease may have retired them.
+            // Without a response, the lease may have retired them.
             if fence.is_leased() && renewal != Err(PublishError::NotLeader) {
                 self.with_checks(apex, |checks| checks.retire(unused.iter().cloned()));
             }
-            renewal.map_err(Trouble::Lease)?;
+            renewal.map_err(ApiError::Lease)?;
         }
         for (index, id) in unused.iter().enumerate() {
-            // The first one always goes, because the renewal may have taken the spare request.
+            // Always delete the first check, because the lease renewal may have used the spare request.
             if index > 0 && !self.has_spare(Kind::DeleteCheck) {
                 break;
             }
             if !leadership.holds() {
                 return Ok(Progress::Done);
             }
-            // Without an answer the check may be gone, so nothing may use it before the next listing.
+            // Without a response the check may be gone, so nothing may use it before the next listing.
             self.with_checks(apex, |checks| {
                 checks.ids.retain(|_, other| other != id);
                 checks.existing.remove(id);
@@ -311,7 +312,7 @@ impl Route53 {
         }
         let untagged: BTreeMap<String, String> = self.with_checks(apex, |checks| {
             let untagged = checks.ids.iter().filter(|(_, id)| !checks.tagged.contains(*id));
-            untagged.take(TAGGED_AT_ONCE).map(|(description, id)| (id.clone(), description.clone())).collect()
+            untagged.take(MAX_TAG_RESOURCES).map(|(description, id)| (id.clone(), description.clone())).collect()
         });
         if untagged.is_empty() {
             return Ok(Progress::Done);
@@ -324,8 +325,8 @@ impl Route53 {
             }
             if !tagged.contains(&id) {
                 // A tag's value is short, and cannot hold every character of a path.
-                let words = description.split(' ').take(2).collect::<Vec<_>>().join(" ");
-                let (name, apex) = (format!("mcdns {words:.200}"), apex.to_string());
+                let summary = description.split(' ').take(2).collect::<Vec<_>>().join(" ");
+                let (name, apex) = (format!("mcdns {summary:.200}"), apex.to_string());
                 let tags = [("Name", &*name), (MANAGER_TAG, self.manager.as_str()), ("mcdns.io/zone", &*apex)];
                 self.account.tag_health_check(&id, &tags).await?;
             }
@@ -344,7 +345,7 @@ enum Progress {
     Done,
     /// The next round can start at once.
     More,
-    /// A change is not in force yet.
+    /// A change has not propagated yet.
     Waiting,
 }
 

@@ -15,10 +15,10 @@ use mcdns_publish::{
 };
 use rstest::rstest;
 use serde_json::json;
-use support::{random::Numbers, route53::RecordSet};
+use support::{random::Rng, route53::RecordSet};
 use tokio::sync::watch;
 
-use crate::common::{APEX, Place, Writer, manager, name, wishes};
+use crate::fixture::{APEX, Fixture, Writer, desired, manager, name};
 
 const ZONE: &str = "gslb.example.com";
 const NS1: &str = "ns1.gslb 60 A 192.0.2.1";
@@ -47,12 +47,12 @@ impl WantedSource for Source {
 fn servers(lines: &[&str]) -> Source {
     let (glue, bare): (Vec<&str>, Vec<&str>) = lines.iter().partition(|line| line.contains(' '));
     let mut servers: BTreeMap<_, _> = bare.iter().map(|one| (name(&format!("{one}.{APEX}")), Vec::new())).collect();
-    servers.extend(wishes(&glue).0.into_iter().map(|(owner, wanted)| (owner, wanted.rrsets)));
-    Source(Some(Delegation { ttl: 60, servers, doubt: None }), wishes(&["www 60 A 192.0.2.80"]))
+    servers.extend(desired(&glue).0.into_iter().map(|(owner, wanted)| (owner, wanted.rrsets)));
+    Source(Some(Delegation { ttl: 60, servers, doubt: None }), desired(&["www 60 A 192.0.2.80"]))
 }
 
-fn destination(place: &Place, zones: &[&str]) -> Destination {
-    let publisher = place.publisher(&json!({"ownership": {"formerOwners": ["old"]}}));
+fn destination(fixture: &Fixture, zones: &[&str]) -> Destination {
+    let publisher = fixture.publisher(&json!({"ownership": {"formerOwners": ["old"]}}));
     publisher.registry().expect("a registry").delegate(&[name(ZONE)]);
     let zones = zones.iter().map(|zone| name(zone)).collect();
     Destination {
@@ -64,8 +64,8 @@ fn destination(place: &Place, zones: &[&str]) -> Destination {
     }
 }
 
-fn start(place: &Place, zones: &[&str], adopt: bool) -> PublishedZone {
-    let (to, options) = (destination(place, zones), PlanOptions { adopt, ..PlanOptions::default() });
+fn start(fixture: &Fixture, zones: &[&str], adopt: bool) -> PublishedZone {
+    let (to, options) = (destination(fixture, zones), PlanOptions { adopt, ..PlanOptions::default() });
     let leads = Arc::new(watch::channel(true).1);
     PublishedZone::new(to.publisher.clone(), manager(), name(APEX), options, GuardOptions::default(), leads)
         .delegating(&to)
@@ -78,18 +78,18 @@ async fn publish(zone: &mut PublishedZone, source: &Source) -> (usize, String) {
     (step.done, zone.last_plan().skipped.iter().map(|one| one.why.to_string()).collect())
 }
 
-fn put(place: &Place, owner: &str, kind: &str, value: &str) {
-    place.service.put_foreign(&place.zone, RecordSet::new(&format!("{owner}.{APEX}."), kind, 60, &[value]));
+fn put(fixture: &Fixture, owner: &str, kind: &str, value: &str) {
+    fixture.service.put_foreign(&fixture.zone, RecordSet::new(&format!("{owner}.{APEX}."), kind, 60, &[value]));
 }
 
 #[tokio::test]
 async fn a_delegation_outlives_its_zone_and_its_setting() {
-    let place = Place::new();
-    let mut zone = start(&place, &[APEX], false);
+    let fixture = Fixture::new();
+    let mut zone = start(&fixture, &[APEX], false);
     publish(&mut zone, &servers(&[NS1])).await;
-    assert_eq!(place.lines(), [DELEGATED[0], DELEGATED[1], "www.example.com. A 192.0.2.80"]);
-    assert!(place.marks().iter().all(|mark| !mark.contains("gslb.example.com. TXT")), "{:?}", place.marks());
-    assert_eq!(publish(&mut start(&place, &[], false), &servers(&[NS1])).await, (0, String::new()));
+    assert_eq!(fixture.lines(), [DELEGATED[0], DELEGATED[1], "www.example.com. A 192.0.2.80"]);
+    assert!(fixture.marks().iter().all(|mark| !mark.contains("gslb.example.com. TXT")), "{:?}", fixture.marks());
+    assert_eq!(publish(&mut start(&fixture, &[], false), &servers(&[NS1])).await, (0, String::new()));
 
     let mut doubtful = servers(&[NS2]);
     doubtful.0.as_mut().expect("servers").doubt = Some("unread".to_owned());
@@ -102,29 +102,29 @@ async fn a_delegation_outlives_its_zone_and_its_setting() {
         let (done, skipped) = publish(&mut zone, &source).await;
         assert!(done == 0 && skipped.contains(why), "{skipped}");
     }
-    place.writer(&json!({})).converge(&Wishes::default()).await;
-    assert_eq!(place.lines(), DELEGATED);
-    assert_eq!(publish(&mut start(&place, &[], false), &servers(&[NS1])).await, (0, String::new()));
+    fixture.writer(&json!({})).converge(&Wishes::default()).await;
+    assert_eq!(fixture.lines(), DELEGATED);
+    assert_eq!(publish(&mut start(&fixture, &[], false), &servers(&[NS1])).await, (0, String::new()));
 }
 
 #[tokio::test]
-async fn earlier_records_go_only_once_the_delegation_hides_them() {
-    let place = Place::new();
+async fn earlier_records_are_deleted_only_once_the_delegation_hides_them() {
+    let fixture = Fixture::new();
     let mut lines: Vec<_> = (0..12).map(|index| format!("w{index}.gslb 60 CNAME gslb.example.com.")).collect();
     lines.push("gslb 60 A 192.0.2.9".to_owned());
-    let earlier = wishes(&lines.iter().map(String::as_str).collect::<Vec<_>>());
-    Writer::new(place.publisher(&json!({})), name(ZONE)).converge(&earlier).await;
-    let (before, source) = (place.lines(), Source(servers(&[NS1]).0, earlier));
-    place.service.refuse("gslb.example.com.", Some("not allowed"));
-    publish(&mut start(&place, &[], false), &source).await;
-    assert!(before.iter().all(|line| place.lines().contains(line)), "{:?}", place.lines());
-    place.service.refuse("gslb.example.com.", None);
-    let mut zone = start(&place, &[], false);
+    let earlier = desired(&lines.iter().map(String::as_str).collect::<Vec<_>>());
+    Writer::new(fixture.publisher(&json!({})), name(ZONE)).converge(&earlier).await;
+    let (before, source) = (fixture.lines(), Source(servers(&[NS1]).0, earlier));
+    fixture.service.refuse("gslb.example.com.", Some("not allowed"));
+    publish(&mut start(&fixture, &[], false), &source).await;
+    assert!(before.iter().all(|line| fixture.lines().contains(line)), "{:?}", fixture.lines());
+    fixture.service.refuse("gslb.example.com.", None);
+    let mut zone = start(&fixture, &[], false);
     for _ in 0..2 {
         publish(&mut zone, &source).await;
     }
-    assert_eq!(place.lines(), DELEGATED);
-    assert_eq!(place.marks().len(), 2);
+    assert_eq!(fixture.lines(), DELEGATED);
+    assert_eq!(fixture.marks().len(), 2);
 }
 
 #[rstest]
@@ -133,34 +133,34 @@ async fn a_zone_stays_published_while_its_delegation_is_blocked(
     #[values(&[][..], &[APEX][..])] zones: &[&str],
     #[values("foreign", "glue", "doubt", "refused")] obstacle: &str,
 ) {
-    let (place, mut random) = (Place::new(), Numbers::from_env());
-    let as_zone = async |line| Writer::new(place.publisher(&json!({})), name(ZONE)).converge(&wishes(&[line])).await;
-    let published = || place.lines().into_iter().filter(|line| line.starts_with(['a', 'b'])).collect::<Vec<_>>();
+    let (fixture, mut random) = (Fixture::new(), Rng::from_env());
+    let as_zone = async |line| Writer::new(fixture.publisher(&json!({})), name(ZONE)).converge(&desired(&[line])).await;
+    let published = || fixture.lines().into_iter().filter(|line| line.starts_with(['a', 'b'])).collect::<Vec<_>>();
     as_zone("a.gslb 60 A 192.0.2.9").await;
     let mut source = servers(&[NS1]);
     match obstacle {
-        "foreign" => put(&place, "mail.gslb", "A", "192.0.2.25"),
+        "foreign" => put(&fixture, "mail.gslb", "A", "192.0.2.25"),
         "glue" => source = servers(&["ns1.gslb"]),
         "doubt" => source.0.as_mut().expect("servers").doubt = Some("unread".to_owned()),
-        _ => place.service.refuse("gslb.example.com.", Some("not allowed")),
+        _ => fixture.service.refuse("gslb.example.com.", Some("not allowed")),
     }
     let states = [
         &["a.gslb 60 A 192.0.2.1", "b.gslb 60 AAAA 2001:db8::1"][..],
         &["a.gslb 60 A 192.0.2.2", "b.gslb 60 CNAME a.gslb.example.com."],
         &[],
     ];
-    let mut zone = start(&place, zones, false);
+    let mut zone = start(&fixture, zones, false);
     for state in [0, 1, 2, 1, 0, 2, 0].map(|index| states[index]) {
         if random.below(2) == 0 {
-            zone = start(&place, zones, false);
+            zone = start(&fixture, zones, false);
         }
-        source.1 = wishes(state);
+        source.1 = desired(state);
         publish(&mut zone, &source).await;
         assert_eq!(published(), state.iter().map(|line| line.replace(" 60", ".example.com.")).collect::<Vec<_>>());
     }
     let drained = [name(ZONE), name("a.gslb.example.com")].into();
     assert!(zone.holds(&source, &drained).await, "a drain does not wait for the delegation");
-    source.1 = wishes(states[1]);
+    source.1 = desired(states[1]);
     assert!(!zone.holds(&source, &drained).await, "it waits for the names");
     assert_eq!(publish(&mut zone, &Source(None, Wishes::default())).await.0, 0, "a lost Domain deletes nothing");
     as_zone("a.gslb 60 A 192.0.2.8").await;
@@ -169,12 +169,12 @@ async fn a_zone_stays_published_while_its_delegation_is_blocked(
 
 #[tokio::test]
 async fn a_zone_that_was_never_published_stays_out_of_the_parent() {
-    let (place, source) = (Place::new(), Source(servers(&[NS1]).0, wishes(&["a.gslb 60 A 192.0.2.1"])));
-    place.service.refuse("gslb.example.com.", Some("not allowed"));
+    let (fixture, source) = (Fixture::new(), Source(servers(&[NS1]).0, desired(&["a.gslb 60 A 192.0.2.1"])));
+    fixture.service.refuse("gslb.example.com.", Some("not allowed"));
     for changes in [1, 0] {
-        assert_eq!(publish(&mut start(&place, &[], false), &source).await.0, changes);
+        assert_eq!(publish(&mut start(&fixture, &[], false), &source).await.0, changes);
     }
-    assert_eq!(place.lines(), DELEGATED[1..]);
+    assert_eq!(fixture.lines(), DELEGATED[1..]);
 }
 
 #[rstest]
@@ -188,56 +188,56 @@ async fn a_delegation_is_taken_over_only_on_request_and_without_its_ds(
     #[case] adopt: bool,
     #[case] is_taken: bool,
 ) {
-    let (place, ds) = (Place::new(), format!("1 13 2 {}", "AB".repeat(32)));
+    let (fixture, ds) = (Fixture::new(), format!("1 13 2 {}", "AB".repeat(32)));
     for (kind, value) in [("NS", "ns1.gslb.example.com."), ("DS", &ds)] {
-        put(&place, "gslb", kind, value);
+        put(&fixture, "gslb", kind, value);
         if let Some(owner) = owner {
             let text = format!("\"heritage=external-dns,external-dns/owner={owner}\"");
-            put(&place, &format!("{}-gslb", kind.to_lowercase()), "TXT", &text);
+            put(&fixture, &format!("{}-gslb", kind.to_lowercase()), "TXT", &text);
         }
     }
-    let (done, skipped) = publish(&mut start(&place, &[], adopt), &servers(&[NS1])).await;
+    let (done, skipped) = publish(&mut start(&fixture, &[], adopt), &servers(&[NS1])).await;
     assert_eq!((done > 0, skipped.is_empty()), (is_taken, is_taken), "{skipped}");
-    publish(&mut start(&place, &[], false), &servers(&[NS2])).await;
-    assert_eq!(place.lines().contains(&"gslb.example.com. NS ns2.gslb.example.com.".to_owned()), is_taken);
-    assert!(place.service.batches(&place.zone).iter().flatten().all(|change| change.set.kind != "DS"));
+    publish(&mut start(&fixture, &[], false), &servers(&[NS2])).await;
+    assert_eq!(fixture.lines().contains(&"gslb.example.com. NS ns2.gslb.example.com.".to_owned()), is_taken);
+    assert!(fixture.service.batches(&fixture.zone).iter().flatten().all(|change| change.set.kind != "DS"));
 }
 
 #[tokio::test]
-async fn records_of_others_are_not_hidden_and_keep_their_glue() {
-    let place = Place::new();
-    put(&place, "mail.gslb", "A", "192.0.2.25");
-    put(&place, "other", "NS", "ns1.gslb.example.com.");
-    let (done, skipped) = publish(&mut start(&place, &[], false), &servers(&[NS1])).await;
+async fn foreign_records_are_not_hidden_and_keep_their_glue() {
+    let fixture = Fixture::new();
+    put(&fixture, "mail.gslb", "A", "192.0.2.25");
+    put(&fixture, "other", "NS", "ns1.gslb.example.com.");
+    let (done, skipped) = publish(&mut start(&fixture, &[], false), &servers(&[NS1])).await;
     assert!(done == 0 && skipped.contains("would hide mail.gslb.example.com"), "{skipped}");
-    let mut zone = start(&place, &[], true);
+    let mut zone = start(&fixture, &[], true);
     for server in [NS1, NS2] {
         assert_eq!(publish(&mut zone, &servers(&[server])).await, (2, String::new()));
     }
-    assert_eq!(place.lines().len(), 5);
+    assert_eq!(fixture.lines().len(), 5);
 }
 
 #[tokio::test]
 async fn records_of_a_former_owner_wait_for_a_release() {
-    let (place, source) = (Place::new(), servers(&[NS1]));
-    put(&place, "mail.gslb", "A", "192.0.2.25");
-    put(&place, "a-mail.gslb", "TXT", "\"heritage=external-dns,external-dns/owner=old\"");
-    let mut zone = start(&place, &[], false);
+    let (fixture, source) = (Fixture::new(), servers(&[NS1]));
+    put(&fixture, "mail.gslb", "A", "192.0.2.25");
+    put(&fixture, "a-mail.gslb", "TXT", "\"heritage=external-dns,external-dns/owner=old\"");
+    let mut zone = start(&fixture, &[], false);
     assert!(publish(&mut zone, &source).await.1.contains("would hide mail.gslb.example.com"));
-    let mut zone = start(&place, &[], true);
+    let mut zone = start(&fixture, &[], true);
     for _ in 0..2 {
         publish(&mut zone, &source).await;
     }
     let checksum = zone.last_plan().held[0].checksum.clone();
-    zone.apply_reviewed(&source, &checksum, true, Timestamp(0)).await.expect("a reading");
-    assert_eq!(place.lines(), DELEGATED);
+    zone.apply_reviewed(&source, &checksum, true, Timestamp(0)).await.expect("a successful read");
+    assert_eq!(fixture.lines(), DELEGATED);
 }
 
 #[tokio::test]
 async fn a_lease_holder_with_an_older_report_changes_nothing() {
-    let place = Place::new();
+    let fixture = Fixture::new();
     let [mut ohio, mut tokyo] = ["ohio", "tokyo"].map(|site| {
-        let to = destination(&place, &[]);
+        let to = destination(&fixture, &[]);
         let mut site = TestSite::new(to.publisher.clone(), manager(), name(APEX), site, &["ohio", "tokyo"]);
         site.zone = site.zone.delegating(&to);
         site
@@ -256,78 +256,80 @@ async fn a_lease_holder_with_an_older_report_changes_nothing() {
 #[tokio::test]
 async fn every_listed_server_has_glue_whatever_is_wanted_or_refused() {
     let choices = [NS1, NS2, "ns1.gslb 60 AAAA 2001:db8::1", "gslb 60 A 192.0.2.3", "gslb", "ns1.gslb", "ns2.gslb"];
-    let (place, mut random) = (Place::new(), Numbers::from_env());
-    let mut zone = start(&place, &[], false);
+    let (fixture, mut random) = (Fixture::new(), Rng::from_env());
+    let mut zone = start(&fixture, &[], false);
     publish(&mut zone, &servers(&[NS1])).await;
     for round in 0..80 {
         let wanted: Vec<_> = choices.into_iter().filter(|_| random.below(3) == 0).collect();
         let refused = format!("{}{ZONE}.", ["", "ns1.", "ns2.", "none."][random.below(4)]);
-        place.service.refuse(&refused, Some("not allowed"));
+        fixture.service.refuse(&refused, Some("not allowed"));
         if random.below(4) == 0 {
-            zone = start(&place, &[], false);
+            zone = start(&fixture, &[], false);
         }
         publish(&mut zone, &servers(&wanted)).await;
-        place.service.refuse(&refused, None);
-        let records = place.service.records(&place.zone);
+        fixture.service.refuse(&refused, None);
+        let records = fixture.service.records(&fixture.zone);
         let cut = records.iter().find(|set| set.name == "gslb.example.com." && set.kind == "NS").expect("NS records");
         let has_glue = |server| records.iter().any(|set| &set.name == server && set.kind.starts_with('A'));
-        assert!(cut.values.iter().all(has_glue), "round {round}: {wanted:?}: {:?}", place.lines());
+        assert!(cut.values.iter().all(has_glue), "round {round}: {wanted:?}: {:?}", fixture.lines());
     }
     zone.converge(&servers(&[NS1]), Scope::Zone, Timestamp(0).plus_seconds(7200)).await;
-    assert_eq!(place.lines(), DELEGATED);
+    assert_eq!(fixture.lines(), DELEGATED);
 }
 
 #[tokio::test]
 async fn names_of_the_parent_fail_over_until_the_delegated_zone_exists() {
-    let place = Place::new();
+    let fixture = Fixture::new();
     for data in ["A 192.0.2.1", "A 192.0.2.2", "CNAME www.example.com."] {
-        let source = Source(None, wishes(&[&format!("app.gslb 60 {data}"), "www 60 A 192.0.2.80"]));
-        publish(&mut start(&place, &[APEX], false), &source).await;
-        assert_eq!(place.lines()[0], format!("app.gslb.example.com. {data}"));
+        let source = Source(None, desired(&[&format!("app.gslb 60 {data}"), "www 60 A 192.0.2.80"]));
+        publish(&mut start(&fixture, &[APEX], false), &source).await;
+        assert_eq!(fixture.lines()[0], format!("app.gslb.example.com. {data}"));
     }
-    publish(&mut start(&place, &[APEX], false), &Source(None, wishes(&["www 60 A 192.0.2.80"]))).await;
-    assert_eq!(place.lines(), ["www.example.com. A 192.0.2.80"]);
+    publish(&mut start(&fixture, &[APEX], false), &Source(None, desired(&["www 60 A 192.0.2.80"]))).await;
+    assert_eq!(fixture.lines(), ["www.example.com. A 192.0.2.80"]);
 }
 
 #[tokio::test]
 async fn a_record_that_is_added_while_a_delegation_waits_is_not_hidden() {
-    let place = Place::new();
-    let mut zone = start(&place, &[], false);
+    let fixture = Fixture::new();
+    let mut zone = start(&fixture, &[], false);
     publish(&mut zone, &servers(&["ns1.gslb"])).await;
-    put(&place, "mail.gslb", "A", "192.0.2.25");
+    put(&fixture, "mail.gslb", "A", "192.0.2.25");
     assert!(publish(&mut zone, &servers(&[NS1])).await.1.contains("would hide mail.gslb.example.com"));
-    assert!(!place.lines().contains(&DELEGATED[0].to_owned()));
+    assert!(!fixture.lines().contains(&DELEGATED[0].to_owned()));
 }
 
 #[tokio::test]
 async fn names_in_a_private_zone_fail_over_until_their_delegation_is_released() {
     let service = support::route53::Route53::start();
-    let place =
-        Place { zone: service.create_zone(APEX, true, &[]), service, credentials: crate::common::credentials() };
-    Writer::new(place.publisher(&json!({})), name(ZONE)).converge(&wishes(&["a.gslb 60 A 10.0.0.1"])).await;
-    let (mut zone, source) = (start(&place, &[], false), Source(servers(&[NS1]).0, wishes(&["a.gslb 60 A 10.0.0.2"])));
+    let fixture =
+        Fixture { zone: service.create_zone(APEX, true, &[]), service, credentials: crate::fixture::credentials() };
+    Writer::new(fixture.publisher(&json!({})), name(ZONE)).converge(&desired(&["a.gslb 60 A 10.0.0.1"])).await;
+    let (mut zone, source) =
+        (start(&fixture, &[], false), Source(servers(&[NS1]).0, desired(&["a.gslb 60 A 10.0.0.2"])));
     for _ in 0..2 {
         publish(&mut zone, &source).await;
     }
     let held = zone.last_plan().held[0].clone();
     assert!(held.why.to_string().contains("Resolver delegation rule"), "{held:?}");
     assert!(
-        place.lines().contains(&"a.gslb.example.com. A 10.0.0.2".to_owned())
-            && !place.lines().concat().contains(" NS ")
+        fixture.lines().contains(&"a.gslb.example.com. A 10.0.0.2".to_owned())
+            && !fixture.lines().concat().contains(" NS ")
     );
     zone.release(&held.checksum);
     for _ in 0..2 {
         publish(&mut zone, &source).await;
     }
-    assert_eq!(place.lines(), DELEGATED);
+    assert_eq!(fixture.lines(), DELEGATED);
 }
 
 #[tokio::test]
 async fn a_private_child_is_delegated_on_request() {
-    let place = Place::new();
-    let publisher = place.publisher(&json!({"zoneIds": [place.service.create_zone(ZONE, true, &[])]}));
-    let mut zone = start(&place, &[APEX], false).beside(vec![mcdns_publish::Neighbour { apex: name(ZONE), publisher }]);
+    let fixture = Fixture::new();
+    let publisher = fixture.publisher(&json!({"zoneIds": [fixture.service.create_zone(ZONE, true, &[])]}));
+    let mut zone =
+        start(&fixture, &[APEX], false).beside(vec![mcdns_publish::Neighbour { apex: name(ZONE), publisher }]);
     publish(&mut zone, &servers(&[NS1])).await;
-    assert_eq!(place.lines()[..2], DELEGATED);
+    assert_eq!(fixture.lines()[..2], DELEGATED);
     assert!(zone.notices().is_empty());
 }

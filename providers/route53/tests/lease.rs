@@ -13,8 +13,8 @@ use mcdns_publish::{EngineSource, RoutedName, WantedSource, battery::TestSite};
 use support::route53::{Action, Fault};
 
 use crate::{
-    common::{
-        APEX, Place,
+    fixture::{
+        APEX, Fixture,
         federation::{Federation, GLOBAL, policy},
         manager, name,
     },
@@ -24,14 +24,14 @@ use crate::{
 const TIERS: &str = "check tiers=a+b weights=a:3+b:1+c:1";
 
 /// Site `a` has published a policy with health checks.
-async fn setup() -> (Place, Federation, [TestSite; 2]) {
-    let (place, federation) = (Place::new(), Federation::service(THREE));
+async fn setup() -> (Fixture, Federation, [TestSite; 2]) {
+    let (fixture, federation) = (Fixture::new(), Federation::service(THREE));
     federation.set_policy(Some(policy(TIERS)));
-    let site = |site| TestSite::new(place.publisher(&managed()), manager(), name(APEX), site, &["a", "b"]);
+    let site = |site| TestSite::new(fixture.publisher(&managed()), manager(), name(APEX), site, &["a", "b"]);
     let mut sites = ["a", "b"].map(site);
     sites[0].run(1).await;
     publish(&mut sites[0], &federation).await;
-    (place, federation, sites)
+    (fixture, federation, sites)
 }
 
 async fn publish(site: &mut TestSite, federation: &Federation) {
@@ -41,17 +41,17 @@ async fn publish(site: &mut TestSite, federation: &Federation) {
 
 #[tokio::test]
 async fn a_deposed_site_deletes_no_health_check() {
-    let (place, federation, [mut a, mut b]) = setup().await;
-    let checks = place.service.health_checks().into_keys();
+    let (fixture, federation, [mut a, mut b]) = setup().await;
+    let checks = fixture.service.health_checks().into_keys();
     federation.set_policy(None);
     publish(&mut a, &federation).await;
     b.run(35).await;
     federation.set_policy(Some(policy(TIERS)));
     publish(&mut b, &federation).await;
     while a.zone.maintain().await {}
-    assert!(place.service.health_checks().into_keys().eq(checks));
+    assert!(fixture.service.health_checks().into_keys().eq(checks));
     assert!(!a.lease.status().is_held);
-    for batch in &place.service.batches(&place.zone)[1..] {
+    for batch in &fixture.service.batches(&fixture.zone)[1..] {
         let lease = batch.iter().filter(|change| change.set.name.starts_with("_mcdns-lease-"));
         assert_eq!(lease.map(|change| change.action).collect::<Vec<_>>(), [Action::Delete, Action::Create]);
     }
@@ -59,44 +59,44 @@ async fn a_deposed_site_deletes_no_health_check() {
 
 #[tokio::test]
 async fn a_retired_health_check_is_never_used_again() {
-    let (place, federation, [mut a, mut b]) = setup().await;
-    let retired = place.service.health_checks();
+    let (fixture, federation, [mut a, mut b]) = setup().await;
+    let retired = fixture.service.health_checks();
     federation.set_policy(None);
     publish(&mut a, &federation).await;
     // The checks are retired but still exist, as if the deletions were delayed.
-    place.service.fail("DeleteHealthCheck", Fault::AccessDenied, 1);
+    fixture.service.fail("DeleteHealthCheck", Fault::AccessDenied, 1);
     while a.zone.maintain().await {}
     b.run(35).await;
     federation.set_policy(Some(policy(TIERS)));
     publish(&mut b, &federation).await;
-    assert_eq!(place.service.health_checks().len(), 6);
+    assert_eq!(fixture.service.health_checks().len(), 6);
     while b.zone.maintain().await {}
-    let left = place.service.health_checks();
+    let left = fixture.service.health_checks();
     assert!(left.len() == 3 && left.keys().all(|id| !retired.contains_key(id)), "{left:?}");
-    assert!(place.service.deleted_in_use().is_empty());
-    place.assert_no_gap(&[GLOBAL]);
+    assert!(fixture.service.deleted_in_use().is_empty());
+    fixture.assert_no_gap(&[GLOBAL]);
 }
 
 #[tokio::test]
 async fn an_older_report_adds_no_routed_set() {
-    let (place, federation, [_, mut b]) = setup().await;
+    let (fixture, federation, [_, mut b]) = setup().await;
     federation.set_clusters("a us-east-2 52.0.0.9");
     b.run(35).await;
     publish(&mut b, &federation).await;
-    assert!(!place.lines().concat().contains("52.0.0.9"), "{:?}", place.lines());
-    assert_eq!(place.global(""), "2 100%");
+    assert!(!fixture.lines().concat().contains("52.0.0.9"), "{:?}", fixture.lines());
+    assert_eq!(fixture.global(""), "2 100%");
     b.view.sites.get_mut("a").expect("a site").sequence = 2;
     publish(&mut b, &federation).await;
-    assert_eq!(place.global(""), "2 25%, 9 75%");
+    assert_eq!(fixture.global(""), "2 25%, 9 75%");
 }
 
 #[tokio::test]
 async fn a_lease_with_another_ttl_quarantines_no_name() {
-    let (place, federation, [mut a, _]) = setup().await;
-    let mut records = place.service.records(&place.zone).into_iter();
+    let (fixture, federation, [mut a, _]) = setup().await;
+    let mut records = fixture.service.records(&fixture.zone).into_iter();
     let mut lease = records.find(|set| set.name.starts_with("_mcdns-lease-")).expect("a lease");
     lease.ttl = Some(300);
-    place.service.put_foreign(&place.zone, lease);
+    fixture.service.put_foreign(&fixture.zone, lease);
     federation.set_policy(None);
     assert_eq!(a.publish(&federation.source()).await.error.map(|error| error.kind()), Some("conflict"));
     publish(&mut a, &federation).await;
@@ -129,18 +129,18 @@ impl WantedSource for Versioned {
 
 #[tokio::test]
 async fn an_older_policy_is_published_only_if_all_addresses_are_down() {
-    let (place, federation, [mut a, mut b]) = setup().await;
+    let (fixture, federation, [mut a, mut b]) = setup().await;
     a.view.sites.get_mut("a").expect("a site").config = (1, 20, 0);
     a.run(10).await;
     federation.set_policy(Some(policy("check weights=a:4+b:3+c:1")));
     publish(&mut a, &federation).await;
-    let newer = place.global("");
+    let newer = fixture.global("");
     b.run(35).await;
-    let mut answers = async |words: &str, version, failing: &[&str]| {
-        federation.set_policy(Some(policy(words)));
+    let mut answers = async |spec: &str, version, failing: &[&str]| {
+        federation.set_policy(Some(policy(spec)));
         federation.fail(failing);
         assert_eq!(b.publish(&Versioned(federation.source(), version)).await.error, None);
-        place.global("")
+        fixture.global("")
     };
     let older = "check weights=a:1+b:1+c:1";
     assert_eq!(answers(older, 10, &[]).await, newer);
@@ -151,12 +151,12 @@ async fn an_older_policy_is_published_only_if_all_addresses_are_down() {
     assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.2", "52.0.0.3"]).await, "3 100%");
     // Route 53 runs the checks itself.
     assert_eq!(answers(older, 10, &["52.0.0.1", "52.0.0.3"]).await, "2 50%, 3 50%");
-    place.assert_no_gap(&[GLOBAL]);
+    fixture.assert_no_gap(&[GLOBAL]);
 }
 
 #[tokio::test]
 async fn an_external_target_of_an_older_policy_is_withheld() {
-    let (place, federation, [mut a, mut b]) = setup().await;
+    let (fixture, federation, [mut a, mut b]) = setup().await;
     a.view.sites.get_mut("a").expect("a site").config = (1, 20, 0);
     federation.set_policy(Some(policy("check")));
     publish(&mut a, &federation).await;
@@ -167,13 +167,13 @@ async fn an_external_target_of_an_older_policy_is_withheld() {
     for (version, failing) in [(10, 0..0), (10, 0..2), (10, 1..3), (10, 0..3), (30, 0..3)] {
         federation.fail(&all[failing]);
         assert_eq!(b.publish(&Versioned(federation.source(), version)).await.error, None);
-        assert_eq!(place.lines().concat().contains("52.0.0.7"), version > 20, "{:?}", place.lines());
+        assert_eq!(fixture.lines().concat().contains("52.0.0.7"), version > 20, "{:?}", fixture.lines());
     }
 }
 
 #[tokio::test]
-async fn an_older_policy_replaces_a_primary_without_backends_but_no_unknown_one() {
-    let (place, federation, [mut a, mut b]) = setup().await;
+async fn an_older_policy_replaces_a_primary_only_if_it_is_known_to_lack_backends() {
+    let (fixture, federation, [mut a, mut b]) = setup().await;
     a.view.sites.get_mut("a").expect("a site").config = (1, 20, 0);
     federation.set_policy(Some(policy("tiers=c/b")));
     let newer = Federation::service("c eu-west-1 52.0.0.9");
@@ -184,13 +184,13 @@ async fn an_older_policy_replaces_a_primary_without_backends_but_no_unknown_one(
         federation.set_clusters(cluster);
         federation.set_ready("c", 0);
         publish(&mut b, &federation).await;
-        assert_eq!(place.global(""), expected);
+        assert_eq!(fixture.global(""), expected);
     }
 }
 
 #[tokio::test]
 async fn a_holder_with_an_older_policy_follows_a_changed_address() {
-    let (place, federation, [mut a, mut b]) = setup().await;
+    let (fixture, federation, [mut a, mut b]) = setup().await;
     a.view.sites.get_mut("a").expect("a site").config = (1, 20, 0);
     federation.set_policy(Some(policy("tiers=c/b")));
     publish(&mut a, &federation).await;
@@ -199,6 +199,6 @@ async fn a_holder_with_an_older_policy_follows_a_changed_address() {
     for (cluster, expected) in [("c eu-west-1 52.0.0.5", "5 100%"), ("c eu-west-1 52.0.0.4", "4 100%")] {
         federation.set_clusters(cluster);
         publish(&mut b, &federation).await;
-        assert_eq!(place.global(""), expected);
+        assert_eq!(fixture.global(""), expected);
     }
 }

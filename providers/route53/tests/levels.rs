@@ -8,21 +8,21 @@ use rstest::rstest;
 use serde_json::json;
 use tokio::sync::watch;
 
-use crate::common::{APEX, Place, federation::Federation, manager, name};
+use crate::fixture::{APEX, Fixture, federation::Federation, manager, name};
 
 #[rstest]
 #[tokio::test]
 async fn an_omitted_name_follows_its_service_until_it_is_deleted(
     #[values(Policy::Sync, Policy::UpsertOnly)] policy: Policy,
 ) {
-    let (place, federation) = (Place::new(), Federation::service("a r 52.0.0.1; b s 52.0.0.2"));
-    let mut writer = place.writer(&json!({}));
+    let (fixture, federation) = (Fixture::new(), Federation::service("a r 52.0.0.1; b s 52.0.0.2"));
+    let mut writer = fixture.writer(&json!({}));
     writer.settle(&federation).await;
     let (options, guard) = (PlanOptions { policy, adopt: false }, GuardOptions { from: 1, ..GuardOptions::default() });
     let leads = Arc::new(watch::channel(true).1);
     writer.zone = PublishedZone::new(writer.publisher.clone(), manager(), name(APEX), options, guard, leads);
     let source = federation.source().omitting(OmittedLevels::new(true, true));
-    let count = |part: &str| place.lines().iter().filter(|line| line.contains(part)).count();
+    let count = |part: &str| fixture.lines().iter().filter(|line| line.contains(part)).count();
     // The levels of a new region are not created.
     federation.set_clusters("c t 52.0.0.3");
     writer.step(&source, Scope::Zone).await;
@@ -33,7 +33,7 @@ async fn an_omitted_name_follows_its_service_until_it_is_deleted(
         federation.set_ready("a", u8::from(cluster != "a r"));
         assert!(!writer.zone.holds(&source, &names).await, "{cluster}");
         writer.step(&source, Scope::Names(names.clone())).await;
-        assert_eq!((count("52.0.0.1"), count(".svc.")), (expected, 5), "{cluster}: {:?}", place.lines());
+        assert_eq!((count("52.0.0.1"), count(".svc.")), (expected, 5), "{cluster}: {:?}", fixture.lines());
         assert_eq!(count(" web.shop.fed.svc.r."), 0, "an empty region is no safe fallback under emptyLevels: omit");
         assert!(writer.zone.holds(&source, &names).await, "{cluster}: a drain would wait");
     }

@@ -2,17 +2,17 @@
 
 #![allow(deprecated, reason = "the tests cover the released interface too")]
 
-mod battery;
 mod calls;
-mod common;
+mod conformance;
 mod delegation;
+mod fixture;
 mod health_checks;
 mod lease;
 mod levels;
-mod partial;
 mod policies;
 mod quotas;
 mod records;
 mod refusals;
 mod routing;
+mod unread_clusters;
 mod zones;

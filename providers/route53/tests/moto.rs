@@ -1,9 +1,11 @@
-//! What a third party makes of our requests: moto, which was not written by us. It refuses little, so that this is
-//! about being understood and not about being strict; `DELETE` and `CREATE` of what stood there before are beyond it.
+//! Tests the publisher against moto, an independent Route 53 emulator.
+//!
+//! moto validates little, so these tests show only that it understands the requests. It cannot `DELETE` and `CREATE` a
+//! set that existed before.
 
 #![allow(deprecated, reason = "the tests cover the released interface too")]
 
-mod common;
+mod fixture;
 
 use aws_sdk_route53::{
     Client,
@@ -18,10 +20,10 @@ use mcdns_publish::{Scope, battery::Wishes};
 use serde_json::json;
 use support::moto::Moto;
 
-use common::{
-    APEX, Writer, credentials,
+use fixture::{
+    APEX, Writer, credentials, desired,
     federation::{Federation, GLOBAL, OHIO_LB, policy},
-    manager, name, targeted, wishes,
+    manager, name, targeted,
 };
 
 fn client(moto: &Moto) -> Client {
@@ -37,7 +39,7 @@ fn client(moto: &Moto) -> Client {
 }
 
 #[tokio::test]
-async fn moto_understands_what_we_ask() {
+async fn moto_accepts_creations_updates_and_deletions() {
     let moto = Moto::start();
     let client = client(&moto);
     for apex in [APEX, "example.net"] {
@@ -57,7 +59,7 @@ async fn moto_understands_what_we_ask() {
     assert_eq!(writer.publisher.zones().await, Ok(vec![name(APEX), name("example.net")]));
 
     let long = format!("t 60 TXT \"{}\" \"and \\\"more\\\" \\195\\164\"", "k".repeat(255));
-    let mut wanted = wishes(&[
+    let mut wanted = desired(&[
         "@ 60 A 192.0.2.1",
         "www 60 A 192.0.2.1 / 192.0.2.2",
         "www 60 AAAA 2001:db8::1",
@@ -81,26 +83,26 @@ async fn moto_understands_what_we_ask() {
     // Enough for several pages.
     for index in 0..400 {
         let line = format!("n{index} 60 A 10.0.{}.{}", index / 250, index % 250);
-        wanted.0.extend(wishes(&[&line]).0);
+        wanted.0.extend(desired(&[&line]).0);
     }
     let step = writer.converge(&wanted).await;
     assert_eq!(step.done, wanted.0.len(), "{:?}", writer.zone.last_plan().skipped);
     for receipt in &step.receipts {
         assert_eq!(writer.publisher.verify(&name(APEX), receipt).await, Ok(()));
     }
-    let newcomer = publisher();
-    let read = newcomer.read(&name(APEX)).await.expect("a zone");
+    let restarted = publisher();
+    let read = restarted.read(&name(APEX)).await.expect("a zone");
     assert_eq!(read.names.len(), wanted.0.len());
     assert!(read.names.values().all(|one| one.ownership == Ownership::Ours && one.legacy.is_none()));
     assert!(read.unreadable.is_empty(), "{:?}", read.unreadable);
 
-    wanted.0.extend(wishes(&["www 30 A 192.0.2.9", "c 60 A 192.0.2.4"]).0);
+    wanted.0.extend(desired(&["www 30 A 192.0.2.9", "c 60 A 192.0.2.4"]).0);
     let step = writer.change(&wanted, &["www.example.com", "c.example.com"]).await;
     assert_eq!((step.done, step.error, step.again.len()), (2, None, 0));
     writer.converge(&wanted).await;
     let step = writer.step(&Wishes::default(), Scope::Zone).await;
     assert_eq!((step.error, step.again.len()), (None, 0));
-    let left = newcomer.read(&name(APEX)).await.expect("a zone");
+    let left = restarted.read(&name(APEX)).await.expect("a zone");
     assert!(left.names.is_empty(), "{:?}", left.names);
 }
 
@@ -125,9 +127,9 @@ async fn moto_changes_between_plain_records_and_each_policy() {
             "zoneIds": [zone.expect("a zone").hosted_zone.expect("a zone").id],
             "managedHealthChecks": true,
         });
-        for (words, checks) in change {
-            federation.set_policy((!words.is_empty()).then(|| policy(words)));
-            // Each is published by a new process, which knows only what moto returns.
+        for (spec, checks) in change {
+            federation.set_policy((!spec.is_empty()).then(|| policy(spec)));
+            // Each policy is published by a new writer, which knows only what moto returns.
             let publisher = mcdns_route53::publisher("aws", &[name(APEX)], &manager(), &section).expect("a publisher");
             let mut writer = Writer::new(publisher, name(APEX));
             writer.settle(&federation).await;
@@ -138,7 +140,7 @@ async fn moto_changes_between_plain_records_and_each_policy() {
                 assert_eq!(request.send().await.expect("tags").resource_tag_set.expect("tags").tags().len(), 3);
             }
             let read = writer.publisher.read(&name(APEX)).await.expect("a zone");
-            assert_eq!(read.names[&name(GLOBAL)].group.sets().len() == 1, words.is_empty(), "{change:?}");
+            assert_eq!(read.names[&name(GLOBAL)].group.sets().len() == 1, spec.is_empty(), "{change:?}");
         }
         in_other_zones += change[1].1;
     }

@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 use support::route53::{Action, Fault, Query, RecordSet};
 use tokio::sync::watch;
 
-use crate::common::{
-    APEX, Place, Writer,
+use crate::fixture::{
+    APEX, Fixture, Writer,
     federation::{Federation, GLOBAL, OHIO_LB, TOKYO_LB, WITHOUT_HEALTH, policy},
     manager, name,
 };
@@ -26,15 +26,15 @@ pub(crate) fn managed() -> Value {
     json!({"managedHealthChecks": true})
 }
 
-impl Place {
+impl Fixture {
     /// The answers at a name with their percentages, while Route 53 sees these addresses and load balancers fail.
     pub(crate) fn answers(&self, owner: &str, kind: &str, region: &str, down: &str) -> String {
         self.service.edit_health_checks(|checks| checks.values_mut().for_each(|check| check.has_verdict = true));
-        self.answers_at_once(owner, kind, region, down)
+        self.initial_answers(owner, kind, region, down)
     }
 
-    /// The same before new checks have a verdict.
-    pub(crate) fn answers_at_once(&self, owner: &str, kind: &str, region: &str, down: &str) -> String {
+    /// Like `answers`, but before new health checks have a result.
+    pub(crate) fn initial_answers(&self, owner: &str, kind: &str, region: &str, down: &str) -> String {
         let failing = self.service.failing_checks(&down.split(' ').collect::<Vec<_>>()).into_iter();
         let failing: Vec<String> = failing.chain(down.split(' ').map(|host| format!("{host}."))).collect();
         let answers = Query { kind, region, failing: &failing }.answers(&self.service.records(&self.zone), owner);
@@ -77,14 +77,14 @@ pub(crate) fn limitations(writer: &Writer) -> String {
 }
 
 /// Publishes a policy in a new zone; a second process must find nothing to change.
-pub(crate) async fn published(federation: &Federation, policy: TrafficPolicy, section: &Value) -> (Place, Writer) {
-    let place = Place::new();
-    let mut writer = place.writer(section);
+pub(crate) async fn published(federation: &Federation, policy: TrafficPolicy, section: &Value) -> (Fixture, Writer) {
+    let fixture = Fixture::new();
+    let mut writer = fixture.writer(section);
     federation.set_policy(Some(policy));
     writer.settle(federation).await;
-    let plan = place.writer(section).zone.preview(&federation.source(), Timestamp(0)).await.expect("a plan");
+    let plan = fixture.writer(section).zone.preview(&federation.source(), Timestamp(0)).await.expect("a plan");
     assert_eq!((plan.changes, plan.skipped), (vec![], vec![]));
-    (place, writer)
+    (fixture, writer)
 }
 
 #[rstest]
@@ -104,30 +104,30 @@ pub(crate) async fn published(federation: &Federation, policy: TrafficPolicy, se
 #[case::weighted_region("check near weights=a:3+b:1+c:1", &[("", "3 100%"), ("52.0.0.3", "1 75%, 2 25%")])]
 #[case::weight_0_before_proximity("check near weights=a:1+b:1", &[("", "1 50%, 2 50%"), ("52.0.0.1 52.0.0.2", "3 100%")])]
 #[tokio::test]
-async fn each_policy_converges(#[case] words: &str, #[case] expected: &[(&str, &str)]) {
-    let (place, writer) = published(&Federation::service(THREE), policy(words), &managed()).await;
+async fn each_policy_converges(#[case] spec: &str, #[case] expected: &[(&str, &str)]) {
+    let (fixture, writer) = published(&Federation::service(THREE), policy(spec), &managed()).await;
     for (down, answers) in expected {
-        assert_eq!(place.global(down), *answers, "while {down} is down: {:#?}", place.lines());
+        assert_eq!(fixture.global(down), *answers, "while {down} is down: {:#?}", fixture.lines());
     }
     assert_eq!(limitations(&writer), "");
 }
 
 #[tokio::test]
 async fn levels_have_weights_but_no_tiers() {
-    let words = "check tiers=c weights=a:3+b:1+c:1";
-    let (place, _) = published(&Federation::service(THREE), policy(words), &managed()).await;
-    assert_eq!(place.answers("web.shop.fed.svc.us-east-2.example.com.", "A", "", ""), "1 75%, 2 25%");
+    let spec = "check tiers=c weights=a:3+b:1+c:1";
+    let (fixture, _) = published(&Federation::service(THREE), policy(spec), &managed()).await;
+    assert_eq!(fixture.answers("web.shop.fed.svc.us-east-2.example.com.", "A", "", ""), "1 75%, 2 25%");
 }
 
 #[tokio::test]
 async fn failing_pools_stay_published_only_with_managed_checks() {
     for (section, expected) in [(managed(), "1 100%"), (json!({}), "2 3 100%")] {
         let federation = Federation::service(THREE);
-        let (place, mut writer) = published(&federation, policy("check tiers=a"), &section).await;
+        let (fixture, mut writer) = published(&federation, policy("check tiers=a"), &section).await;
         federation.fail(&["52.0.0.1"]);
         writer.settle(&federation).await;
-        assert_eq!(place.global(""), expected);
-        assert_eq!(place.calls("ListHealthChecks") > 0, section == managed());
+        assert_eq!(fixture.global(""), expected);
+        assert_eq!(fixture.calls("ListHealthChecks") > 0, section == managed());
     }
 }
 
@@ -135,30 +135,30 @@ async fn failing_pools_stay_published_only_with_managed_checks() {
 async fn load_balancers_fail_over_without_health_checks() {
     let federation =
         Federation::ingress(&[APEX, "*.example.com"], &format!("a us-east-2 {OHIO_LB}; b ap-northeast-1 {TOKYO_LB}"));
-    let (place, writer) = published(&federation, policy("check tiers=a"), &managed()).await;
+    let (fixture, writer) = published(&federation, policy("check tiers=a"), &managed()).await;
     for owner in ["example.com.", "\\052.example.com."] {
-        assert_eq!(place.answers(owner, "A", "", ""), format!("{OHIO_LB}. 100%"));
-        assert_eq!(place.answers(owner, "A", "", OHIO_LB), format!("{TOKYO_LB}. 100%"));
-        assert_eq!(place.answers(owner, "AAAA", "", ""), format!("{TOKYO_LB}. 100%"), "only the standby has IPv6");
+        assert_eq!(fixture.answers(owner, "A", "", ""), format!("{OHIO_LB}. 100%"));
+        assert_eq!(fixture.answers(owner, "A", "", OHIO_LB), format!("{TOKYO_LB}. 100%"));
+        assert_eq!(fixture.answers(owner, "AAAA", "", ""), format!("{TOKYO_LB}. 100%"), "only the standby has IPv6");
     }
     assert!(limitations(&writer).contains("cannot send another host"), "{}", limitations(&writer));
-    assert_eq!(place.service.health_checks().len(), 0);
+    assert_eq!(fixture.service.health_checks().len(), 0);
 }
 
 #[tokio::test]
 async fn an_alias_without_target_health_fails_over_through_mcdns_or_a_check() {
     for host in WITHOUT_HEALTH {
         let federation = Federation::service(&format!("a us-east-2 {host}; b us-east-2 {OHIO_LB}"));
-        let (place, _) = published(&federation, policy("tiers=b"), &json!({})).await;
-        assert_eq!(place.global(OHIO_LB), format!("{host}. 100%"), "a standby needs no health");
-        let (place, _) = published(&federation, policy("check tiers=a"), &managed()).await;
-        assert_eq!(place.global(host), format!("{OHIO_LB}. 100%"));
+        let (fixture, _) = published(&federation, policy("tiers=b"), &json!({})).await;
+        assert_eq!(fixture.global(OHIO_LB), format!("{host}. 100%"), "a standby needs no health");
+        let (fixture, _) = published(&federation, policy("check tiers=a"), &managed()).await;
+        assert_eq!(fixture.global(host), format!("{OHIO_LB}. 100%"));
 
-        let (place, mut writer) = published(&federation, policy("check tiers=a"), &json!({})).await;
-        assert!(!place.lines().concat().contains("[primary]"), "{:#?}", place.lines());
+        let (fixture, mut writer) = published(&federation, policy("check tiers=a"), &json!({})).await;
+        assert!(!fixture.lines().concat().contains("[primary]"), "{:#?}", fixture.lines());
         federation.fail(&["52.9.0.3"]);
         writer.settle(&federation).await;
-        assert_eq!(place.global(host), format!("{OHIO_LB}. 100%"));
+        assert_eq!(fixture.global(host), format!("{OHIO_LB}. 100%"));
     }
 }
 
@@ -166,35 +166,35 @@ async fn an_alias_without_target_health_fails_over_through_mcdns_or_a_check() {
 async fn both_families_mix_addresses_and_load_balancers() {
     let clusters =
         format!("a us-east-2 52.0.0.1 52.0.0.2 2600:1f14::1; b us-east-2 {OHIO_LB}; c ap-northeast-1 {TOKYO_LB}");
-    let words = "check tiers=a+b weights=a:1+b:1+c:1";
-    let (place, _) = published(&Federation::service(&clusters), policy(words), &managed()).await;
-    assert_eq!(place.global(""), format!("1 25%, 2 25%, {OHIO_LB}. 50%"));
-    assert_eq!(place.global(&format!("52.0.0.1 52.0.0.2 {OHIO_LB}")), format!("{TOKYO_LB}. 100%"));
-    assert_eq!(place.answers(GLOBAL, "AAAA", "", ""), "2600:1f14::1 100%");
-    assert_eq!(place.answers(GLOBAL, "AAAA", "", "2600:1f14::1"), format!("{TOKYO_LB}. 100%"));
-    assert_eq!(place.service.health_checks().len(), 5);
+    let spec = "check tiers=a+b weights=a:1+b:1+c:1";
+    let (fixture, _) = published(&Federation::service(&clusters), policy(spec), &managed()).await;
+    assert_eq!(fixture.global(""), format!("1 25%, 2 25%, {OHIO_LB}. 50%"));
+    assert_eq!(fixture.global(&format!("52.0.0.1 52.0.0.2 {OHIO_LB}")), format!("{TOKYO_LB}. 100%"));
+    assert_eq!(fixture.answers(GLOBAL, "AAAA", "", ""), "2600:1f14::1 100%");
+    assert_eq!(fixture.answers(GLOBAL, "AAAA", "", "2600:1f14::1"), format!("{TOKYO_LB}. 100%"));
+    assert_eq!(fixture.service.health_checks().len(), 5);
 }
 
 #[rstest]
 #[tokio::test]
 async fn each_family_fails_over_alone(#[values(managed(), json!({}))] section: Value) {
     let federation = Federation::service("a r 52.0.0.1 2600::1; b r 52.0.0.2 2600::2; c r 52.0.0.3 2600::3");
-    let (place, mut writer) = published(&federation, policy("check tiers=a weights=a:1+b:3+c:1"), &section).await;
+    let (fixture, mut writer) = published(&federation, policy("check tiers=a weights=a:1+b:3+c:1"), &section).await;
     federation.fail(&["52.0.0.1"]);
     writer.settle(&federation).await;
-    assert_eq!(place.global("52.0.0.1"), "2 75%, 3 25%");
-    assert_eq!(place.answers(GLOBAL, "AAAA", "", "52.0.0.1"), "2600::1 100%");
-    place.assert_no_gap(&[GLOBAL]);
+    assert_eq!(fixture.global("52.0.0.1"), "2 75%, 3 25%");
+    assert_eq!(fixture.answers(GLOBAL, "AAAA", "", "52.0.0.1"), "2600::1 100%");
+    fixture.assert_no_gap(&[GLOBAL]);
 }
 
 #[tokio::test]
 async fn a_standby_answers_a_family_that_the_primary_lacks_until_it_is_down() {
     let federation = Federation::service("a r 52.0.0.1; b r 52.0.0.2 2600::2");
-    let (place, mut writer) = published(&federation, policy("check tiers=a"), &managed()).await;
-    assert_eq!(place.answers(GLOBAL, "AAAA", "", ""), "2600::2 100%");
+    let (fixture, mut writer) = published(&federation, policy("check tiers=a"), &managed()).await;
+    assert_eq!(fixture.answers(GLOBAL, "AAAA", "", ""), "2600::2 100%");
     federation.fail(&["52.0.0.2", "2600::2"]);
     writer.settle(&federation).await;
-    assert_eq!((place.global(""), place.answers(GLOBAL, "AAAA", "", "")), ("1 100%".into(), " 100%".into()));
+    assert_eq!((fixture.global(""), fixture.answers(GLOBAL, "AAAA", "", "")), ("1 100%".into(), " 100%".into()));
 }
 
 fn checked(change: impl FnOnce(&mut HealthCheck)) -> impl FnOnce(&mut TrafficPolicy) {
@@ -212,7 +212,7 @@ fn checked(change: impl FnOnce(&mut HealthCheck)) -> impl FnOnce(&mut TrafficPol
 #[case::families("a r 52.0.0.1 2600::1; b r 52.0.0.2; c r 52.0.0.3", |_: &mut TrafficPolicy| {}, "no AAAA", "1 75%, 2 25%", false)]
 #[case::outside_aws("a berlin 52.0.0.1; b eu-west-1 52.0.0.2; c r 52.0.0.3", |policy: &mut TrafficPolicy| policy.proximity = true, "a is not in an AWS region", "1 75%, 2 25%", true)]
 #[tokio::test]
-async fn what_route_53_lacks_is_static_and_reported(
+async fn unsupported_features_fall_back_to_static_records_and_are_reported(
     #[case] clusters: &str,
     #[case] change: impl FnOnce(&mut TrafficPolicy),
     #[case] limitation: &str,
@@ -221,9 +221,9 @@ async fn what_route_53_lacks_is_static_and_reported(
 ) {
     let mut policy = policy("check tiers=a+b weights=a:3+b:1+c:1");
     change(&mut policy);
-    let (place, writer) = published(&Federation::service(clusters), policy, &managed()).await;
-    assert_eq!(place.global(""), answers);
-    assert_eq!(!place.service.health_checks().is_empty(), has_checks);
+    let (fixture, writer) = published(&Federation::service(clusters), policy, &managed()).await;
+    assert_eq!(fixture.global(""), answers);
+    assert_eq!(!fixture.service.health_checks().is_empty(), has_checks);
     let reported = limitations(&writer);
     assert!(reported.starts_with("publisher aws cannot express spec.") && reported.contains(limitation), "{reported}");
 }
@@ -232,8 +232,8 @@ async fn what_route_53_lacks_is_static_and_reported(
 async fn more_than_100_weighted_sets_become_plain_records() {
     let clusters: Vec<String> = (0..101).map(|index| format!("c{index} r 52.0.0.{index}")).collect();
     let federation = Federation::ingress(&["www.example.com"], &clusters.join(";"));
-    let (place, writer) = published(&federation, policy("weights=*:1"), &json!({})).await;
-    assert_eq!(place.lines().len(), 1);
+    let (fixture, writer) = published(&federation, policy("weights=*:1"), &json!({})).await;
+    assert_eq!(fixture.lines().len(), 1);
     assert!(limitations(&writer).contains("101 sets"), "{}", limitations(&writer));
 }
 
@@ -243,16 +243,16 @@ async fn small_changes_of_ready_endpoints_are_skipped() {
     federation.set_ready("a", 20);
     federation.set_ready("b", 20);
     let policy = TrafficPolicy { weights: Some(Weights::ReadyEndpoints), ..TrafficPolicy::default() };
-    let (place, mut writer) = published(&federation, policy, &json!({})).await;
+    let (fixture, mut writer) = published(&federation, policy, &json!({})).await;
     for (ready, expected) in [(21, "1 50%, 2 50%"), (60, "1 75%, 2 25%")] {
         federation.set_ready("a", ready);
         writer.settle(&federation).await;
-        assert_eq!(place.global(""), expected);
+        assert_eq!(fixture.global(""), expected);
     }
 }
 
 #[tokio::test]
-async fn no_change_of_shape_leaves_a_gap_or_anything_behind() {
+async fn policy_transitions_leave_no_gap_and_no_orphans() {
     let shapes = [
         "",
         "weights=a:80+b:20",
@@ -266,43 +266,43 @@ async fn no_change_of_shape_leaves_a_gap_or_anything_behind() {
         "a us-east-2 52.0.0.1 52.0.0.4; b us-east-2 52.0.0.2; c eu-west-1 52.0.0.3; d ap-northeast-1 {TOKYO_LB}"
     );
     let federation = Federation::ingress(&[APEX, "*.example.com"], &clusters);
-    let place = Place::new();
-    let mut writer = place.writer(&managed());
+    let fixture = Fixture::new();
+    let mut writer = fixture.writer(&managed());
     let mut outcomes = BTreeMap::new();
-    // Every shape follows every other; the outcome must not depend on the one before.
-    for words in shapes.iter().flat_map(|one| shapes.iter().flat_map(move |other| [one, other])).chain([&""]) {
-        let mut policy = policy(words);
+    // Test every transition between two policies. The result must not depend on the earlier policy.
+    for spec in shapes.iter().flat_map(|one| shapes.iter().flat_map(move |other| [one, other])).chain([&""]) {
+        let mut policy = policy(spec);
         policy.health_check = policy.health_check.map(|_| Arc::new(HealthCheck::new(Protocol::Tcp, 80)));
-        federation.set_policy((!words.is_empty()).then_some(policy));
+        federation.set_policy((!spec.is_empty()).then_some(policy));
         writer.settle(&federation).await;
-        let outcome = (place.lines(), place.marks(), place.service.health_checks().len());
+        let outcome = (fixture.lines(), fixture.marks(), fixture.service.health_checks().len());
         assert_eq!(outcome.0.len(), outcome.1.len(), "each set has its ownership record");
-        assert_eq!(*outcomes.entry(words).or_insert_with(|| outcome.clone()), outcome, "{words}");
+        assert_eq!(*outcomes.entry(spec).or_insert_with(|| outcome.clone()), outcome, "{spec}");
     }
     assert!(outcomes[&shapes[6]].0.iter().any(|line| line.starts_with("_mcdns-3._wildcard.example.com.")));
     assert_eq!((outcomes[&""].0.len(), outcomes[&""].2), (4, 0));
-    place.assert_no_gap(&["example.com.", "\\052.example.com."]);
+    fixture.assert_no_gap(&["example.com.", "\\052.example.com."]);
 }
 
 #[tokio::test]
 async fn helper_names_are_repaired_and_never_left_behind() {
     let federation = Federation::service(THREE);
-    let (place, mut writer) = published(&federation, policy("near weights=a:3+b:1+c:1"), &json!({})).await;
-    let (whole, helper) = (place.lines(), format!("_mcdns-1.{GLOBAL}"));
-    assert!(place.service.remove_foreign(&place.zone, &helper, "A", Some("a")));
+    let (fixture, mut writer) = published(&federation, policy("near weights=a:3+b:1+c:1"), &json!({})).await;
+    let (complete, helper) = (fixture.lines(), format!("_mcdns-1.{GLOBAL}"));
+    assert!(fixture.service.remove_foreign(&fixture.zone, &helper, "A", Some("a")));
     writer.zone.doubt(name(GLOBAL));
     writer.step(&federation.source(), Scope::Names([name(GLOBAL)].into())).await;
-    assert_eq!(place.lines(), whole);
+    assert_eq!(fixture.lines(), complete);
 
     for (owner, kind) in [(GLOBAL.to_owned(), "A"), (format!("_owner-a.{GLOBAL}"), "TXT")] {
         for region in ["us-east-2", "eu-west-1"] {
-            assert!(place.service.remove_foreign(&place.zone, &owner, kind, Some(region)));
+            assert!(fixture.service.remove_foreign(&fixture.zone, &owner, kind, Some(region)));
         }
     }
-    place.service.put_foreign(&place.zone, RecordSet::new("_mcdns-1.other.example.com", "A", 60, &["52.0.0.9"]));
+    fixture.service.put_foreign(&fixture.zone, RecordSet::new("_mcdns-1.other.example.com", "A", 60, &["52.0.0.9"]));
     federation.set_policy(None);
     writer.settle(&federation).await;
-    let left = [place.lines(), place.marks()].concat().into_iter().filter(|line| line.contains("_mcdns-"));
+    let left = [fixture.lines(), fixture.marks()].concat().into_iter().filter(|line| line.contains("_mcdns-"));
     assert_eq!(left.collect::<Vec<_>>(), ["_mcdns-1.other.example.com. A 52.0.0.9"]);
 }
 
@@ -316,31 +316,31 @@ fn drain(federation: &Federation, cluster: &str) -> mcdns_core::records::Update 
 }
 
 #[tokio::test]
-async fn a_drained_pool_stays_away_when_it_starts_to_fail() {
+async fn a_drained_pool_stays_withdrawn_when_it_starts_to_fail() {
     let federation = Federation::service(THREE);
-    let (place, mut writer) = published(&federation, policy("check tiers=a"), &managed()).await;
+    let (fixture, mut writer) = published(&federation, policy("check tiers=a"), &managed()).await;
     drain(&federation, "a");
     federation.fail(&["52.0.0.1"]);
     writer.settle(&federation).await;
-    assert_eq!((place.global(""), place.service.health_checks().len()), ("2 3 100%".to_owned(), 2));
+    assert_eq!((fixture.global(""), fixture.service.health_checks().len()), ("2 3 100%".to_owned(), 2));
 }
 
 #[tokio::test]
 async fn the_guard_holds_no_failover_and_no_drain_but_other_losses() {
     let federation = Federation::service("a r1 52.0.0.1; b r2 52.0.0.2; c r3 52.0.0.3; d r4 52.0.0.4; e r5 52.0.0.5");
-    let place = Place::new();
+    let fixture = Fixture::new();
     let (publisher, options, leadership) =
-        (place.publisher(&json!({})), PlanOptions::default(), watch::channel(true).1);
+        (fixture.publisher(&json!({})), PlanOptions::default(), watch::channel(true).1);
     let mut writer = Writer::new(publisher.clone(), name(APEX));
     writer.zone =
         PublishedZone::new(publisher, manager(), name(APEX), options, GuardOptions::default(), Arc::new(leadership));
     federation.set_policy(Some(policy("check")));
     writer.settle(&federation).await;
-    assert_eq!(place.lines().len(), 11);
+    assert_eq!(fixture.lines().len(), 11);
     federation.fail(&["52.0.0.1", "52.0.0.2"]);
     drain(&federation, "c");
     writer.settle(&federation).await;
-    assert_eq!((place.global(""), place.lines().len()), ("4 5 100%".to_owned(), 5));
+    assert_eq!((fixture.global(""), fixture.lines().len()), ("4 5 100%".to_owned(), 5));
 
     federation.fail(&[]);
     federation.engine().request_drain(&"move".into(), None, Some(Timestamp(0)));
@@ -353,11 +353,11 @@ async fn the_guard_holds_no_failover_and_no_drain_but_other_losses() {
 }
 
 #[tokio::test]
-async fn a_drain_is_confirmed_by_the_leader_once_its_changes_are_in_force() {
+async fn the_leader_confirms_a_drain_once_its_changes_have_propagated() {
     let federation = Federation::service(&format!("a us-east-2 {OHIO_LB}; b eu-west-1 52.0.0.2"));
-    let (place, (leading, leads)) = (Place::new(), watch::channel(true));
+    let (fixture, (leading, leads)) = (Fixture::new(), watch::channel(true));
     let destination = Destination {
-        publisher: place.publisher(&json!({})),
+        publisher: fixture.publisher(&json!({})),
         zones: vec![name(APEX)],
         beside: Vec::new(),
         options: PlanOptions::default(),
@@ -369,24 +369,24 @@ async fn a_drain_is_confirmed_by_the_leader_once_its_changes_are_in_force() {
     until(|| publishing.reports()[0].in_sync).await;
 
     // Route 53 fails at first, and then keeps the change pending.
-    place.service.fail("ChangeResourceRecordSets", Fault::ServiceUnavailable, u32::MAX);
-    place.service.set_pending(Duration::MAX);
+    fixture.service.fail("ChangeResourceRecordSets", Fault::ServiceUnavailable, u32::MAX);
+    fixture.service.set_pending(Duration::MAX);
     let update = drain(&federation, "a");
     publishing.observed(&federation.engine(), &update);
     let confirmed = tokio::spawn(publishing.in_force(&federation.engine().drained_names("move")));
     until(|| publishing.reports()[0].last_error.is_some()).await;
     leading.send_replace(false);
     until(|| !publishing.reports()[0].leading).await;
-    place.service.mend();
+    fixture.service.clear_faults();
     assert!(!confirmed.is_finished());
 
     leading.send_replace(true);
-    until(|| place.global("") == "2 100%").await;
-    let polls = place.calls("GetChange");
-    until(|| place.calls("GetChange") > polls + 2).await;
+    until(|| fixture.global("") == "2 100%").await;
+    let polls = fixture.calls("GetChange");
+    until(|| fixture.calls("GetChange") > polls + 2).await;
     assert!(!confirmed.is_finished());
 
-    place.service.settle();
+    fixture.service.settle();
     until(|| confirmed.is_finished()).await;
     assert_eq!(confirmed.await.expect("a TTL"), 60);
 }
@@ -394,17 +394,17 @@ async fn a_drain_is_confirmed_by_the_leader_once_its_changes_are_in_force() {
 #[tokio::test]
 async fn a_refused_level_keeps_a_drain_waiting() {
     let federation = Federation::service(THREE);
-    let (place, mut writer) = published(&federation, policy("weights=*:1"), &json!({})).await;
+    let (fixture, mut writer) = published(&federation, policy("weights=*:1"), &json!({})).await;
     drain(&federation, "c");
     let names = federation.engine().drained_names("move").names.remove(&name(APEX)).expect("names");
     assert!(!writer.zone.holds(&federation.source(), &names).await, "nothing has been published yet");
-    place.service.refuse("web.shop.fed.svc.eu-west-1.example.com", Some("not now"));
+    fixture.service.refuse("web.shop.fed.svc.eu-west-1.example.com", Some("not now"));
     writer.step(&federation.source(), Scope::Zone).await;
-    assert_eq!(place.global(""), "1 50%, 2 50%");
+    assert_eq!(fixture.global(""), "1 50%, 2 50%");
     assert!(!writer.zone.holds(&federation.source(), &names).await, "the emptied region name still has the cluster");
 
-    place.service.refuse("web.shop.fed.svc.eu-west-1.example.com", None);
-    let mut writer = place.writer(&json!({}));
+    fixture.service.refuse("web.shop.fed.svc.eu-west-1.example.com", None);
+    let mut writer = fixture.writer(&json!({}));
     writer.settle(&federation).await;
     assert!(writer.zone.holds(&federation.source(), &names).await);
 }
@@ -421,10 +421,10 @@ pub(crate) async fn until(condition: impl Fn() -> bool) {
 #[tokio::test]
 async fn a_discovered_host_is_routed_owned_and_removed() {
     let federation = Federation::discovered("www.example.com", THREE);
-    let (place, mut writer) = published(&federation, policy("weights=a:80+b:20"), &json!({})).await;
-    assert_eq!(place.answers("www.example.com.", "A", "eu-west-1", ""), "1 80%, 2 20%");
+    let (fixture, mut writer) = published(&federation, policy("weights=a:80+b:20"), &json!({})).await;
+    assert_eq!(fixture.answers("www.example.com.", "A", "eu-west-1", ""), "1 80%, 2 20%");
     writer.settle(&Federation::discovered("shop.example.com", THREE)).await;
-    let sets = place.service.records(&place.zone);
+    let sets = fixture.service.records(&fixture.zone);
     assert!(!sets.iter().any(|set| set.name.contains("www")), "{sets:#?}");
 }
 
@@ -440,8 +440,8 @@ async fn target_health_can_be_off_for_one_name(
 ) {
     let federation =
         Federation::service_with(&format!("a us-east-2 {OHIO_LB}; b ap-northeast-1 {TOKYO_LB}"), may_be_idle);
-    let (place, _) = published(&federation, policy("tiers=a"), &json!({"targetHealth": names})).await;
-    assert_eq!(place.global(OHIO_LB), format!("{expected}. 100%"));
+    let (fixture, _) = published(&federation, policy("tiers=a"), &json!({"targetHealth": names})).await;
+    assert_eq!(fixture.global(OHIO_LB), format!("{expected}. 100%"));
 }
 
 #[tokio::test]

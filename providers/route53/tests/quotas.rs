@@ -15,10 +15,10 @@ use tokio::sync::watch;
 
 use crate::{
     calls::many,
-    common::{
-        APEX, Place,
+    fixture::{
+        APEX, Fixture, desired,
         federation::{Federation, GLOBAL, policy},
-        manager, name, wishes,
+        manager, name,
     },
     policies::{THREE, managed, published, until},
 };
@@ -26,70 +26,70 @@ use crate::{
 const HOST: &str = "www.example.com.";
 const FIVE: &str = "a r 52.0.0.1; b r 52.0.0.2; c r 52.0.0.3; d r 52.0.0.4; e r 52.0.0.5";
 
-fn tokens(place: &Place) -> usize {
-    place.service.batches(&place.zone).iter().map(Vec::len).sum()
+fn tokens(fixture: &Fixture) -> usize {
+    fixture.service.batches(&fixture.zone).iter().map(Vec::len).sum()
 }
 
 #[tokio::test]
 async fn a_publication_beyond_the_burst_is_not_throttled() {
-    let place = Place::new();
-    place.service.set_bucket("changes", 200, 1000.0);
-    place.writer(&json!({"quotas": {"changes": {"burst": 200, "perSecond": 1000}}})).converge(&many(150)).await;
-    assert_eq!((tokens(&place), place.service.throttled()), (300, 0));
+    let fixture = Fixture::new();
+    fixture.service.set_bucket("changes", 200, 1000.0);
+    fixture.writer(&json!({"quotas": {"changes": {"burst": 200, "perSecond": 1000}}})).converge(&many(150)).await;
+    assert_eq!((tokens(&fixture), fixture.service.throttled()), (300, 0));
 }
 
 #[tokio::test]
 async fn a_name_may_cost_more_than_the_burst() {
-    let place = Place::new();
-    let mut writer = place.writer(&json!({"quotas": {"changes": {"burst": 1}}}));
+    let fixture = Fixture::new();
+    let mut writer = fixture.writer(&json!({"quotas": {"changes": {"burst": 1}}}));
     writer.converge(&many(2)).await;
-    writer.converge(&wishes(&["n0 60 A 192.0.2.1", "n1 60 A 192.0.2.2"])).await;
-    assert_eq!(tokens(&place), 8);
+    writer.converge(&desired(&["n0 60 A 192.0.2.1", "n1 60 A 192.0.2.2"])).await;
+    assert_eq!(tokens(&fixture), 8);
 }
 
 #[tokio::test]
 async fn a_refusal_that_empties_the_bucket_is_still_bisected() {
-    let place = Place::new();
-    place.service.set_bucket("changes", 16, 100.0);
-    place.service.refuse("n0.example.com", Some("no reason"));
-    let mut writer = place.writer(&json!({"quotas": {}}));
+    let fixture = Fixture::new();
+    fixture.service.set_bucket("changes", 16, 100.0);
+    fixture.service.refuse("n0.example.com", Some("no reason"));
+    let mut writer = fixture.writer(&json!({"quotas": {}}));
     assert_eq!((writer.step(&many(8), Scope::Zone).await.done, writer.zone.quarantine().len()), (7, 1));
 }
 
 #[tokio::test]
-async fn the_cost_of_a_plan_is_what_it_spends() {
-    let (place, federation) =
-        (Place::new(), Federation::service("a r 52.0.0.1 2600::1; b s 52.0.0.2 2600::2; c s 52.0.0.3 2600::3"));
-    let mut writer = place.writer(&managed());
-    for words in ["", "weights=a:1+b:2", "check tiers=a+b weights=*:1", "check", "tiers=c"] {
-        federation.set_policy(Some(policy(words)));
+async fn the_estimated_cost_equals_the_tokens_spent() {
+    let (fixture, federation) =
+        (Fixture::new(), Federation::service("a r 52.0.0.1 2600::1; b s 52.0.0.2 2600::2; c s 52.0.0.3 2600::3"));
+    let mut writer = fixture.writer(&managed());
+    for spec in ["", "weights=a:1+b:2", "check tiers=a+b weights=*:1", "check", "tiers=c"] {
+        federation.set_policy(Some(policy(spec)));
         let plan = writer.zone.preview(&federation.source(), Timestamp(0)).await.expect("a plan");
         let cost: u32 = plan.changes.iter().map(|change| writer.publisher.cost(&name(APEX), change)).sum();
-        let before = tokens(&place);
+        let before = tokens(&fixture);
         writer.settle(&federation).await;
-        assert_eq!(tokens(&place) - before, cost as usize, "{words}");
+        assert_eq!(tokens(&fixture) - before, cost as usize, "{spec}");
     }
 }
 
 #[tokio::test]
 async fn a_late_writer_fails_if_a_successor_rewrote_another_set() {
-    let place = Place::new();
-    let names = |v4: u8, v6: u8| wishes(&[&format!("www 60 A 192.0.2.{v4}"), &format!("www 60 AAAA 2001:db8::{v6}")]);
-    let mut late = place.writer(&json!({}));
+    let fixture = Fixture::new();
+    let names = |v4: u8, v6: u8| desired(&[&format!("www 60 A 192.0.2.{v4}"), &format!("www 60 AAAA 2001:db8::{v6}")]);
+    let mut late = fixture.writer(&json!({}));
     late.converge(&names(1, 1)).await;
-    place.writer(&json!({})).converge(&names(1, 2)).await;
+    fixture.writer(&json!({})).converge(&names(1, 2)).await;
     assert_eq!(late.change(&names(9, 1), &[HOST]).await.done, 0);
 }
 
 /// A linked site that has published five weighted sets.
-async fn linked() -> (Place, Federation, TestSite) {
-    let (place, federation) = (Place::new(), Federation::ingress(&["www.example.com"], FIVE));
+async fn linked() -> (Fixture, Federation, TestSite) {
+    let (fixture, federation) = (Fixture::new(), Federation::ingress(&["www.example.com"], FIVE));
     federation.set_policy(Some(policy("weights=*:1")));
-    let publisher = place.publisher(&json!({"quotas": {"changes": {"perSecond": 10}}}));
+    let publisher = fixture.publisher(&json!({"quotas": {"changes": {"perSecond": 10}}}));
     let mut site = TestSite::new(publisher, manager(), name(APEX), "a", &["a", "b"]);
     site.run(1).await;
     assert_eq!(site.publish(&federation.source()).await.done, 1);
-    (place, federation, site)
+    (fixture, federation, site)
 }
 
 #[rstest]
@@ -101,28 +101,28 @@ async fn a_lease_holder_skips_unchanged_sets_of_its_own_names(
     #[case] cluster: &str,
     #[values(false, true)] is_taken: bool,
 ) {
-    let (place, federation, mut site) = linked().await;
+    let (fixture, federation, mut site) = linked().await;
     for mut set in
-        place.service.records(&place.zone).into_iter().filter(|set| is_taken && set.name.starts_with("_owner"))
+        fixture.service.records(&fixture.zone).into_iter().filter(|set| is_taken && set.name.starts_with("_owner"))
     {
         set.values[0] = set.values[0].replace("prod", "other");
-        place.service.put_foreign(&place.zone, set);
+        fixture.service.put_foreign(&fixture.zone, set);
     }
     federation.set_clusters(cluster);
-    let before = tokens(&place);
+    let before = tokens(&fixture);
     site.zone.converge(&federation.source(), Scope::Names([name(HOST)].into()), Timestamp(0)).await;
-    assert_eq!(tokens(&place) - before, if is_taken { 0 } else { 4 + 2 });
+    assert_eq!(tokens(&fixture) - before, if is_taken { 0 } else { 4 + 2 });
     assert_eq!(site.publish(&federation.source()).await.done, 0);
 }
 
 #[tokio::test]
 async fn a_lease_is_renewed_with_an_empty_budget_and_after_throttling() {
-    let (place, _, mut site) = linked().await;
+    let (fixture, _, mut site) = linked().await;
     site.zone.publisher().budget().expect("a budget").spend(u32::MAX);
-    place.service.fail("ChangeResourceRecordSets", Fault::Throttled, 2);
-    let before = tokens(&place);
+    fixture.service.fail("ChangeResourceRecordSets", Fault::Throttled, 2);
+    let before = tokens(&fixture);
     site.run(11).await;
-    assert!(tokens(&place) > before && site.lease.status().is_held && site.lease.status().error.is_none());
+    assert!(tokens(&fixture) > before && site.lease.status().is_held && site.lease.status().error.is_none());
 }
 
 #[rstest]
@@ -134,13 +134,13 @@ async fn a_name_that_waits_for_checks_answers_and_fails_over(
     #[case] quotas: serde_json::Value,
     #[case] fault: Option<Fault>,
 ) {
-    let (place, federation) = (Place::new(), Federation::service(THREE));
+    let (fixture, federation) = (Fixture::new(), Federation::service(THREE));
     federation.set_policy(Some(policy("check tiers=a+b weights=a:3+b:1+c:1")));
     if let Some(fault) = fault.clone() {
-        place.service.fail("CreateHealthCheck", fault, u32::MAX);
+        fixture.service.fail("CreateHealthCheck", fault, u32::MAX);
     }
     let destination = Destination {
-        publisher: place.publisher(&json!({"managedHealthChecks": true, "quotas": quotas})),
+        publisher: fixture.publisher(&json!({"managedHealthChecks": true, "quotas": quotas})),
         zones: vec![name(APEX)],
         beside: Vec::new(),
         options: PlanOptions::default(),
@@ -149,20 +149,20 @@ async fn a_name_that_waits_for_checks_answers_and_fails_over(
     let (leadership, guard): (Arc<dyn Leadership>, _) = (Arc::new(watch::channel(true).1), GuardOptions::default());
     let publishing =
         Publishing::start(vec![destination], &manager(), &federation.shared(), &leadership, guard, Timing::default());
-    until(|| place.global("") == "1 75%, 2 25%").await;
-    assert_eq!(place.calls("DeleteHealthCheck"), 0);
+    until(|| fixture.global("") == "1 75%, 2 25%").await;
+    assert_eq!(fixture.calls("DeleteHealthCheck"), 0);
     for (failing, expected) in [(&["52.0.0.1"][..], "2 100%"), (&["52.0.0.1", "52.0.0.2"], "3 100%")] {
         let update = federation.fail(failing);
         publishing.observed(&federation.engine(), &update);
-        until(|| place.global("") == expected).await;
+        until(|| fixture.global("") == expected).await;
     }
     if fault.is_some() {
-        place.service.mend();
+        fixture.service.clear_faults();
         let update = federation.fail(&[]);
         publishing.observed(&federation.engine(), &update);
-        until(|| place.global("52.0.0.2") == "1 100%").await;
+        until(|| fixture.global("52.0.0.2") == "1 100%").await;
     }
-    place.assert_no_gap(&[GLOBAL]);
+    fixture.assert_no_gap(&[GLOBAL]);
 }
 
 #[tokio::test]
@@ -170,11 +170,11 @@ async fn checks_beyond_the_bursts_are_all_created_and_deleted() {
     let (federation, quota) = (Federation::service(FIVE), json!({"burst": 1, "perSecond": 20}));
     let section =
         json!({"managedHealthChecks": true, "quotas": {"createHealthCheck": quota, "deleteHealthCheck": quota}});
-    let (place, mut writer) = published(&federation, policy("check"), &section).await;
-    assert_eq!((place.calls("CreateHealthCheck"), &*place.global("52.0.0.2")), (5, "1 3 4 5 100%"));
-    place.service.fail("DeleteHealthCheck", Fault::Throttled, 1);
+    let (fixture, mut writer) = published(&federation, policy("check"), &section).await;
+    assert_eq!((fixture.calls("CreateHealthCheck"), &*fixture.global("52.0.0.2")), (5, "1 3 4 5 100%"));
+    fixture.service.fail("DeleteHealthCheck", Fault::Throttled, 1);
     federation.set_policy(None);
     writer.settle(&federation).await;
-    assert!(place.service.health_checks().is_empty());
-    place.assert_no_gap(&[GLOBAL]);
+    assert!(fixture.service.health_checks().is_empty());
+    fixture.assert_no_gap(&[GLOBAL]);
 }

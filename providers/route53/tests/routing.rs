@@ -11,7 +11,7 @@ use rstest::rstest;
 use serde_json::json;
 use support::route53::{RecordSet, Routing};
 
-use crate::common::{APEX, Place, Writer, line, manager, name, wishes};
+use crate::fixture::{APEX, Fixture, Writer, desired, line, manager, name};
 
 const FORMER: &str = "\"heritage=external-dns,external-dns/owner=default\"";
 
@@ -30,26 +30,26 @@ fn skipped(plan: &Plan) -> String {
     plan.skipped.iter().map(|one| format!("{}: {}", one.owner, one.why)).collect::<Vec<_>>().join("\n")
 }
 
-fn routing(place: &Place) -> Vec<Routing> {
-    let records = place.service.records(&place.zone).into_iter();
+fn routing(fixture: &Fixture) -> Vec<Routing> {
+    let records = fixture.service.records(&fixture.zone).into_iter();
     records.filter(|set| set.kind == "A").filter_map(|set| set.routing).collect()
 }
 
-fn put_blue_green(place: &Place, marker: Option<&str>) {
+fn put_blue_green(fixture: &Fixture, marker: Option<&str>) {
     for (identifier, address, weight) in [("blue", "192.0.2.1", 100), ("green", "192.0.2.2", 0)] {
         let sets = [Some(("app.example.com", "A", address)), marker.map(|text| ("a-app.example.com", "TXT", text))];
         for (owner, kind, value) in sets.into_iter().flatten() {
             let set = RecordSet::new(owner, kind, 60, &[value]).routed(identifier, Routing::Weight(weight));
-            place.service.put_foreign(&place.zone, set);
+            fixture.service.put_foreign(&fixture.zone, set);
         }
     }
 }
 
 #[tokio::test]
 async fn every_routing_policy_reaches_route_53_and_replaces_the_one_before() {
-    let place = Place::new();
-    place.service.add_health_check("b6c1");
-    let mut writer = place.writer(&json!({}));
+    let fixture = Fixture::new();
+    fixture.service.add_health_check("b6c1");
+    let mut writer = fixture.writer(&json!({}));
     let text = |text: &str| Some(text.to_owned());
     let near = |region, bias| Routing::GeoProximity { region, local_zone_group: None, coordinates: None, bias };
     for (first, second, expected) in [
@@ -81,10 +81,10 @@ async fn every_routing_policy_reaches_route_53_and_replaces_the_one_before() {
     ] {
         let lines = [&*format!("app 60 A 192.0.2.1; a {first}"), &*format!("app 60 A 192.0.2.2; b {second}")];
         assert_eq!(skipped(&publish(&mut writer, &lines).await), "");
-        assert_eq!(routing(&place), expected);
+        assert_eq!(routing(&fixture), expected);
     }
     publish(&mut writer, &[]).await;
-    assert!(place.lines().is_empty() && place.marks().is_empty());
+    assert!(fixture.lines().is_empty() && fixture.marks().is_empty());
 }
 
 #[rstest]
@@ -106,9 +106,9 @@ async fn every_routing_policy_reaches_route_53_and_replaces_the_one_before() {
 )]
 #[tokio::test]
 async fn aliases_are_published_as_written(#[case] lines: &[&str], #[case] expected: &[&str]) {
-    let place = Place::new();
-    assert_eq!(skipped(&publish(&mut place.writer(&json!({})), lines).await), "");
-    let found = place.lines();
+    let fixture = Fixture::new();
+    assert_eq!(skipped(&publish(&mut fixture.writer(&json!({})), lines).await), "");
+    let found = fixture.lines();
     let matches = found.iter().zip(expected).all(|(line, part)| line.contains(&format!(". {part}")));
     assert!(matches && found.len() == expected.len(), "{found:?}");
 }
@@ -121,48 +121,48 @@ async fn aliases_are_published_as_written(#[case] lines: &[&str], #[case] expect
 #[case("", "others have none")]
 #[tokio::test]
 async fn an_invalid_entry_leaves_its_type_unchanged_and_the_others_published(#[case] green: &str, #[case] why: &str) {
-    let place = Place::new();
-    let mut writer = place.writer(&json!({}));
+    let fixture = Fixture::new();
+    let mut writer = fixture.writer(&json!({}));
     let blue = "app 60 A 192.0.2.1; blue aws/weight=100";
     publish(&mut writer, &[blue, "app 60 A 192.0.2.2; green aws/weight=0"]).await;
     let plan = publish(&mut writer, &[blue, &format!("app 60 A 192.0.2.3; {green}"), "app 60 TXT new"]).await;
     assert!(skipped(&plan).contains(why), "{}", skipped(&plan));
     let expected = ["A [blue] 192.0.2.1", "A [green] 192.0.2.2", "TXT \"new\""];
-    assert_eq!(place.lines(), expected.map(|line| format!("app.example.com. {line}")));
+    assert_eq!(fixture.lines(), expected.map(|line| format!("app.example.com. {line}")));
 }
 
 #[rstest]
 #[case("aws/wieght=1", "aws/wieght has no effect")]
 #[case("blue", "setIdentifier has no effect")]
 #[tokio::test]
-async fn what_route_53_ignores_is_reported(#[case] routing: &str, #[case] why: &str) {
-    let place = Place::new();
-    let plan = publish(&mut place.writer(&json!({})), &[&format!("app 60 A 192.0.2.1; {routing}")]).await;
+async fn ignored_properties_are_reported(#[case] routing: &str, #[case] why: &str) {
+    let fixture = Fixture::new();
+    let plan = publish(&mut fixture.writer(&json!({})), &[&format!("app 60 A 192.0.2.1; {routing}")]).await;
     assert!(skipped(&plan).contains(why), "{}", skipped(&plan));
-    assert_eq!(place.lines(), ["app.example.com. A 192.0.2.1"]);
+    assert_eq!(fixture.lines(), ["app.example.com. A 192.0.2.1"]);
 }
 
 #[tokio::test]
 async fn a_type_that_route_53_rejects_blocks_no_other() {
-    let place = Place::new();
+    let fixture = Fixture::new();
     let lines = ["app 60 A 192.0.2.1; a aws/weight=1 aws/health-check-id=missing", "app 60 TXT new"];
-    let mut writer = place.writer(&json!({}));
+    let mut writer = fixture.writer(&json!({}));
     writer.step(&RoutedRecords::of(&name(APEX), &lines).expect("records"), Scope::Zone).await;
     assert!(writer.zone.quarantine()[&name("app.example.com")].words.contains("health check"));
-    assert_eq!(place.lines(), ["app.example.com. TXT \"new\""]);
+    assert_eq!(fixture.lines(), ["app.example.com. TXT \"new\""]);
 }
 
 #[tokio::test]
 async fn an_existing_set_that_cannot_be_parsed_blocks_no_other_type() {
-    let place = Place::new();
-    place.service.put_foreign(&place.zone, RecordSet::new("www.example.com", "HTTPS", 60, &["1 . future=1"]));
-    assert_eq!(skipped(&publish(&mut place.writer(&json!({})), &["www 60 A 192.0.2.1"]).await), "");
-    assert_eq!(place.lines(), ["www.example.com. A 192.0.2.1", "www.example.com. HTTPS 1 . future=1"]);
+    let fixture = Fixture::new();
+    fixture.service.put_foreign(&fixture.zone, RecordSet::new("www.example.com", "HTTPS", 60, &["1 . future=1"]));
+    assert_eq!(skipped(&publish(&mut fixture.writer(&json!({})), &["www 60 A 192.0.2.1"]).await), "");
+    assert_eq!(fixture.lines(), ["www.example.com. A 192.0.2.1", "www.example.com. HTTPS 1 . future=1"]);
 }
 
 #[tokio::test]
 async fn every_type_of_route_53_is_published() {
-    let place = Place::new();
+    let fixture = Fixture::new();
     let digest = "ab".repeat(32);
     let lines = [
         "@ 60 A 192.0.2.1",
@@ -175,11 +175,11 @@ async fn every_type_of_route_53_is_published() {
         "sub 60 NS ns.example.net.",
         &format!("sub 60 DS 1 13 2 {digest}"),
     ];
-    let mut writer = place.writer(&json!({}));
+    let mut writer = fixture.writer(&json!({}));
     assert_eq!(skipped(&publish(&mut writer, &lines).await), "");
-    assert_eq!(place.lines().len(), lines.len());
+    assert_eq!(fixture.lines().len(), lines.len());
     publish(&mut writer, &[]).await;
-    assert!(place.lines().is_empty() && place.marks().is_empty());
+    assert!(fixture.lines().is_empty() && fixture.marks().is_empty());
 }
 
 #[rstest]
@@ -190,66 +190,66 @@ async fn a_takeover_keeps_routing_and_flattens_it_only_when_released(
     #[case] marker: Option<&str>,
     #[values(false, true)] is_reproduced: bool,
 ) {
-    let place = Place::new();
-    put_blue_green(&place, marker);
-    let mut writer = place.writer(&json!({"ownership": {"formerOwners": ["default"]}}));
+    let fixture = Fixture::new();
+    put_blue_green(&fixture, marker);
+    let mut writer = fixture.writer(&json!({"ownership": {"formerOwners": ["default"]}}));
     let (_leading, leads) = tokio::sync::watch::channel(true);
     let options = PlanOptions { adopt: marker.is_none(), ..PlanOptions::default() };
     let (publisher, guard) = (writer.publisher.clone(), GuardOptions::default());
     writer.zone = PublishedZone::new(publisher, manager(), name(APEX), options, guard, Arc::new(leads));
     let flat = ["app 60 A 192.0.2.1 / 192.0.2.2", "app 60 TXT new"];
     let plan = publish(&mut writer, &flat).await;
-    assert_eq!(routing(&place), [Routing::Weight(100), Routing::Weight(0)]);
-    assert!(place.lines().contains(&"app.example.com. TXT \"new\"".to_owned()));
+    assert_eq!(routing(&fixture), [Routing::Weight(100), Routing::Weight(0)]);
+    assert!(fixture.lines().contains(&"app.example.com. TXT \"new\"".to_owned()));
     assert_eq!(plan.held.len(), 1);
     if is_reproduced {
         let lines = ["app 60 A 192.0.2.1; blue aws/weight=100", "app 60 A 192.0.2.2; green aws/weight=0", flat[1]];
         assert_eq!(publish(&mut writer, &lines).await.held, []);
-        assert_eq!(routing(&place), [Routing::Weight(100), Routing::Weight(0)]);
+        assert_eq!(routing(&fixture), [Routing::Weight(100), Routing::Weight(0)]);
     } else {
         writer.zone.release(&plan.held[0].checksum);
         publish(&mut writer, &flat).await;
-        assert_eq!(routing(&place), []);
+        assert_eq!(routing(&fixture), []);
     }
-    assert!(place.marks().iter().all(|mark| mark.contains("owner=prod")), "{:?}", place.marks());
+    assert!(fixture.marks().iter().all(|mark| mark.contains("owner=prod")), "{:?}", fixture.marks());
 }
 
 #[tokio::test]
 async fn mail_records_of_a_former_owner_survive_while_the_address_changes() {
-    let place = Place::new();
+    let fixture = Fixture::new();
     for (owner, kind, value) in [
         ("shop", "A", "203.0.113.1"),
         ("a-shop", "TXT", FORMER),
         ("shop", "MX", "1 mx.test."),
         ("mx-shop", "TXT", FORMER),
     ] {
-        place.service.put_foreign(&place.zone, RecordSet::new(&format!("{owner}.{APEX}"), kind, 60, &[value]));
+        fixture.service.put_foreign(&fixture.zone, RecordSet::new(&format!("{owner}.{APEX}"), kind, 60, &[value]));
     }
-    let mut writer = place.writer(&json!({"ownership": {"formerOwners": ["default"]}}));
-    // Without a new reading in between, and through states that a takeover would hold.
+    let mut writer = fixture.writer(&json!({"ownership": {"formerOwners": ["default"]}}));
+    // The zone is not read between these changes, which the guard would hold if they were takeovers.
     for address in ["A 192.0.2.1; a aws/weight=1", "A 192.0.2.2; b aws/weight=1", "A 192.0.2.3"] {
         let records = RoutedRecords::of(&name(APEX), &[&format!("shop 60 {address}")]).expect("records");
         assert_eq!(writer.step(&records, Scope::Names([name("shop.example.com")].into())).await.done, 1);
     }
     assert_eq!(publish(&mut writer, &["shop 60 A 192.0.2.4"]).await.held.len(), 1);
-    assert!(place.lines().contains(&"shop.example.com. A 192.0.2.4".to_owned()));
+    assert!(fixture.lines().contains(&"shop.example.com. A 192.0.2.4".to_owned()));
     assert_eq!(publish(&mut writer, &[]).await.held.len(), 1);
-    assert_eq!(place.lines(), [&*format!("mx-shop.example.com. TXT {FORMER}"), "shop.example.com. MX 1 mx.test."]);
+    assert_eq!(fixture.lines(), [&*format!("mx-shop.example.com. TXT {FORMER}"), "shop.example.com. MX 1 mx.test."]);
     assert_eq!(publish(&mut writer, &["shop 60 MX 1 mx.test."]).await.held, []);
-    assert_eq!(place.lines(), ["shop.example.com. MX 1 mx.test."]);
+    assert_eq!(fixture.lines(), ["shop.example.com. MX 1 mx.test."]);
 }
 
 #[tokio::test]
 async fn names_below_an_existing_delegation_are_reported_as_occluded() {
-    let place = Place::new();
-    place.service.put_foreign(&place.zone, RecordSet::new("sub.example.com", "NS", 60, &["ns.sub.example.com."]));
+    let fixture = Fixture::new();
+    fixture.service.put_foreign(&fixture.zone, RecordSet::new("sub.example.com", "NS", 60, &["ns.sub.example.com."]));
     let lines = ["a.b.sub 60 A 192.0.2.1", "sub 60 TXT hidden", "ns.sub 60 A 192.0.2.2", "www 60 A 192.0.2.3"];
-    let plan = publish(&mut place.writer(&json!({})), &lines).await;
+    let plan = publish(&mut fixture.writer(&json!({})), &lines).await;
     let occluded: Vec<_> = plan.skipped.iter().filter(|one| one.why.is_occluded()).map(|one| &one.owner).collect();
     assert_eq!(occluded, [&name("sub.example.com"), &name("a.b.sub.example.com")]);
-    assert_eq!(place.lines().len(), 3, "the delegation, its glue and www");
+    assert_eq!(fixture.lines().len(), 3, "the delegation, its glue and www");
     // The whole zone is below the delegation.
-    let mut writer = Writer::new(place.publisher(&json!({})), name("b.sub.example.com"));
+    let mut writer = Writer::new(fixture.publisher(&json!({})), name("b.sub.example.com"));
     let records = RoutedRecords::of(&name("b.sub.example.com"), &["a 60 A 192.0.2.1"]).expect("records");
     assert_eq!(writer.step(&records, Scope::Zone).await.done, 0);
     assert!(writer.zone.last_plan().skipped[0].why.is_occluded());
@@ -257,14 +257,16 @@ async fn names_below_an_existing_delegation_are_reported_as_occluded() {
 
 #[tokio::test]
 async fn a_private_zone_has_no_alias_to_cloudfront() {
-    let place = Place::new();
-    let private = place.service.create_zone(APEX, true, &[]);
+    let fixture = Fixture::new();
+    let private = fixture.service.create_zone(APEX, true, &[]);
     let lines = ["cdn 60 CNAME d1.cloudfront.net.", "www 60 A d1.cloudfront.net.; alias=true"];
-    let plan = publish(&mut place.writer(&json!({"zoneType": "private"})), &lines).await;
+    let plan = publish(&mut fixture.writer(&json!({"zoneType": "private"})), &lines).await;
     assert!(skipped(&plan).contains("www.example.com: cannot be published there: a private hosted zone"), "{plan:?}");
-    assert!(place.service.records(&private).iter().any(|set| line(set) == "cdn.example.com. CNAME d1.cloudfront.net."));
-    place.writer(&json!({"zoneType": "public"})).converge(&wishes(&lines[..1])).await;
-    assert_eq!(place.lines()[0], "cdn.example.com. A ALIAS d1.cloudfront.net.");
+    assert!(
+        fixture.service.records(&private).iter().any(|set| line(set) == "cdn.example.com. CNAME d1.cloudfront.net.")
+    );
+    fixture.writer(&json!({"zoneType": "public"})).converge(&desired(&lines[..1])).await;
+    assert_eq!(fixture.lines()[0], "cdn.example.com. A ALIAS d1.cloudfront.net.");
 }
 
 #[test]
@@ -290,12 +292,12 @@ fn the_permission_policies_name_no_partition() {
 
 #[tokio::test]
 async fn a_name_has_at_most_30_geoproximity_sets() {
-    let place = Place::new();
-    let mut writer = place.writer(&json!({}));
+    let fixture = Fixture::new();
+    let mut writer = fixture.writer(&json!({}));
     let lines: Vec<_> =
         (0..31).map(|n| format!("app 60 A 192.0.2.{n}; s{n} aws/geoproximity-coordinates={n},0")).collect();
     let lines: Vec<_> = lines.iter().map(String::as_str).collect();
     assert_eq!(skipped(&publish(&mut writer, &lines[..30]).await), "");
     assert!(skipped(&publish(&mut writer, &lines).await).contains("31 sets, but at most 30"));
-    assert_eq!(routing(&place).len(), 30);
+    assert_eq!(routing(&fixture).len(), 30);
 }

@@ -1,3 +1,5 @@
+//! Tests how changes are encoded and packed into requests.
+
 use super::*;
 
 const LIMITS: Limits = Limits { records: 1000, characters: 32_000 };
@@ -21,19 +23,19 @@ fn standing(group: Group) -> Standing {
     Standing { marks, ..Standing::new(group, Ownership::Ours) }
 }
 
-fn part(change: &Change, limits: Limits) -> Result<Part, String> {
-    let spelled = Spelled::new();
-    Part::new(
+fn part(change: &Change, limits: Limits) -> Result<NameChange, String> {
+    let stored_forms = StoredForms::new();
+    NameChange::new(
         &registry(),
         &name("example.com"),
         change,
-        &Known { spelled: &spelled, others: &[], checks: &BTreeMap::new(), is_leased: false },
+        &ZoneContext { stored_forms: &stored_forms, foreign_sets: &[], checks: &BTreeMap::new(), is_leased: false },
         limits,
     )
 }
 
-/// `DELETE A www.example.com. 192.0.2.1`.
-fn lines(part: &Part) -> Vec<String> {
+/// Formats each change like `DELETE A www.example.com. 192.0.2.1`.
+fn lines(part: &NameChange) -> Vec<String> {
     let line = |change: &RawChange| {
         let set = change.resource_record_set.as_ref().expect("a set");
         let values: Vec<&str> = set.resource_records().iter().map(|record| record.value.as_str()).collect();
@@ -43,7 +45,7 @@ fn lines(part: &Part) -> Vec<String> {
 }
 
 #[test]
-fn a_new_name_is_created_with_its_mark() {
+fn a_new_name_is_created_with_its_ownership_record() {
     let change = Change::Create { after: group("www.example.com", &[1]), reason: String::new() };
     let part = part(&change, LIMITS).expect("a part");
     assert_eq!(
@@ -59,7 +61,7 @@ fn a_new_name_is_created_with_its_mark() {
 }
 
 #[test]
-fn a_replacement_deletes_what_was_read_and_leaves_its_mark() {
+fn a_replacement_deletes_the_old_set_and_keeps_the_ownership_record() {
     let before = standing(group("www.example.com", &[1, 2]));
     let change = Change::Replace { before, after: group("www.example.com", &[2, 3]), reason: String::new() };
     let part = part(&change, LIMITS).expect("a part");
@@ -69,10 +71,10 @@ fn a_replacement_deletes_what_was_read_and_leaves_its_mark() {
 }
 
 #[test]
-fn a_deletion_takes_the_mark_and_leaves_what_others_have() {
+fn a_deletion_removes_the_ownership_record_and_keeps_foreign_sets() {
     let mut before = standing(group("www.example.com", &[1]));
-    let theirs = RecordSet::data(mcdns_core::dns::RecordType::TXT, 60, [Box::from(*b"\x01x")]);
-    before.beside.push(mcdns_core::plan::Beside { set: theirs.clone(), ownership: Ownership::Unowned });
+    let foreign = RecordSet::data(mcdns_core::dns::RecordType::TXT, 60, [Box::from(*b"\x01x")]);
+    before.beside.push(mcdns_core::plan::Beside { set: foreign.clone(), ownership: Ownership::Unowned });
     let part = part(&Change::Delete { before, reason: String::new() }, LIMITS).expect("a part");
     assert_eq!(
         lines(&part),
@@ -81,12 +83,12 @@ fn a_deletion_takes_the_mark_and_leaves_what_others_have() {
             "DELETE A www.example.com. 192.0.2.1",
         ]
     );
-    let after = part.after.expect("theirs");
-    assert_eq!((after.group.sets(), after.ownership), (&[theirs][..], Ownership::Unowned));
+    let after = part.after.expect("the foreign set");
+    assert_eq!((after.group.sets(), after.ownership), (&[foreign][..], Ownership::Unowned));
 }
 
 #[test]
-fn a_mark_of_an_older_form_is_deleted_as_it_stands() {
+fn a_legacy_ownership_record_is_deleted_as_stored() {
     let group = group("www.example.com", &[1]);
     let text = b"heritage=external-dns,external-dns/owner=prod,external-dns/resource=crd/dns/web";
     let data: Box<[u8]> = std::iter::once(u8::try_from(text.len()).expect("short")).chain(*text).collect();
@@ -106,7 +108,7 @@ fn a_mark_of_an_older_form_is_deleted_as_it_stands() {
 }
 
 #[test]
-fn what_is_too_much_as_a_whole_is_reduced_to_what_differs() {
+fn an_oversized_change_replaces_only_the_sets_that_differ() {
     let aaaa = RecordSet::data(mcdns_core::dns::RecordType::AAAA, 60, [Box::from([1; 16])]);
     let with = |addresses: &[u8]| {
         let group = group("www.example.com", addresses);
@@ -124,23 +126,24 @@ fn what_is_too_much_as_a_whole_is_reduced_to_what_differs() {
 }
 
 #[test]
-fn a_deletion_says_what_stands_there_in_its_own_spelling() {
+fn a_deletion_repeats_the_stored_text_exactly() {
     let set = RecordSet::data(mcdns_core::dns::RecordType::CNAME, 60, [name("other.example.net").as_wire().into()]);
     let mut raw = encode(&name("c.example.com"), &set).expect("a set");
     raw.resource_records.as_mut().expect("records")[0].value = "Other.Example.NET".to_owned();
-    let spelled = Spelled::from([((name("c.example.com"), set.clone()), raw)]);
+    let stored_forms = StoredForms::from([((name("c.example.com"), set.clone()), raw)]);
     let before = standing(Group::new(name("c.example.com"), [set]));
-    let known = Known { spelled: &spelled, others: &[], checks: &BTreeMap::new(), is_leased: false };
+    let context =
+        ZoneContext { stored_forms: &stored_forms, foreign_sets: &[], checks: &BTreeMap::new(), is_leased: false };
     let change = Change::Delete { before, reason: String::new() };
-    let part = Part::new(&registry(), &name("example.com"), &change, &known, LIMITS).expect("a part");
+    let part = NameChange::new(&registry(), &name("example.com"), &change, &context, LIMITS).expect("a part");
     assert_eq!(lines(&part)[1], "DELETE CNAME c.example.com. Other.Example.NET");
 }
 
-fn sized(owner: &str, records: usize, characters: usize) -> Part {
-    Part {
+fn sized(owner: &str, records: usize, characters: usize) -> NameChange {
+    NameChange {
         owner: name(owner),
         changes: Vec::new(),
-        places: Vec::new(),
+        names: Vec::new(),
         after: None,
         size: Size { records, characters },
     }
@@ -149,24 +152,24 @@ fn sized(owner: &str, records: usize, characters: usize) -> Part {
 #[test]
 fn requests_are_filled_to_the_limits_and_no_part_is_split() {
     // Two records and some 60 characters each, as most names have: 500 in a request.
-    let parts: Vec<Part> = (0..10_000).map(|index| sized(&format!("n{index}.example.com"), 2, 60)).collect();
+    let parts: Vec<NameChange> = (0..10_000).map(|index| sized(&format!("n{index}.example.com"), 2, 60)).collect();
     assert_eq!(pack(parts, LIMITS).len(), 20);
     // By characters: 32,000 / 100 = 320.
-    let parts: Vec<Part> = (0..10_000).map(|index| sized(&format!("n{index}.example.com"), 2, 100)).collect();
+    let parts: Vec<NameChange> = (0..10_000).map(|index| sized(&format!("n{index}.example.com"), 2, 100)).collect();
     assert_eq!(pack(parts, LIMITS).len(), 32);
 }
 
 #[test]
-fn parts_of_all_sizes_need_hardly_more_than_the_least_number_of_requests() {
-    let mut random = support::random::Numbers::from_env();
-    let parts: Vec<Part> = (0..10_000)
+fn packing_is_within_five_percent_of_the_optimum() {
+    let mut random = support::random::Rng::from_env();
+    let parts: Vec<NameChange> = (0..10_000)
         .map(|index| sized(&format!("n{index}.example.com"), 2 + random.below(40), 60 + random.below(900)))
         .collect();
-    let whole: Size = parts.iter().map(|part| part.size).sum();
-    let least = whole.records.div_ceil(LIMITS.records).max(whole.characters.div_ceil(LIMITS.characters));
+    let total: Size = parts.iter().map(|part| part.size).sum();
+    let min = total.records.div_ceil(LIMITS.records).max(total.characters.div_ceil(LIMITS.characters));
     let requests = pack(parts, LIMITS);
     assert!(requests.iter().all(|parts| parts.iter().map(|part| part.size).sum::<Size>().fits(LIMITS)));
-    assert!(requests.len() * 100 <= least * 105, "{} requests, {least} at least", requests.len());
+    assert!(requests.len() * 100 <= min * 105, "{} requests, {min} at least", requests.len());
     assert_eq!(requests.iter().map(Vec::len).sum::<usize>(), 10_000);
 }
 

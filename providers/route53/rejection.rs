@@ -1,7 +1,7 @@
-//! Finds out which names caused the refusal of a batch, from the words of AWS.
+//! Parses AWS's error messages to find the names that caused the rejection of a change batch.
 //!
-//! `InvalidChangeBatch` comes with one text for each thing that is wrong, in a list or as one text in brackets. Most
-//! name the record set:
+//! `InvalidChangeBatch` comes with one message per error, in a list or as one string in brackets. Most name the record
+//! set:
 //!
 //! ```text
 //! Tried to create resource record set [name='www.example.com.', type='A'] but it already exists
@@ -12,15 +12,15 @@
 //! Invalid Resource Record: FATAL problem: InvalidCharacterString (…) encountered with 'value'
 //! ```
 //!
-//! The first three mean that somebody else has written in the meantime; the change is then planned again from a new
-//! reading. If a text names no record set, the batch is halved.
+//! The first three mean that another writer has written in the meantime; the change is then planned again from a new
+//! read. If no message names a record set, the batch is bisected.
 
 use mcdns_dns::OwnerName;
 
 use crate::wire::parse_name;
 
-/// The possible beginnings of a text. A list in one pair of brackets is split before these.
-const BEGINNINGS: [&str; 8] = [
+/// The known prefixes of messages. A bracketed list is split before these.
+const PREFIXES: [&str; 8] = [
     "Tried to ",
     "RRSet ",
     "Invalid Resource Record",
@@ -31,71 +31,71 @@ const BEGINNINGS: [&str; 8] = [
     "Invalid request",
 ];
 
-/// One thing that is wrong.
+/// One error in a rejected change batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Complaint {
-    /// What it is about.
-    pub about: About,
-    /// True if the record differs from its last reading.
+pub(crate) struct BatchError {
+    /// The record that the error refers to.
+    pub subject: Subject,
+    /// Whether the record has changed since it was last read.
     pub outdated: bool,
-    /// The text.
-    pub words: String,
+    /// The error message from AWS.
+    pub message: String,
 }
 
-/// What a complaint names.
+/// How an error message identifies a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum About {
+pub(crate) enum Subject {
     /// A record set of this name.
     Name(OwnerName),
     /// A record with this value.
     Value(String),
     /// Nothing that can be identified.
-    Nothing,
+    Unknown,
 }
 
-/// Parses the texts into complaints.
-pub(crate) fn complaints(texts: &[String]) -> Vec<Complaint> {
-    texts.iter().flat_map(|text| sentences(text)).map(complaint).collect()
+/// Parses the messages of an `InvalidChangeBatch` response.
+pub(crate) fn parse_errors(texts: &[String]) -> Vec<BatchError> {
+    texts.iter().flat_map(|text| split_messages(text)).map(parse_error).collect()
 }
 
-/// Cuts `[a, b]` where a new complaint begins.
-fn sentences(text: &str) -> Vec<&str> {
+/// Splits `[a, b]` into its messages.
+fn split_messages(text: &str) -> Vec<&str> {
     let text = text.trim();
     let text = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
     let starts = text.match_indices(", ").map(|(at, _)| at + 2);
-    let starts = starts.filter(|&at| BEGINNINGS.iter().any(|beginning| text[at..].starts_with(beginning)));
-    let mut sentences = Vec::new();
+    let starts = starts.filter(|&at| PREFIXES.iter().any(|prefix| text[at..].starts_with(prefix)));
+    let mut messages = Vec::new();
     let mut from = 0;
     for at in starts {
-        // "Invalid Resource Record: FATAL problem: …" is one, and has no comma before its second part.
-        sentences.push(text[from..at].trim_end_matches(", "));
+        // "Invalid Resource Record: FATAL problem: …" stays one message, because no comma precedes its second prefix.
+        messages.push(text[from..at].trim_end_matches(", "));
         from = at;
     }
-    sentences.push(&text[from..]);
-    sentences
+    messages.push(&text[from..]);
+    messages
 }
 
-fn complaint(words: &str) -> Complaint {
-    let deleted = words.starts_with("Tried to delete ");
-    let created = words.starts_with("Tried to create resource record set ");
-    let outdated = created && words.contains("already exists")
-        || deleted && (words.contains("not found") || words.contains("do not match"));
-    let name = between(words, "name='", "'")
-        .or_else(|| between(words, "DNS name ", " ").map(|name| name.trim_end_matches(',')))
-        .or_else(|| between(words, "resource record set '", "'").and_then(|set| set.rsplit(' ').next()));
-    let about = match name.and_then(|name| parse_name(name).ok()) {
-        Some(name) => About::Name(name),
-        None => match between(words, "encountered with '", "'") {
-            Some(value) => About::Value(value.to_owned()),
-            None => About::Nothing,
+fn parse_error(message: &str) -> BatchError {
+    let deleted = message.starts_with("Tried to delete ");
+    let created = message.starts_with("Tried to create resource record set ");
+    let outdated = created && message.contains("already exists")
+        || deleted && (message.contains("not found") || message.contains("do not match"));
+    let name = between(message, "name='", "'")
+        .or_else(|| between(message, "DNS name ", " ").map(|name| name.trim_end_matches(',')))
+        .or_else(|| between(message, "resource record set '", "'").and_then(|set| set.rsplit(' ').next()));
+    let subject = match name.and_then(|name| parse_name(name).ok()) {
+        Some(name) => Subject::Name(name),
+        None => match between(message, "encountered with '", "'") {
+            Some(value) => Subject::Value(value.to_owned()),
+            None => Subject::Unknown,
         },
     };
-    Complaint { about, outdated, words: words.to_owned() }
+    BatchError { subject, outdated, message: message.to_owned() }
 }
 
-fn between<'a>(text: &'a str, before: &str, behind: &str) -> Option<&'a str> {
+fn between<'a>(text: &'a str, before: &str, after: &str) -> Option<&'a str> {
     let rest = &text[text.find(before)? + before.len()..];
-    Some(&rest[..rest.find(behind).unwrap_or(rest.len())])
+    Some(&rest[..rest.find(after).unwrap_or(rest.len())])
 }
 
 #[cfg(test)]
@@ -146,24 +146,24 @@ mod tests {
         "d.example.com",
         false
     )]
-    fn the_culprit_is_found(#[case] text: &str, #[case] name: &str, #[case] outdated: bool) {
+    fn the_rejected_name_is_extracted(#[case] text: &str, #[case] name: &str, #[case] outdated: bool) {
         for text in [text.to_owned(), format!("[{text}]")] {
-            let found = complaints(&[text]);
+            let found = parse_errors(&[text]);
             assert_eq!(found.len(), 1, "{found:?}");
-            assert_eq!(found[0].about, About::Name(OwnerName::parse(name).expect("a name")));
+            assert_eq!(found[0].subject, Subject::Name(OwnerName::parse(name).expect("a name")));
             assert_eq!(found[0].outdated, outdated);
         }
     }
 
     #[test]
-    fn several_complaints_in_one_bracket_are_cut() {
+    fn a_bracketed_list_is_split_into_errors() {
         let text = "[Tried to create resource record set [name='a.example.com.', type='A'] but it already exists, \
                     Tried to delete resource record set [name='b.example.com.', type='TXT'] but it was not found, \
                     Invalid Resource Record: FATAL problem: ARRDATAIllegalIPv4Address (Value is not a valid IPv4 \
                     address) encountered with '1.2.3']";
-        let found = complaints(&[text.to_owned()]);
-        let about: Vec<String> = found.iter().map(|one| format!("{:?}", one.about)).collect();
-        assert_eq!(about, ["Name(a.example.com.)", "Name(b.example.com.)", "Value(\"1.2.3\")"]);
+        let found = parse_errors(&[text.to_owned()]);
+        let subject: Vec<String> = found.iter().map(|one| format!("{:?}", one.subject)).collect();
+        assert_eq!(subject, ["Name(a.example.com.)", "Name(b.example.com.)", "Value(\"1.2.3\")"]);
     }
 
     #[rstest]
@@ -172,9 +172,9 @@ mod tests {
     #[case("")]
     #[case("[")]
     #[case("name='")]
-    fn what_names_nobody_blames_nobody(#[case] text: &str) {
-        let found = complaints(&[text.to_owned()]);
+    fn a_message_without_a_record_name_has_no_subject(#[case] text: &str) {
+        let found = parse_errors(&[text.to_owned()]);
         assert_eq!(found.len(), 1);
-        assert!(found[0].about == About::Nothing && !found[0].outdated, "{found:?}");
+        assert!(found[0].subject == Subject::Unknown && !found[0].outdated, "{found:?}");
     }
 }

@@ -10,14 +10,14 @@ use mcdns_dns::OwnerName;
 use mcdns_model::check::{causes, said};
 use mcdns_publish::PublishError;
 
-/// A failed call, by what to do about it, with the words of AWS.
+/// A failed call, classified by how to handle it, with the error message from AWS.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Trouble {
+pub(crate) enum ApiError {
     /// Too many calls of the account. Nothing was done.
     Throttled(String),
     /// Another change of the same zone is not complete. Nothing was done.
     Busy(String),
-    /// The change batch is refused; one text for each thing that is wrong. Nothing was done.
+    /// The change batch was rejected, with one message per error. Nothing was done.
     Refused(Vec<String>),
     /// There is no such zone (any more). Nothing was done.
     NoZone(String),
@@ -25,15 +25,15 @@ pub(crate) enum Trouble {
     Denied(String),
     /// The credentials are good, but do not allow this. Nothing was done.
     Forbidden(String),
-    /// No answer, or an internal error of the service. Perhaps done.
+    /// No response, or an internal server error. The call may have taken effect.
     Unavailable(String),
-    /// An answer that is not valid. Perhaps done.
+    /// A malformed response. The call may have taken effect.
     Garbage(String),
-    /// The lease of linked sites is lost or cannot be checked. Nothing was done.
+    /// The publishing lease of linked sites is lost or cannot be checked. Nothing was done.
     Lease(PublishError),
 }
 
-/// Error codes that need a person.
+/// Error codes for credential problems, which an operator must fix.
 const DENIED: [&str; 11] = [
     "ExpiredToken",
     "ExpiredTokenException",
@@ -48,7 +48,7 @@ const DENIED: [&str; 11] = [
     "UnrecognizedClientException",
 ];
 
-/// Error codes for a call that no policy allows.
+/// Error codes for a call that no IAM policy allows.
 const FORBIDDEN: [&str; 2] = ["AccessDenied", "AccessDeniedException"];
 
 /// Error codes for too many calls.
@@ -61,59 +61,59 @@ const THROTTLED: [&str; 6] = [
     "RequestLimitExceeded",
 ];
 
-impl Trouble {
-    /// What an error of the SDK means.
+impl ApiError {
+    /// Classifies an SDK error.
     pub(crate) fn of<E: ProvideErrorMetadata + Error + 'static>(error: &SdkError<E, HttpResponse>) -> Self {
-        let words = without_passwords(&causes(error));
+        let message = without_passwords(&causes(error));
         if let Some(credentials) = chain(error).filter_map(|cause| cause.downcast_ref::<CredentialsError>()).last() {
-            return if is_transient(credentials) { Self::Unavailable(words) } else { Self::Denied(words) };
+            return if is_transient(credentials) { Self::Unavailable(message) } else { Self::Denied(message) };
         }
         match error {
             SdkError::ServiceError(context) => {
                 let status = context.raw().status().as_u16();
-                Self::of_answer(status, context.err().code(), context.err().message(), &words)
+                Self::of_response(status, context.err().code(), context.err().message(), &message)
             }
-            SdkError::ResponseError(_) => Self::Garbage(words),
-            SdkError::ConstructionFailure(_) => Self::Refused(vec![words]),
-            _ => Self::Unavailable(words),
+            SdkError::ResponseError(_) => Self::Garbage(message),
+            SdkError::ConstructionFailure(_) => Self::Refused(vec![message]),
+            _ => Self::Unavailable(message),
         }
     }
 
-    /// Classifies an answer by its status, code and message.
-    fn of_answer(status: u16, code: Option<&str>, message: Option<&str>, all: &str) -> Self {
-        let words = match (code, message) {
+    /// Classifies an error response by its status, code and message.
+    fn of_response(status: u16, code: Option<&str>, message: Option<&str>, all: &str) -> Self {
+        let description = match (code, message) {
             (Some(code), Some(message)) => said(&format!("{code}: {message}")),
             (Some(code), None) => code.to_owned(),
             (None, _) => all.to_owned(),
         };
         match code {
-            Some(code) if THROTTLED.contains(&code) => Self::Throttled(words),
-            Some("PriorRequestNotComplete") => Self::Busy(words),
-            Some(code) if DENIED.contains(&code) => Self::Denied(words),
-            Some(code) if FORBIDDEN.contains(&code) => Self::Forbidden(words),
-            Some("NoSuchHostedZone") => Self::NoZone(words),
+            Some(code) if THROTTLED.contains(&code) => Self::Throttled(description),
+            Some("PriorRequestNotComplete") => Self::Busy(description),
+            Some(code) if DENIED.contains(&code) => Self::Denied(description),
+            Some(code) if FORBIDDEN.contains(&code) => Self::Forbidden(description),
+            Some("NoSuchHostedZone") => Self::NoZone(description),
             Some("InvalidChangeBatch" | "InvalidInput" | "NoSuchHealthCheck") => {
                 Self::Refused(vec![message.unwrap_or(all).to_owned()])
             }
-            _ if status == 429 => Self::Throttled(words),
-            _ if status >= 500 => Self::Unavailable(words),
-            // A page of a proxy, or an answer to some other request.
-            None => Self::Garbage(format!("HTTP {status}: {words}")),
-            Some(_) if status == 401 || status == 403 => Self::Denied(words),
-            Some(_) if (400..500).contains(&status) => Self::Refused(vec![words]),
-            Some(_) => Self::Garbage(words),
+            _ if status == 429 => Self::Throttled(description),
+            _ if status >= 500 => Self::Unavailable(description),
+            // A proxy's error page, or a response to some other request.
+            None => Self::Garbage(format!("HTTP {status}: {description}")),
+            Some(_) if status == 401 || status == 403 => Self::Denied(description),
+            Some(_) if (400..500).contains(&status) => Self::Refused(vec![description]),
+            Some(_) => Self::Garbage(description),
         }
     }
 
-    /// The error for the loop.
-    pub(crate) fn for_loop(self, apex: &OwnerName) -> PublishError {
+    /// Converts this into the provider-independent error.
+    pub(crate) fn into_publish_error(self, apex: &OwnerName) -> PublishError {
         match self {
-            Self::Throttled(words) | Self::Busy(words) => PublishError::Throttled { after: None, words },
-            Self::Refused(words) => PublishError::Refused { group: None, words: words.join("; ") },
-            Self::NoZone(words) => PublishError::NoZone { apex: apex.clone(), words },
-            Self::Denied(words) | Self::Forbidden(words) => PublishError::Denied { words },
-            Self::Unavailable(words) => PublishError::Unavailable { words },
-            Self::Garbage(words) => PublishError::Garbage { words },
+            Self::Throttled(message) | Self::Busy(message) => PublishError::Throttled { after: None, words: message },
+            Self::Refused(message) => PublishError::Refused { group: None, words: message.join("; ") },
+            Self::NoZone(message) => PublishError::NoZone { apex: apex.clone(), words: message },
+            Self::Denied(message) | Self::Forbidden(message) => PublishError::Denied { words: message },
+            Self::Unavailable(message) => PublishError::Unavailable { words: message },
+            Self::Garbage(message) => PublishError::Garbage { words: message },
             Self::Lease(error) => error,
         }
     }
@@ -128,7 +128,7 @@ fn chain<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn 
 fn is_transient(error: &CredentialsError) -> bool {
     const OUTAGE: [&str; 4] = ["InternalError", "InternalFailure", "ServiceUnavailable", "RequestTimeout"];
     if !matches!(error, CredentialsError::ProviderError(_)) {
-        // `Unhandled` stands for an agent that gives no answer, or an unreadable one.
+        // `Unhandled` means that the credential agent sent no response, or a malformed response.
         return matches!(error, CredentialsError::ProviderTimedOut(_) | CredentialsError::Unhandled(_));
     }
     if let Some(status) = chain(error).find_map(node_status) {
@@ -149,8 +149,8 @@ fn is_transient(error: &CredentialsError) -> bool {
 
 /// The HTTP status from instance metadata or the Pod Identity agent. The SDK exposes the latter only as text.
 fn node_status(error: &(dyn Error + 'static)) -> Option<u16> {
-    if let Some(ImdsError::ErrorResponse(answer)) = error.downcast_ref() {
-        return Some(answer.response().status().as_u16());
+    if let Some(ImdsError::ErrorResponse(response)) = error.downcast_ref() {
+        return Some(response.response().status().as_u16());
     }
     let text = error.to_string();
     text.strip_prefix("Non-success status from HTTP credential provider: StatusCode(")?.strip_suffix(')')?.parse().ok()
@@ -158,11 +158,11 @@ fn node_status(error: &(dyn Error + 'static)) -> Option<u16> {
 
 /// Removes the user name and password from every URL in a text.
 fn without_passwords(text: &str) -> String {
-    let words = text.split(' ').map(|word| match (word.find("://"), word.rfind('@')) {
+    let tokens = text.split(' ').map(|word| match (word.find("://"), word.rfind('@')) {
         (Some(scheme), Some(at)) if scheme < at => format!("{}{}", &word[..scheme + 3], &word[at + 1..]),
         _ => word.to_owned(),
     });
-    words.collect::<Vec<_>>().join(" ")
+    tokens.collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]
@@ -183,9 +183,9 @@ mod tests {
     #[case(400, "InvalidInput", "Invalid XML", "refused")]
     #[case(500, "InternalFailure", "", "unavailable")]
     #[case(503, "ServiceUnavailable", "", "unavailable")]
-    fn answers_are_told_apart_by_code(#[case] status: u16, #[case] code: &str, #[case] text: &str, #[case] kind: &str) {
+    fn errors_are_classified_by_code(#[case] status: u16, #[case] code: &str, #[case] text: &str, #[case] kind: &str) {
         let apex = OwnerName::parse("example.com").expect("a name");
-        let error = Trouble::of_answer(status, Some(code), Some(text), "all").for_loop(&apex);
+        let error = ApiError::of_response(status, Some(code), Some(text), "all").into_publish_error(&apex);
         assert_eq!(error.kind(), kind);
         assert!(error.to_string().contains(text), "{error}");
     }
@@ -197,8 +197,8 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_without_a_code_is_garbage() {
-        assert_eq!(Trouble::of_answer(404, None, None, "<html>"), Trouble::Garbage("HTTP 404: <html>".to_owned()));
-        assert_eq!(Trouble::of_answer(502, None, None, "<html>"), Trouble::Unavailable("<html>".to_owned()));
+    fn a_response_without_a_code_is_classified_by_status() {
+        assert_eq!(ApiError::of_response(404, None, None, "<html>"), ApiError::Garbage("HTTP 404: <html>".to_owned()));
+        assert_eq!(ApiError::of_response(502, None, None, "<html>"), ApiError::Unavailable("<html>".to_owned()));
     }
 }

@@ -9,38 +9,38 @@ use mcdns_publish::ownership::TxtRegistry;
 use tracing::warn;
 
 use crate::{
-    batch::Spelled,
+    batch::StoredForms,
     checks::Descriptions,
-    client::{Account, Start},
+    client::{Account, PageStart},
+    error::ApiError,
     nested,
-    trouble::Trouble,
-    wire::{decode, encode, name_text, parse_name, same_spelling},
+    wire::{decode, encode, name_text, parse_name, same_representation},
 };
 
 /// Record sets per call for a single name: its own and the following ones, which usually include its ownership records.
-const NEAR: i32 = 100;
+const NAME_PAGE_SIZE: i32 = 100;
 /// Largest number of pages for one name: enough for 100 sets of each type.
-const MOST_PAGES: usize = 32;
+const MAX_PAGES: usize = 32;
 
-/// A reading, with data that the loop does not keep.
+/// The parsed record sets of a zone.
 #[derive(Debug, Default)]
-pub(crate) struct Reading {
-    /// The zone in the form of the loop.
+pub(crate) struct ParsedZone {
+    /// The zone as the planner sees it.
     pub current: CurrentZone,
-    /// Sets that are spelled differently from ours.
-    pub spelled: Spelled,
-    /// Records of others, by name.
-    pub others: BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>,
+    /// The stored form of sets whose text differs from our encoding.
+    pub stored_forms: StoredForms,
+    /// Records of other writers, by name.
+    pub foreign_sets: BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>>,
 }
 
 /// Interprets record sets; `apex` is that of our zone, which may be below that of the hosted zone.
-pub(crate) fn understand(
+pub(crate) fn parse_zone(
     registry: &TxtRegistry,
     apex: &OwnerName,
     raw: &[ResourceRecordSet],
     checks: &Descriptions,
-) -> Reading {
-    let mut reading = Reading::default();
+) -> ParsedZone {
+    let mut parsed = ParsedZone::default();
     let mut sets = Vec::new();
     let mut unreadable = BTreeMap::new();
     for raw in raw {
@@ -51,16 +51,16 @@ pub(crate) fn understand(
                 continue;
             }
         };
-        // Skip records that belong to the service itself.
+        // The SOA and NS records of the apex belong to Route 53.
         if owner == *apex && matches!(raw.r#type, RrType::Soa | RrType::Ns) {
             continue;
         }
         match decode(raw) {
             Ok(mut set) => {
-                let is_our_spelling = encode(&owner, &set).is_ok_and(|ours| same_spelling(&ours, raw));
+                let is_canonical = encode(&owner, &set).is_ok_and(|owned| same_representation(&owned, raw));
                 checks.describe(&mut set);
-                if !is_our_spelling {
-                    reading.spelled.insert((owner.clone(), set.clone()), raw.clone());
+                if !is_canonical {
+                    parsed.stored_forms.insert((owner.clone(), set.clone()), raw.clone());
                 }
                 sets.push((owner, set));
             }
@@ -76,14 +76,14 @@ pub(crate) fn understand(
     current.unreadable.retain(|name, _| name.is_at_or_below(apex));
     nested::fold(&mut current, apex);
     for (name, standing) in &current.names {
-        let others = standing.all_sets().filter(|(_, ownership)| **ownership != Ownership::Ours);
-        let others: Vec<_> = others.map(|(set, ownership)| (set.clone(), ownership.clone())).collect();
-        if !others.is_empty() {
-            reading.others.insert(name.clone(), others);
+        let foreign_sets = standing.all_sets().filter(|(_, ownership)| **ownership != Ownership::Ours);
+        let foreign_sets: Vec<_> = foreign_sets.map(|(set, ownership)| (set.clone(), ownership.clone())).collect();
+        if !foreign_sets.is_empty() {
+            parsed.foreign_sets.insert(name.clone(), foreign_sets);
         }
     }
-    reading.current = current;
-    reading
+    parsed.current = current;
+    parsed
 }
 
 /// The name at or above our apex that the hosted zone `hosted` delegates, if there is one.
@@ -99,7 +99,7 @@ pub(crate) fn negative_ttl(raw: &[ResourceRecordSet]) -> Option<u32> {
     soa.ttl?.min(minimum).try_into().ok()
 }
 
-/// Ownership records of ours as they are stored: those of the first name and of the last one.
+/// The stored ownership records of the first and the last owned name.
 pub(crate) fn samples(current: &CurrentZone, raw: &[ResourceRecordSet]) -> Vec<ResourceRecordSet> {
     let mut marks = current.ours().filter_map(|name| current.names.get(name)?.marks.first());
     let ends = [marks.next(), marks.next_back()].into_iter().flatten();
@@ -107,9 +107,10 @@ pub(crate) fn samples(current: &CurrentZone, raw: &[ResourceRecordSet]) -> Vec<R
     ends.filter_map(|mark| stored(&mark.owner)).cloned().collect()
 }
 
-/// Reads one name with its ownership records: one call if they sort after it, as ours do.
-/// None if only the whole zone can tell its owner: its name looks like that of an ownership record, or has one with an
-/// unknown prefix or suffix. Also none if it has helper names.
+/// Reads one name with its ownership records. That takes one call if they sort after the name, as they do by default.
+///
+/// Returns `None` if the entire zone must be read: the name looks like an ownership record, may have an ownership
+/// record with an unknown prefix or suffix, or has helper names.
 pub(crate) async fn name(
     account: &Account,
     zone: &str,
@@ -117,65 +118,69 @@ pub(crate) async fn name(
     apex: &OwnerName,
     owner: &OwnerName,
     checks: &Descriptions,
-) -> Result<Option<Reading>, Trouble> {
-    let mut near = Near { account, zone, found: BTreeMap::new(), asked: BTreeSet::new(), ranges: Vec::new() };
-    near.look(owner).await?;
-    let sets: Vec<RecordSet> = near.of(owner).filter_map(|raw| decode(raw).ok()).collect();
+) -> Result<Option<ParsedZone>, ApiError> {
+    let mut listing =
+        PartialListing { account, zone, found: BTreeMap::new(), fetched: BTreeSet::new(), ranges: Vec::new() };
+    listing.fetch(owner).await?;
+    let sets: Vec<RecordSet> = listing.of(owner).filter_map(|raw| decode(raw).ok()).collect();
     let aliased =
         sets.iter().filter_map(|set| if let Content::Alias(target) = &set.content { Some(target) } else { None });
-    if aliased.chain(near.found.keys()).any(|name| nested::user(name).is_some_and(|(user, _)| user == *owner)) {
+    if aliased
+        .chain(listing.found.keys())
+        .any(|name| nested::base_name(name).is_some_and(|(base_name, _)| base_name == *owner))
+    {
         return Ok(None);
     }
-    let places = registry.mark_places(apex, owner, &sets);
-    let mut places_now = registry.written_places(apex, owner);
-    places_now.extend(places.written);
-    for place in &places_now {
-        near.look(place).await?;
+    let marker_names = registry.mark_places(apex, owner, &sets);
+    let mut current_names = registry.written_places(apex, owner);
+    current_names.extend(marker_names.written);
+    for marker in &current_names {
+        listing.fetch(marker).await?;
     }
-    let reading = understand(registry, apex, &near.all(), checks);
-    let clear = reading.current.names.get(owner).is_none_or(|standing| {
+    let parsed = parse_zone(registry, apex, &listing.all(), checks);
+    let is_fully_owned = parsed.current.names.get(owner).is_none_or(|standing| {
         standing.ownership == Ownership::Ours && standing.beside.is_empty() && standing.legacy.is_none()
     });
-    if clear {
-        return Ok(Some(reading));
+    if is_fully_owned {
+        return Ok(Some(parsed));
     }
     // Its ownership record may have another form.
-    for place in &places.others {
-        near.look(place).await?;
+    for marker in &marker_names.others {
+        listing.fetch(marker).await?;
     }
-    let is_record = |place| place != owner && near.of(place).any(|raw| raw.r#type != RrType::Txt);
-    if places.others.iter().any(is_record) {
+    let is_record = |marker| marker != owner && listing.of(marker).any(|raw| raw.r#type != RrType::Txt);
+    if marker_names.others.iter().any(is_record) {
         return Ok(None);
     }
-    let reading = understand(registry, apex, &near.all(), checks);
-    let unowned = reading.current.names.get(owner).is_some_and(|standing| {
+    let parsed = parse_zone(registry, apex, &listing.all(), checks);
+    let unowned = parsed.current.names.get(owner).is_some_and(|standing| {
         standing.ownership != Ownership::Ours
             && standing.all_sets().any(|(_, ownership)| *ownership == Ownership::Unowned)
     });
-    Ok((!unowned).then_some(reading))
+    Ok((!unowned).then_some(parsed))
 }
 
 /// The record sets read around a name.
-struct Near<'a> {
+struct PartialListing<'a> {
     account: &'a Account,
     zone: &'a str,
     found: BTreeMap<OwnerName, Vec<ResourceRecordSet>>,
-    asked: BTreeSet<OwnerName>,
+    fetched: BTreeSet<OwnerName>,
     /// Ranges of sort keys, the end exclusive, that have been read completely. None is the end of the zone.
     ranges: Vec<(String, Option<String>)>,
 }
 
-impl Near<'_> {
+impl PartialListing<'_> {
     /// Reads a name unless it has been read.
-    async fn look(&mut self, name: &OwnerName) -> Result<(), Trouble> {
-        if self.asked.contains(name) || self.seen(name) {
+    async fn fetch(&mut self, name: &OwnerName) -> Result<(), ApiError> {
+        if self.fetched.contains(name) || self.covers(name) {
             return Ok(());
         }
-        let mut start = Some(Start::name(name));
+        let mut start = Some(PageStart::name(name));
         let mut found: BTreeMap<OwnerName, Vec<ResourceRecordSet>> = BTreeMap::new();
         let mut last = None;
-        for _ in 0..MOST_PAGES {
-            let page = self.account.page(self.zone, start.as_ref(), Some(NEAR)).await?;
+        for _ in 0..MAX_PAGES {
+            let page = self.account.page(self.zone, start.as_ref(), Some(NAME_PAGE_SIZE)).await?;
             for raw in page.sets {
                 if let Ok(owner) = parse_name(&raw.name) {
                     last = Some(owner.clone());
@@ -183,17 +188,17 @@ impl Near<'_> {
                 }
             }
             start = page.next;
-            // Pages go on while they are full of the name itself.
+            // Continue while the page ends with a set of this name.
             if start.is_none() || last.as_ref() != Some(name) {
                 break;
             }
         }
-        self.asked.insert(name.clone());
+        self.fetched.insert(name.clone());
         let end = start.is_some().then_some(last).flatten();
         if let Some(end) = &end
             && end != name
         {
-            // Perhaps there is more of it on the next page.
+            // The last name may have more sets on the next page.
             found.remove(end);
         }
         let begin = key(name);
@@ -207,7 +212,7 @@ impl Near<'_> {
         Ok(())
     }
 
-    fn seen(&self, name: &OwnerName) -> bool {
+    fn covers(&self, name: &OwnerName) -> bool {
         let Some(key) = key(name) else { return false };
         self.ranges.iter().any(|(from, to)| *from <= key && to.as_ref().is_none_or(|to| key < *to))
     }
@@ -222,7 +227,7 @@ impl Near<'_> {
 }
 
 /// The sort key of the service: labels in reverse order, each followed by a dot (API reference,
-/// `ListResourceRecordSets`). None for names with other characters than letters, digits, `-` and `_`, as it is not
+/// `ListResourceRecordSets`). `None` for names with other characters than letters, digits, `-` and `_`, as it is not
 /// documented how escapes are sorted.
 fn key(name: &OwnerName) -> Option<String> {
     let text = name_text(name);

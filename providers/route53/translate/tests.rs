@@ -1,3 +1,5 @@
+//! Tests the translation of desired names into aliases and plain record sets.
+
 use std::sync::Arc;
 
 use mcdns_core::{dns::parse_rdata_text, model::ClusterName, plan::ClusterTarget};
@@ -9,7 +11,7 @@ const LIMITS: Limits = Limits { records: 1000, characters: 32_000 };
 const OHIO: &str = "shop-1.us-east-2.elb.amazonaws.com";
 const TOKYO: &str = "shop-2.elb.ap-northeast-1.amazonaws.com";
 
-/// A name with these targets (`cluster target addresses`) and what else stands there.
+/// A desired name with these targets (cluster, target, addresses) and additional records (type, data).
 fn wanted(owner: &str, targets: &[(&str, &str, &[&str])], more: &[(&str, &str)]) -> WantedName {
     let name = |text| OwnerName::parse(text).expect("a name");
     let targets: Vec<ClusterTarget> = targets
@@ -62,7 +64,7 @@ fn group(
     Ok(translator.translate(&wanted.clone().into())?.group)
 }
 
-/// `A [identifier] weight value`, sorted.
+/// Translates a name into sorted lines like `A [identifier] weight value`.
 fn translated(section: &Value, wanted: &WantedName) -> Result<Vec<String>, String> {
     let settings = Settings::read(section).expect("settings");
     let registry = TxtRegistry::new("prod".parse().expect("a manager"));
@@ -154,7 +156,7 @@ fn two_clusters_with_one_load_balancer_are_one_alias() {
 }
 
 #[test]
-fn host_names_beside_addresses_are_resolved() {
+fn host_names_mixed_with_addresses_are_resolved() {
     let targets: [(&str, &str, &[&str]); 2] =
         [("aws", OHIO, &["192.0.2.1", "2001:db8::1"]), ("metal", "198.51.100.7", &["198.51.100.7"])];
     let lines = translated(&json!({}), &wanted("web.example.com", &targets, &[]));
@@ -166,14 +168,14 @@ fn host_names_beside_addresses_are_resolved() {
 }
 
 #[test]
-fn an_address_of_no_target_is_not_lost() {
+fn an_address_without_a_target_is_kept() {
     let mut wanted = wanted("web.example.com", &[("c1", OHIO, &["192.0.2.1"])], &[]);
     wanted.rrsets[0] = Rrset::new(RecordType::A, 60, vec![[192, 0, 2, 1].into(), [192, 0, 2, 9].into()]);
     assert_eq!(translated(&json!({}), &wanted), Ok(vec!["A 192.0.2.1 192.0.2.9".to_owned()]));
 }
 
 #[test]
-fn other_types_stay_beside_an_alias() {
+fn other_types_coexist_with_an_alias() {
     let more = [("TXT", "\"hello\""), ("MX", "10 mail.example.net.")];
     let lines =
         translated(&json!({}), &wanted("example.com", &[("c1", OHIO, &["192.0.2.1"])], &more)).expect("a group");
@@ -182,7 +184,7 @@ fn other_types_stay_beside_an_alias() {
 }
 
 #[test]
-fn a_preferred_cname_is_one_where_it_can_be() {
+fn prefer_cname_applies_only_where_a_cname_is_valid() {
     let section = json!({"preferCname": true});
     let one: [(&str, &str, &[&str]); 1] = [("c1", OHIO, &["192.0.2.1"])];
     let cname = Ok(vec![format!("CNAME {OHIO}.")]);
@@ -190,7 +192,7 @@ fn a_preferred_cname_is_one_where_it_can_be() {
     assert_eq!(translated(&section, &wanted("web.example.com", &one, &[])), cname);
     assert_eq!(translated(&section, &wanted("example.com", &one, &[])), resolved, "not at the apex");
     let beside = translated(&section, &wanted("web.example.com", &one, &[("TXT", "x")])).expect("a group");
-    assert_eq!(beside[0], "A 192.0.2.1", "not beside others");
+    assert_eq!(beside[0], "A 192.0.2.1", "not with other types");
 }
 
 #[test]
@@ -208,7 +210,7 @@ fn a_cname_to_a_load_balancer_is_an_alias_and_others_stay() {
 }
 
 #[test]
-fn a_cname_at_the_apex_is_an_alias_or_nothing() {
+fn a_cname_at_the_apex_becomes_an_alias_or_is_refused() {
     let to = |host: &str| wanted("example.com", &[], &[("CNAME", host)]);
     assert!(translated(&json!({}), &to(&format!("{OHIO}."))).is_ok());
     let why = translated(&json!({}), &to("foo.example.org.")).expect_err("no CNAME at the apex");
@@ -216,7 +218,7 @@ fn a_cname_at_the_apex_is_an_alias_or_nothing() {
 }
 
 #[test]
-fn more_sets_than_are_possible_are_resolved() {
+fn too_many_aliases_fall_back_to_addresses() {
     let hosts: Vec<String> = (0..=MAX_SETS).map(|index| format!("lb-{index}.us-east-2.elb.amazonaws.com")).collect();
     let clusters: Vec<String> = (0..=MAX_SETS).map(|index| format!("c{index}")).collect();
     let targets: Vec<(&str, &str, &[&str])> = clusters
@@ -233,7 +235,7 @@ fn more_sets_than_are_possible_are_resolved() {
 }
 
 #[test]
-fn what_the_service_cannot_hold_is_told() {
+fn records_beyond_route_53_limits_are_refused() {
     let many: Vec<String> = (0..401).map(|index| format!("10.0.{}.{}", index / 250, index % 250)).collect();
     let many: Vec<&str> = many.iter().map(String::as_str).collect();
     let why = translated(&json!({}), &wanted("web.example.com", &[("c1", "lb.example.net", &many)], &[]));

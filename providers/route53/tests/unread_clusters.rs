@@ -7,7 +7,7 @@ use mcdns_publish::{Scope, WantedSource};
 use rstest::rstest;
 
 use crate::{
-    common::{
+    fixture::{
         federation::{Federation, GLOBAL, OHIO_LB, TOKYO_LB, policy},
         name,
     },
@@ -47,8 +47,8 @@ impl WantedSource for Lost {
 #[rstest]
 #[case::plain(THREE, "tiers=a+b+c", &["52.0.0.1"], "2 3 100%")]
 #[case::weights_stay(THREE, "weights=a:4+b:3+c:1", &["52.0.0.1"], "2 75%, 3 25%")]
-#[case::a_standby_stays_one(THREE, "check tiers=a+b weights=a:3+b:1+c:1", &["52.0.0.1"], "2 100%")]
-#[case::a_whole_helper(THREE, "check tiers=a+b weights=a:3+b:1+c:1", &["52.0.0.1", "52.0.0.2"], "3 100%")]
+#[case::a_standby_is_not_promoted(THREE, "check tiers=a+b weights=a:3+b:1+c:1", &["52.0.0.1"], "2 100%")]
+#[case::all_targets_of_a_helper(THREE, "check tiers=a+b weights=a:3+b:1+c:1", &["52.0.0.1", "52.0.0.2"], "3 100%")]
 #[case::the_last_addresses_stay(THREE, "weights=a:1+b:1", &["52.0.0.1", "52.0.0.2"], "1 50%, 2 50%")]
 #[case::aliases(
     &format!("a us-east-2 {OHIO_LB}; b ap-northeast-1 {TOKYO_LB}"),
@@ -59,21 +59,21 @@ impl WantedSource for Lost {
 #[tokio::test]
 async fn only_known_targets_are_withdrawn(
     #[case] clusters: &str,
-    #[case] words: &str,
+    #[case] spec: &str,
     #[case] lost: &'static [&'static str],
     #[case] expected: &str,
 ) {
-    let (place, _) = published(&Federation::service(clusters), policy(words), &managed()).await;
-    let mut writer = place.writer(&managed());
+    let (fixture, _) = published(&Federation::service(clusters), policy(spec), &managed()).await;
+    let mut writer = fixture.writer(&managed());
     let mut batches = Vec::new();
     for _ in 0..2 {
         let step = writer.step(&Lost { targets: lost, is_withdrawn: false }, Scope::Zone).await;
         assert!(step.error.is_none() && writer.zone.quarantine().is_empty(), "{step:?}");
         while writer.zone.maintain().await {}
-        batches.push(place.service.batches(&place.zone).len());
+        batches.push(fixture.service.batches(&fixture.zone).len());
     }
-    assert_eq!((&*place.global(""), batches[1]), (expected, batches[0]));
-    place.assert_no_gap(&[GLOBAL]);
+    assert_eq!((&*fixture.global(""), batches[1]), (expected, batches[0]));
+    fixture.assert_no_gap(&[GLOBAL]);
 }
 
 #[tokio::test]

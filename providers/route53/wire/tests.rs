@@ -1,3 +1,5 @@
+//! Tests the conversion of names and record sets to and from the API format.
+
 use rstest::rstest;
 
 use super::*;
@@ -62,7 +64,7 @@ fn names_are_read_as_the_service_writes_them(#[case] text: &str, #[case] name: &
 #[case::strings("TXT", r#""one" "two strings""#, r#""one" "two strings""#)]
 #[case::digits_behind_a_backslash("TXT", r#""\\065""#, r#""\\065""#)]
 #[case::caa("CAA", "0 issue \"ca.example.net\"", "0 issue \"ca.example.net\"")]
-fn values_are_written_as_the_service_wants_them(#[case] kind: &str, #[case] text: &str, #[case] value: &str) {
+fn values_are_encoded_in_the_api_format(#[case] kind: &str, #[case] text: &str, #[case] value: &str) {
     let set = set(kind, &[text]);
     let raw = encode(&owner("www.example.com"), &set).expect("a set");
     assert_eq!(raw.resource_records()[0].value, value);
@@ -86,12 +88,12 @@ fn a_string_of_more_than_255_octets_is_never_written() {
 #[case::continent(&[(CONTINENT, "EU")])]
 #[case::country(&[(COUNTRY, "US"), (SUBDIVISION, "CA")])]
 #[case::everywhere_else(&[(COUNTRY, "*")])]
-#[case::near_region(&[(NEAR_REGION, "us-east-1"), (NEAR_BIAS, "-10")])]
-#[case::near_local_zone(&[(NEAR_GROUP, "us-east-1-iah-1")])]
-#[case::near_place(&[(NEAR_PLACE, "45.0,-90.00"), (NEAR_BIAS, "0")])]
+#[case::near_region(&[(GEOPROXIMITY_REGION, "us-east-1"), (GEOPROXIMITY_BIAS, "-10")])]
+#[case::near_local_zone(&[(GEOPROXIMITY_ZONE_GROUP, "us-east-1-iah-1")])]
+#[case::coordinates(&[(GEOPROXIMITY_COORDINATES, "45.0,-90.00"), (GEOPROXIMITY_BIAS, "0")])]
 #[case::cidr(&[(CIDR_COLLECTION, "c8c02a84"), (CIDR_LOCATION, "office")])]
 #[case::traffic_policy(&[(TRAFFIC_POLICY, "7d5e"), (WEIGHT, "0")])]
-fn every_routing_policy_survives_as_it_is(#[case] properties: &[(&str, &str)]) {
+fn every_routing_policy_survives_a_round_trip(#[case] properties: &[(&str, &str)]) {
     let mut set = set("A", &["192.0.2.1", "192.0.2.2"]);
     set.identifier = Some("one of them".to_owned());
     set.properties = properties.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
@@ -102,8 +104,8 @@ fn every_routing_policy_survives_as_it_is(#[case] properties: &[(&str, &str)]) {
 
 #[test]
 fn an_alias_keeps_its_zone_and_whether_it_follows_health() {
-    for follows in ["true", "false"] {
-        let properties = [(TARGET_ZONE, "Z35SXDOTRQ7X7K"), (EVALUATE, follows)];
+    for evaluates in ["true", "false"] {
+        let properties = [(TARGET_ZONE, "Z35SXDOTRQ7X7K"), (EVALUATE, evaluates)];
         let alias = RecordSet {
             record_type: RecordType::AAAA,
             identifier: None,
@@ -114,7 +116,7 @@ fn an_alias_keeps_its_zone_and_whether_it_follows_health() {
         let raw = encode(&owner("example.com"), &alias).expect("a set");
         let target = raw.alias_target.as_ref().expect("an alias");
         assert_eq!(target.dns_name, "lb-1.us-east-1.elb.amazonaws.com.");
-        assert_eq!((raw.ttl, target.evaluate_target_health.to_string().as_str()), (None, follows));
+        assert_eq!((raw.ttl, target.evaluate_target_health.to_string().as_str()), (None, evaluates));
         assert_eq!(size(&raw), (1, 0));
         assert_eq!(decode(&raw), Ok(alias));
     }
@@ -130,16 +132,16 @@ fn other_spellings_are_noticed() {
     let (without_dot, with_dot) = (raw("Other.example.net"), raw("other.example.net."));
     let (a, b) = (decode(&without_dot).expect("a set"), decode(&with_dot).expect("a set"));
     assert_eq!(a, b);
-    let ours = encode(&owner("c.example.com"), &a).expect("a set");
-    assert!(same_spelling(&ours, &with_dot));
-    assert!(!same_spelling(&ours, &without_dot));
+    let owned = encode(&owner("c.example.com"), &a).expect("a set");
+    assert!(same_representation(&owned, &with_dot));
+    assert!(!same_representation(&owned, &without_dot));
 }
 
 #[rstest]
 #[case::address("A", "192.0.2.256")]
 #[case::text("TXT", "\"not closed")]
 #[case::type_("BOGUS", "x")]
-fn nonsense_is_told(#[case] kind: &str, #[case] value: &str) {
+fn invalid_sets_fail_to_decode(#[case] kind: &str, #[case] value: &str) {
     let record = ResourceRecord::builder().value(value).build().expect("a value");
     let raw = ResourceRecordSet::builder().name("x.example.com.").r#type(RrType::from(kind)).ttl(60);
     let raw = raw.resource_records(record).build().expect("a set");

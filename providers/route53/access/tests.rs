@@ -1,3 +1,5 @@
+//! Tests the selection of endpoints, regions and credentials.
+//!
 //! The SDK reads the process environment, so each case runs in a child process. No case opens a socket.
 
 use std::{
@@ -10,7 +12,7 @@ use aws_smithy_runtime_api::client::http::{HttpConnector, HttpConnectorFuture, S
 use serde_json::{Value, json};
 
 use super::*;
-use crate::trouble::Trouble;
+use crate::error::ApiError;
 
 const CASE: &str = "MCDNS_TEST_CASE";
 const KEYS: [(&str, &str); 2] = [("AWS_ACCESS_KEY_ID", "AKIAEXAMPLE"), ("AWS_SECRET_ACCESS_KEY", "secret")];
@@ -68,7 +70,7 @@ impl Recorder {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let call = async { connect(&access, &http).await.list_hosted_zones().send().await };
         let error = runtime.expect("a runtime").block_on(call).err()?;
-        Some(Trouble::of(&error).for_loop(&mcdns_core::dns::OwnerName::root()).kind())
+        Some(ApiError::of(&error).into_publish_error(&mcdns_core::dns::OwnerName::root()).kind())
     }
 
     fn requests(&self) -> Vec<String> {

@@ -1,4 +1,4 @@
-//! The battery over the strict Route 53 of tests.
+//! Runs the publisher conformance suite against the fake Route 53.
 
 use std::sync::{Arc, OnceLock};
 
@@ -15,11 +15,11 @@ use serde_json::json;
 use support::route53::{self, Fault};
 use tokio::task::JoinSet;
 
-use crate::common::{APEX, Place, fast_clock, name, ours};
+use crate::fixture::{APEX, Fixture, fast_clock, name, to_record_set};
 
-struct InProcess(Place, OnceLock<JoinSet<()>>);
+struct Route53Subject(Fixture, OnceLock<JoinSet<()>>);
 
-impl Subject for InProcess {
+impl Subject for Route53Subject {
     fn apex(&self) -> OwnerName {
         name(APEX)
     }
@@ -40,15 +40,15 @@ impl Subject for InProcess {
 
     fn sets<'a>(&'a self, owner: &'a OwnerName) -> BoxFuture<'a, Vec<RecordSet>> {
         let records = self.0.service.records(&self.0.zone);
-        let there = |set: &&route53::RecordSet| set.name == owner.fqdn();
-        let mut sets: Vec<RecordSet> = records.iter().filter(there).map(ours).collect();
+        let is_at_owner = |set: &&route53::RecordSet| set.name == owner.fqdn();
+        let mut sets: Vec<RecordSet> = records.iter().filter(is_at_owner).map(to_record_set).collect();
         sets.sort();
         Box::pin(std::future::ready(sets))
     }
 
-    fn fail(&self, calls: usize, trouble: Trouble) -> bool {
+    fn fail(&self, calls: usize, failure: Trouble) -> bool {
         self.1.get_or_init(fast_clock);
-        let fault = match trouble {
+        let fault = match failure {
             Trouble::Fails => Fault::ServiceUnavailable,
             Trouble::Crash => Fault::CutAfter,
             Trouble::Throttled => Fault::Throttled,
@@ -58,8 +58,8 @@ impl Subject for InProcess {
     }
 
     fn poison(&self, owner: &OwnerName, poisoned: bool) -> bool {
-        let words = "Invalid Resource Record: FATAL problem: Poisoned (nobody knows why)";
-        self.0.service.refuse(&owner.fqdn(), poisoned.then_some(words));
+        let message = "Invalid Resource Record: FATAL problem: Poisoned (nobody knows why)";
+        self.0.service.refuse(&owner.fqdn(), poisoned.then_some(message));
         true
     }
 
@@ -68,17 +68,18 @@ impl Subject for InProcess {
     }
 
     fn many(&self) -> usize {
-        // The service has room for 10,000 sets in a zone unless Amazon raises that, and each name has a mark.
+        // The default quota is 10,000 sets per zone, and each name also has an ownership record.
         self.0.service.set_quota(100_000);
         10_000
     }
 }
 
 #[tokio::test]
-async fn the_battery() {
-    let outcome =
-        battery::run(&|| Box::pin(async { Box::new(InProcess(Place::new(), OnceLock::new())) as Box<dyn Subject> }))
-            .await;
+async fn passes_the_conformance_suite() {
+    let outcome = battery::run(&|| {
+        Box::pin(async { Box::new(Route53Subject(Fixture::new(), OnceLock::new())) as Box<dyn Subject> })
+    })
+    .await;
     if let Err(failures) = outcome {
         panic!("{failures}");
     }
