@@ -1,4 +1,4 @@
-//! Asks the peer for its form of the wanted records, and finds what it leaves out.
+//! Calls `/adjustendpoints` to learn how the provider will store the desired records, and which it drops.
 
 use std::collections::BTreeMap;
 
@@ -13,56 +13,57 @@ use crate::{
 };
 
 impl Webhook {
-    /// Asks for the peer's form of names that it has not adjusted yet.
+    /// Requests the adjusted form of the names that are not cached yet.
     pub(crate) async fn adjust(&self, names: &[RoutedName]) -> Result<(), PublishError> {
-        let open: Vec<Group> = {
+        let pending: Vec<Group> = {
             let state = self.state();
-            let known = |group: &Group| state.adjusted.get(group.owner()).is_some_and(|(asked, _)| asked == group);
+            let known =
+                |group: &Group| state.adjusted.get(group.owner()).is_some_and(|(requested, _)| requested == group);
             names.iter().map(valid_sets).filter(|group| !group.is_empty() && !known(group)).collect()
         };
-        if open.is_empty() {
+        if pending.is_empty() {
             return Ok(());
         }
         self.negotiate().await?;
-        let endpoints: Vec<_> = open
+        let endpoints: Vec<_> = pending
             .iter()
             .flat_map(|group| group.sets().iter().map(|set| to_endpoint(group.owner(), set, self.labels())))
             .collect();
         let body = serde_json::to_vec(&endpoints).unwrap_or_default();
-        let answer = self.client.post("/adjustendpoints", body).await?;
-        if answer.status != 200 {
-            return Err(answer.trouble("the adjustment of endpoints"));
+        let response = self.client.post("/adjustendpoints", body).await?;
+        if response.status != 200 {
+            return Err(response.to_error("the adjustment of endpoints"));
         }
-        let listing = read_listing(&answer.body)
+        let listing = read_listing(&response.body)
             .map_err(|why| PublishError::Garbage { words: format!("the adjustment of endpoints: {}", said(&why)) })?;
         let mut sets: BTreeMap<OwnerName, Vec<_>> = BTreeMap::new();
         for (owner, set, _) in listing.sets.into_iter().filter(|(_, set, _)| !set.values().is_empty()) {
             sets.entry(owner).or_default().push(set);
         }
         let mut state = self.state();
-        for asked in open {
-            let owner = asked.owner().clone();
+        for requested in pending {
+            let owner = requested.owner().clone();
             let adjusted = match listing.unreadable.get(&owner) {
                 Some(why) => Err(format!("the peer adjusts it to something invalid: {why}")),
                 None => Ok(Group::new(owner.clone(), sets.remove(&owner).unwrap_or_default())),
             };
-            state.adjusted.insert(owner, (asked, adjusted));
+            state.adjusted.insert(owner, (requested, adjusted));
         }
         Ok(())
     }
 
-    /// Translates a name, or some of its types, into the form that the peer gave it.
+    /// Translates a name, or some of its types, into the form that the provider gave it.
     pub(crate) fn translate_name(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
         name.routed_sets()?;
         let (wanted, owner) = (valid_sets(name), &name.wanted.owner);
         let state = self.state();
         let excluded_by = |name: &OwnerName| state.filter.as_ref().filter(|filter| !filter.matches(name));
         if let Some(filter) = excluded_by(owner) {
-            return Err(Unpublishable(format!("the peer does not accept the name: {}", filter.words())));
+            return Err(Unpublishable(format!("the peer does not accept the name: {}", filter.description())));
         }
-        let covers = |asked: &Group| wanted.sets().iter().all(|set| asked.sets().contains(set));
-        let translation = match state.adjusted.get(owner).filter(|(asked, _)| covers(asked)) {
-            Some((asked, Ok(adjusted))) => adjusted_part(&wanted, asked, adjusted)?,
+        let covers = |requested: &Group| wanted.sets().iter().all(|set| requested.sets().contains(set));
+        let translation = match state.adjusted.get(owner).filter(|(requested, _)| covers(requested)) {
+            Some((requested, Ok(adjusted))) => adjusted_part(&wanted, requested, adjusted)?,
             Some((_, Err(why))) => return Err(Unpublishable(why.clone())),
             None => wanted.into(),
         };
@@ -73,11 +74,13 @@ impl Webhook {
             let why = "a CNAME at the apex needs a provider-specific property, such as `alias`";
             return Err(Unpublishable(why.to_owned()));
         }
-        // A record without room for its ownership record is never written.
+        // Reject a name that cannot have an ownership record.
         for mark in self.registry.marks(&name.wanted.apex, &translation.group)? {
             if let Some(filter) = excluded_by(&mark.owner) {
-                let (place, words) = (mark.owner, filter.words());
-                return Err(Unpublishable(format!("the peer does not accept its ownership record {place}: {words}")));
+                let (marker, message) = (mark.owner, filter.description());
+                return Err(Unpublishable(format!(
+                    "the peer does not accept its ownership record {marker}: {message}"
+                )));
             }
         }
         Ok(translation)
@@ -98,11 +101,11 @@ fn valid_sets(name: &RoutedName) -> Group {
     Group::new(plain.owner, sets)
 }
 
-/// The peer's form of `wanted`, which is a part of what it was `asked`.
-fn adjusted_part(wanted: &Group, asked: &Group, adjusted: &Group) -> Result<Translation, Unpublishable> {
-    // A peer may change the type within a family, as from CNAME to an alias.
+/// Extracts the adjusted form of `wanted`, which is a subset of the `requested` sets.
+fn adjusted_part(wanted: &Group, requested: &Group, adjusted: &Group) -> Result<Translation, Unpublishable> {
+    // A provider may change the type within a family, as from CNAME to an alias.
     let matches = |set: &RecordSet, new: &RecordSet| {
-        let is_converted = asked.sets_of(new.record_type).next().is_none();
+        let is_converted = requested.sets_of(new.record_type).next().is_none();
         new.record_type == set.record_type
             || is_converted && type_family(new.record_type) == type_family(set.record_type)
     };
@@ -118,6 +121,6 @@ fn adjusted_part(wanted: &Group, asked: &Group, adjusted: &Group) -> Result<Tran
             set.properties.iter().filter(|(name, value)| *value != "false" && !new.properties.contains_key(*name));
         ignored.extend(dropped.map(|(name, _)| format!("{}: the peer ignores {}", set.record_type, shorten(name))));
     }
-    let group = adjusted.filtered(|new| wanted == asked || wanted.sets().iter().any(|set| matches(set, new)));
+    let group = adjusted.filtered(|new| wanted == requested || wanted.sets().iter().any(|set| matches(set, new)));
     Ok(Translation { group, ignored })
 }

@@ -1,7 +1,7 @@
-//! Calls to the peer: one connection each, with limits on time and size.
+//! The HTTP client for the provider: one connection per call, with limits on time and size.
 //!
-//! A peer is nearby and calls are few, so a persistent connection would save little, and would have to be
-//! re-established when the peer restarts.
+//! A provider is nearby and calls are few, so a persistent connection would save little, and would have to be
+//! re-established when the provider restarts.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -20,30 +20,30 @@ use tokio::net::TcpStream;
 
 use crate::wire::MEDIA_TYPE;
 
-/// Number of octets that are read of an unsuccessful answer, for its text.
-const WORDS: usize = 4096;
+/// The maximum number of octets that are read from an error response.
+const MAX_ERROR_BODY: usize = 4096;
 
-/// Longest pause that the peer may ask for.
-const LONGEST_WAIT: Duration = Duration::from_hours(1);
+/// The upper limit for `Retry-After`.
+const MAX_RETRY_AFTER: Duration = Duration::from_hours(1);
 
-/// Where the peer is, and how long it may take.
+/// The provider's address, and the limits of a call.
 #[derive(Debug, Clone)]
 pub(crate) struct Client {
     /// `host:port`.
     authority: String,
     /// Prefix for the paths of the protocol, without a final slash.
     prefix: String,
-    /// The proxy for the peer, or why the environment names no usable one.
+    /// The HTTP proxy to use, or the reason why the configured proxy is unusable.
     proxy: Result<Option<Intercept>, String>,
     /// Time limit of one call, from connecting to the last octet.
     pub(crate) timeout: Duration,
-    /// Largest body of an answer, in octets.
+    /// Largest body of a response, in octets.
     pub(crate) max_body: usize,
 }
 
-/// An answer of the peer.
+/// An HTTP response from the provider.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) status: StatusCode,
     pub(crate) content_type: String,
     pub(crate) retry_after: Option<Duration>,
@@ -51,7 +51,7 @@ pub(crate) struct Answer {
 }
 
 impl Client {
-    /// A peer at this URL.
+    /// Creates a client for the provider at this URL.
     pub(crate) fn new(url: &str, timeout: Duration, max_body: usize) -> Result<Self, SettingError> {
         const HELP: &str = "write http://HOST:PORT, such as http://127.0.0.1:8888";
         let uri: Uri = url
@@ -82,40 +82,43 @@ impl Client {
         Ok(Self { authority, prefix, proxy, timeout, max_body })
     }
 
-    pub(crate) async fn get(&self, path: &str) -> Result<Answer, PublishError> {
+    pub(crate) async fn get(&self, path: &str) -> Result<Response, PublishError> {
         self.call(Method::GET, path, None).await
     }
 
-    pub(crate) async fn post(&self, path: &str, body: Vec<u8>) -> Result<Answer, PublishError> {
+    pub(crate) async fn post(&self, path: &str, body: Vec<u8>) -> Result<Response, PublishError> {
         self.call(Method::POST, path, Some(body)).await
     }
 
-    async fn call(&self, method: Method, path: &str, body: Option<Vec<u8>>) -> Result<Answer, PublishError> {
-        let named = format!("{method} http://{}{}{path}", self.authority, self.prefix);
+    async fn call(&self, method: Method, path: &str, body: Option<Vec<u8>>) -> Result<Response, PublishError> {
+        let request_line = format!("{method} http://{}{}{path}", self.authority, self.prefix);
         match tokio::time::timeout(self.timeout, self.exchange(method, path, body)).await {
-            Ok(Ok(answer)) => Ok(answer),
-            Ok(Err(Trouble::Unavailable(words))) => {
-                Err(PublishError::Unavailable { words: format!("{named}: {words}") })
+            Ok(Ok(response)) => Ok(response),
+            Ok(Err(TransportError::Unavailable(message))) => {
+                Err(PublishError::Unavailable { words: format!("{request_line}: {message}") })
             }
-            Ok(Err(Trouble::Garbage(words))) => Err(PublishError::Garbage { words: format!("{named}: {words}") }),
+            Ok(Err(TransportError::Garbage(message))) => {
+                Err(PublishError::Garbage { words: format!("{request_line}: {message}") })
+            }
             Err(_) => {
                 let seconds = self.timeout.as_secs_f64();
-                Err(PublishError::Unavailable { words: format!("{named}: no answer within {seconds} s") })
+                Err(PublishError::Unavailable { words: format!("{request_line}: no answer within {seconds} s") })
             }
         }
     }
 
-    async fn exchange(&self, method: Method, path: &str, body: Option<Vec<u8>>) -> Result<Answer, Trouble> {
-        let proxy = self.proxy.clone().map_err(Trouble::Unavailable)?;
+    async fn exchange(&self, method: Method, path: &str, body: Option<Vec<u8>>) -> Result<Response, TransportError> {
+        let proxy = self.proxy.clone().map_err(TransportError::Unavailable)?;
         // A proxy gets the absolute URL (RFC 9112 section 3.2.2).
         let (server, base, via) = match proxy.as_ref().map(Intercept::uri) {
             Some(uri) => {
                 let server = format!("{}:{}", uri.host().unwrap_or_default(), uri.port_u16().unwrap_or(80));
-                (server.clone(), self.place(), format!("proxy {server}: "))
+                (server.clone(), self.base_url(), format!("proxy {server}: "))
             }
             None => (self.authority.clone(), self.prefix.clone(), String::new()),
         };
-        let stream = TcpStream::connect(server).await.map_err(|error| Trouble::Unavailable(format!("{via}{error}")))?;
+        let stream =
+            TcpStream::connect(server).await.map_err(|error| TransportError::Unavailable(format!("{via}{error}")))?;
         // The whole request is written at once.
         let _ = stream.set_nodelay(true);
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
@@ -133,46 +136,46 @@ impl Client {
             request = request.header(header::CONTENT_TYPE, MEDIA_TYPE);
         }
         let request = request.body(Full::new(Bytes::from(body.unwrap_or_default())));
-        let request = request.map_err(|error| Trouble::Garbage(error.to_string()))?;
-        let talk = async {
-            let answer = sender.send_request(request).await?;
-            let status = answer.status();
-            let text = |name| answer.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let request = request.map_err(|error| TransportError::Garbage(error.to_string()))?;
+        let round_trip = async {
+            let response = sender.send_request(request).await?;
+            let status = response.status();
+            let text = |name| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
             let content_type = text(header::CONTENT_TYPE).to_owned();
             let retry_after = text(header::RETRY_AFTER).trim().parse().ok();
-            let retry_after = retry_after.map(|seconds| Duration::from_secs(seconds).min(LONGEST_WAIT));
-            let most = if status.is_success() { self.max_body } else { WORDS };
-            let body = match Limited::new(answer.into_body(), most).collect().await {
+            let retry_after = retry_after.map(|seconds| Duration::from_secs(seconds).min(MAX_RETRY_AFTER));
+            let limit = if status.is_success() { self.max_body } else { MAX_ERROR_BODY };
+            let body = match Limited::new(response.into_body(), limit).collect().await {
                 Ok(body) => body.to_bytes().to_vec(),
                 // The rest of an error text is not needed.
                 Err(_) if !status.is_success() => Vec::new(),
                 Err(error) if error.is::<http_body_util::LengthLimitError>() => {
-                    return Err(Trouble::Garbage(format!("the answer has more than {most} octets")));
+                    return Err(TransportError::Garbage(format!("the answer has more than {limit} octets")));
                 }
-                Err(error) => return Err(Trouble::Unavailable(error.to_string())),
+                Err(error) => return Err(TransportError::Unavailable(error.to_string())),
             };
-            Ok(Answer { status, content_type, retry_after, body })
+            Ok(Response { status, content_type, retry_after, body })
         };
         // The connection ends with this call, also after a timeout.
         let mut connection = std::pin::pin!(connection);
-        let mut talk = std::pin::pin!(talk);
+        let mut round_trip = std::pin::pin!(round_trip);
         tokio::select! {
-            answer = &mut talk => answer,
+            response = &mut round_trip => response,
             ended = &mut connection => match ended {
-                // The answer may already have arrived.
-                Ok(()) => talk.await,
+                // The response may already have arrived.
+                Ok(()) => round_trip.await,
                 Err(error) => Err(error.into()),
             },
         }
     }
 
-    /// Where the peer is, for logs.
-    pub(crate) fn place(&self) -> String {
+    /// The provider's base URL.
+    pub(crate) fn base_url(&self) -> String {
         format!("http://{}{}", self.authority, self.prefix)
     }
 }
 
-/// The proxy for a peer. As in external-dns, a sidecar on loopback has none.
+/// The proxy for a provider. As in external-dns, a sidecar on loopback has none.
 fn proxy_for(peer: &Uri, variable: impl Fn(&str) -> Option<String>) -> Result<Option<Intercept>, String> {
     let host = peer.host().unwrap_or_default();
     let is_local = host.eq_ignore_ascii_case("localhost")
@@ -189,22 +192,22 @@ fn proxy_for(peer: &Uri, variable: impl Fn(&str) -> Option<String>) -> Result<Op
     }
 }
 
-/// Why there is no answer.
-enum Trouble {
+/// Why a call produced no usable response.
+enum TransportError {
     Unavailable(String),
     Garbage(String),
 }
 
-impl From<hyper::Error> for Trouble {
+impl From<hyper::Error> for TransportError {
     fn from(error: hyper::Error) -> Self {
-        let words = causes(&error);
-        if error.is_parse() { Self::Garbage(words) } else { Self::Unavailable(words) }
+        let message = causes(&error);
+        if error.is_parse() { Self::Garbage(message) } else { Self::Unavailable(message) }
     }
 }
 
-impl Answer {
-    /// The peer's own words, if it gave any.
-    pub(crate) fn words(&self) -> String {
+impl Response {
+    /// Describes the response by its status and its body, if any.
+    pub(crate) fn message(&self) -> String {
         let text = String::from_utf8_lossy(&self.body);
         let status = self.status;
         match said(&text) {
@@ -213,19 +216,19 @@ impl Answer {
         }
     }
 
-    /// Classifies an unsuccessful answer to a call that changes nothing.
-    pub(crate) fn trouble(&self, asked: &str) -> PublishError {
-        let words = format!("{asked}: {}", self.words());
+    /// Classifies an unsuccessful response. `operation` describes the request for the message.
+    pub(crate) fn to_error(&self, operation: &str) -> PublishError {
+        let message = format!("{operation}: {}", self.message());
         match self.status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::PROXY_AUTHENTICATION_REQUIRED => {
-                PublishError::Denied { words }
+                PublishError::Denied { words: message }
             }
-            StatusCode::TOO_MANY_REQUESTS => PublishError::Throttled { after: self.retry_after, words },
+            StatusCode::TOO_MANY_REQUESTS => PublishError::Throttled { after: self.retry_after, words: message },
             status if status.is_server_error() && self.retry_after.is_some() => {
-                PublishError::Throttled { after: self.retry_after, words }
+                PublishError::Throttled { after: self.retry_after, words: message }
             }
-            status if status.is_server_error() => PublishError::Unavailable { words },
-            _ => PublishError::Garbage { words },
+            status if status.is_server_error() => PublishError::Unavailable { words: message },
+            _ => PublishError::Garbage { words: message },
         }
     }
 }

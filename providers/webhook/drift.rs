@@ -1,4 +1,4 @@
-//! Notices changes by others in the listings that surround each write.
+//! Notices changes by other writers in the listings that surround each write.
 
 use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},

@@ -1,4 +1,4 @@
-//! The names that a peer accepts: the domain filter of external-dns, as returned by the negotiation.
+//! The names that a provider accepts: the domain filter of external-dns, as returned by the negotiation.
 //!
 //! An entry `example.org` matches that name and everything below it, `.example.org` only what is below. Exclusions take
 //! precedence. A filter has either lists or regular expressions, which match anywhere in the name.
@@ -9,18 +9,18 @@ use regex::Regex;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// Largest number of entries that is accepted from a peer.
-const MOST: usize = 100_000;
+/// Largest number of entries that is accepted from a provider.
+const MAX_ENTRIES: usize = 100_000;
 
-/// The names that a peer accepts.
+/// The names that a provider accepts.
 #[derive(Debug, Clone)]
 pub(crate) enum Filter {
     /// By suffix.
     Names {
         /// Names to accept; all if empty.
-        include: Vec<Entry>,
+        include: Vec<Suffix>,
         /// Names to exclude.
-        exclude: Vec<Entry>,
+        exclude: Vec<Suffix>,
     },
     /// By regular expression.
     Regex {
@@ -33,14 +33,14 @@ pub(crate) enum Filter {
 
 /// One entry of a list.
 #[derive(Debug, Clone)]
-pub(crate) struct Entry {
+pub(crate) struct Suffix {
     name: OwnerName,
     below_only: bool,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-struct Told {
+struct RawFilter {
     include: Option<Vec<String>>,
     exclude: Option<Vec<String>>,
     regex_include: Option<String>,
@@ -51,36 +51,36 @@ impl Filter {
     /// Reads the body of the negotiation.
     pub(crate) fn parse(body: &[u8]) -> Result<Self, String> {
         // Serde would also read a struct from a list.
-        let told: Option<Map<String, Value>> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
-        let told = Value::Object(told.unwrap_or_default());
-        let told: Told = serde_json::from_value(told).map_err(|error| error.to_string())?;
-        let lists = told.include.is_some() || told.exclude.is_some();
+        let raw: Option<Map<String, Value>> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
+        let raw = Value::Object(raw.unwrap_or_default());
+        let raw: RawFilter = serde_json::from_value(raw).map_err(|error| error.to_string())?;
+        let lists = raw.include.is_some() || raw.exclude.is_some();
         let expression = |text: Option<String>| {
             let text = text.filter(|text| !text.is_empty());
             text.map(|text| Regex::new(&text).map_err(|error| error.to_string())).transpose()
         };
-        let (include, exclude) = (expression(told.regex_include)?, expression(told.regex_exclude)?);
+        let (include, exclude) = (expression(raw.regex_include)?, expression(raw.regex_exclude)?);
         if include.is_some() || exclude.is_some() {
             if lists {
                 return Err("a domain filter with both lists and regular expressions".to_owned());
             }
             return Ok(Self::Regex { include, exclude });
         }
-        let (include, exclude) = (told.include.unwrap_or_default(), told.exclude.unwrap_or_default());
-        if include.len() + exclude.len() > MOST {
-            return Err(format!("a domain filter of more than {MOST} entries"));
+        let (include, exclude) = (raw.include.unwrap_or_default(), raw.exclude.unwrap_or_default());
+        if include.len() + exclude.len() > MAX_ENTRIES {
+            return Err(format!("a domain filter of more than {MAX_ENTRIES} entries"));
         }
-        let entries = |list: Vec<String>| -> Result<Vec<Entry>, String> {
-            list.iter().map(|text| text.trim()).filter(|text| !text.is_empty()).map(Entry::parse).collect()
+        let entries = |list: Vec<String>| -> Result<Vec<Suffix>, String> {
+            list.iter().map(|text| text.trim()).filter(|text| !text.is_empty()).map(Suffix::parse).collect()
         };
         Ok(Self::Names { include: entries(include)?, exclude: entries(exclude)? })
     }
 
-    /// True if the peer accepts this name.
+    /// True if the provider accepts this name.
     pub(crate) fn matches(&self, owner: &OwnerName) -> bool {
         match self {
             Self::Names { include, exclude } => {
-                let among = |entries: &[Entry]| entries.iter().any(|entry| entry.matches(owner));
+                let among = |entries: &[Suffix]| entries.iter().any(|entry| entry.matches(owner));
                 (include.is_empty() || among(include)) && !among(exclude)
             }
             Self::Regex { include, exclude } => {
@@ -91,12 +91,12 @@ impl Filter {
         }
     }
 
-    /// True if the peer may accept names of this zone; always true for regular expressions.
+    /// True if the provider may accept names of this zone; always true for regular expressions.
     pub(crate) fn may_match_in(&self, apex: &OwnerName) -> bool {
         match self {
             Self::Names { include, exclude } => {
-                let open = |entry: &Entry| apex.is_at_or_below(&entry.name) || entry.name.is_below(apex);
-                let closed = |entry: &Entry| {
+                let open = |entry: &Suffix| apex.is_at_or_below(&entry.name) || entry.name.is_below(apex);
+                let closed = |entry: &Suffix| {
                     if entry.below_only { apex.is_below(&entry.name) } else { apex.is_at_or_below(&entry.name) }
                 };
                 (include.is_empty() || include.iter().any(open)) && !exclude.iter().any(closed)
@@ -106,8 +106,8 @@ impl Filter {
     }
 
     /// A description of the filter.
-    pub(crate) fn words(&self) -> String {
-        let list = |entries: &[Entry]| entries.iter().take(10).map(Entry::text).collect::<Vec<_>>().join(", ");
+    pub(crate) fn description(&self) -> String {
+        let list = |entries: &[Suffix]| entries.iter().take(10).map(Suffix::text).collect::<Vec<_>>().join(", ");
         match self {
             Self::Names { include, exclude } if include.is_empty() && exclude.is_empty() => {
                 "it accepts all names".to_owned()
@@ -120,7 +120,7 @@ impl Filter {
     }
 }
 
-impl Entry {
+impl Suffix {
     fn parse(text: &str) -> Result<Self, String> {
         let plain = text.trim().trim_end_matches('.');
         let below_only = plain.starts_with('.');
@@ -180,12 +180,12 @@ mod tests {
     #[case::itself(r#"{"include":["example.org"]}"#, true)]
     #[case::part_of_it(r#"{"include":["sub.example.org"]}"#, true)]
     #[case::above(r#"{"include":["org"]}"#, true)]
-    #[case::beside(r#"{"include":["example.com"]}"#, false)]
+    #[case::unrelated(r#"{"include":["example.com"]}"#, false)]
     #[case::excluded(r#"{"exclude":["org"]}"#, false)]
     #[case::partly_excluded(r#"{"exclude":["sub.example.org"]}"#, true)]
-    fn a_zone_is_there_if_any_of_its_names_may_be(#[case] body: &str, #[case] there: bool) {
+    fn a_zone_matches_if_any_of_its_names_can(#[case] body: &str, #[case] expected: bool) {
         let filter = Filter::parse(body.as_bytes()).expect("a filter");
-        assert_eq!(filter.may_match_in(&OwnerName::parse("example.org").expect("a name")), there);
+        assert_eq!(filter.may_match_in(&OwnerName::parse("example.org").expect("a name")), expected);
     }
 
     #[rstest]
@@ -194,7 +194,7 @@ mod tests {
     #[case(r#"{"include":"example.org"}"#)]
     #[case(r#"{"include":["a"],"regexInclude":"b"}"#)]
     #[case(r#"{"regexInclude":"("}"#)]
-    fn what_is_no_filter_is_refused(#[case] body: &str) {
+    fn invalid_filters_are_rejected(#[case] body: &str) {
         assert!(Filter::parse(body.as_bytes()).is_err());
     }
 }

@@ -1,4 +1,5 @@
-//! Stores the CNAME of an empty level as a copy of the addresses that it leads to, with a TXT record that names its target.
+//! Implements `flattenFallbacks`. A region or availability zone name (a level) without addresses is normally a CNAME to
+//! a wider level. This module stores a copy of the target's addresses instead, with a TXT record that names the target.
 //!
 //! Many providers replace addresses by a CNAME in two steps, between which resolvers cache that the name does not exist.
 //! With copies, a failover changes no type. The planner still sees the CNAME, so its rules for unread members, linked
@@ -25,7 +26,7 @@ const MARKER: &str = "mcdns-fallback=";
 /// The publisher with `flattenFallbacks`.
 pub(crate) struct Flattening(pub(crate) Webhook);
 
-/// A reference from a level to a wider one of the same service.
+/// A CNAME from one level of a service to a wider level.
 struct Fallback {
     target: OwnerName,
     cname: Group,
@@ -53,20 +54,21 @@ impl Fallback {
 
 impl Fallbacks {
     fn of(apex: &OwnerName, zone: &CurrentZone) -> Self {
-        let ours = zone.names.iter().filter(|(_, standing)| is_ours(standing));
-        Self(ours.filter_map(|(name, one)| Some((name.clone(), Fallback::of(apex, &one.group)?))).collect())
+        let owned = zone.names.iter().filter(|(_, standing)| is_owned(standing));
+        Self(owned.filter_map(|(name, one)| Some((name.clone(), Fallback::of(apex, &one.group)?))).collect())
     }
 
-    /// A name, and those that it leads to. Each is shorter than the last.
+    /// A name, followed by its chain of fallback targets. The chain ends, because each target is shorter than its
+    /// source.
     fn chain<'a>(&'a self, name: &'a OwnerName) -> impl Iterator<Item = &'a OwnerName> {
         iter::successors(Some(name), |name| Some(&self.0.get(*name)?.target))
     }
 
-    /// The records to store. The CNAME stays if it leads to no addresses of ours, because a copy could not follow them.
+    /// The records to store. The CNAME stays if it leads to no owned addresses, because a copy could not follow them.
     fn stored(&self, Fallback { target, cname }: &Fallback, zone: &CurrentZone) -> Group {
         let copy = || {
             let end =
-                zone.names.get(self.chain(target).last()?).filter(|end| is_ours(end) && end.group.has_address())?;
+                zone.names.get(self.chain(target).last()?).filter(|end| is_owned(end) && end.group.has_address())?;
             let addresses = end.group.sets_of(RecordType::A).chain(end.group.sets_of(RecordType::AAAA)).cloned();
             let marker = RecordSet::data(RecordType::TXT, 0, [parse_txt(&format!("{MARKER}{target}")).ok()?]);
             let marker = RecordSet { ttl: cname.sets().first()?.ttl, ..marker };
@@ -92,7 +94,7 @@ impl Fallbacks {
 }
 
 impl Flattening {
-    /// Makes the other changes first, so that the copies have what the provider has accepted.
+    /// Applies ordinary changes first, so that the copies contain only addresses that the provider has accepted.
     async fn apply_batch(&self, batch: &Batch) -> Result<ApplyReport, PublishError> {
         let (apex, mut report) = (&batch.apex, ApplyReport::default());
         let mut zone = self.0.read(apex).await?;
@@ -144,12 +146,12 @@ impl Flattening {
     }
 }
 
-fn is_ours(standing: &Standing) -> bool {
+fn is_owned(standing: &Standing) -> bool {
     standing.ownership == Ownership::Ours && standing.former.is_none()
 }
 
 fn show_cname(apex: &OwnerName, standing: &mut Standing) {
-    if let Some(fallback) = Fallback::of(apex, &standing.group).filter(|_| is_ours(standing)) {
+    if let Some(fallback) = Fallback::of(apex, &standing.group).filter(|_| is_owned(standing)) {
         standing.group = fallback.cname;
     }
 }
@@ -158,7 +160,7 @@ fn show_cname(apex: &OwnerName, standing: &mut Standing) {
 fn with_stored_before(apex: &OwnerName, change: &Change, zone: &CurrentZone) -> Change {
     let mut change = change.clone();
     if let Change::Replace { before, .. } | Change::Delete { before, .. } = &mut change
-        && let Some(stored) = zone.names.get(before.group.owner()).filter(|stored| is_ours(stored))
+        && let Some(stored) = zone.names.get(before.group.owner()).filter(|stored| is_owned(stored))
         && Fallback::of(apex, &stored.group).is_some_and(|fallback| fallback.cname == before.group)
     {
         before.clone_from(stored);
@@ -170,8 +172,8 @@ fn outcomes(
     Applied { done, refused, unknown, left, error, .. }: Applied,
 ) -> impl Iterator<Item = (OwnerName, Outcome)> {
     let done = done.into_iter().map(|(name, standing)| (name, Outcome::Done(standing.map(Box::new))));
-    done.chain(refused.into_iter().map(|(name, words)| (name, Outcome::Refused(words))))
-        .chain(unknown.into_iter().map(|(name, words)| (name, Outcome::Unknown(words))))
+    done.chain(refused.into_iter().map(|(name, message)| (name, Outcome::Refused(message))))
+        .chain(unknown.into_iter().map(|(name, message)| (name, Outcome::Unknown(message))))
         .chain(left.into_iter().filter_map(move |name| Some((name, Outcome::Left(error.clone()?)))))
 }
 
@@ -216,7 +218,7 @@ impl Publisher for Flattening {
             // Rewriting any name of the chain updates the copy, even if the planner may not change the copy's own name.
             for outdated in fallbacks.updates(&zone).collect::<Vec<_>>() {
                 for name in fallbacks.chain(outdated.owner()) {
-                    if let Some(standing) = zone.names.get_mut(name).filter(|standing| is_ours(standing)) {
+                    if let Some(standing) = zone.names.get_mut(name).filter(|standing| is_owned(standing)) {
                         standing.legacy = Some(format!("the copy at {} is outdated", outdated.owner()));
                     }
                 }

@@ -1,4 +1,4 @@
-//! The lease of linked sites: TXT records that the coordinator writes ahead of its changes.
+//! The publishing lease of linked sites: TXT records that the coordinator writes ahead of its changes.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ impl Webhook {
         Ok((set.map(|(_, set)| from_txt_parts(&set)), listing))
     }
 
-    /// The lease in the peer's spelling. A peer may list each record as an endpoint of its own.
+    /// The lease exactly as the provider lists it. A provider may list each record as an endpoint of its own.
     fn lease_in(&self, apex: &OwnerName, listing: &Listing) -> Option<Endpoint> {
         let name = record_name(&self.manager, apex)?;
         let found = listing.sets.iter().filter(|(owner, set, _)| *owner == name && set.record_type == RecordType::TXT);
@@ -49,9 +49,9 @@ impl Webhook {
         self.state().filter.take_if(|filter| !filter.matches(&name));
         let filter = self.negotiate().await?;
         if !filter.matches(&name) {
-            let words =
-                format!("linked sites need {name}; add it to the provider's domain filter ({})", filter.words());
-            return Err(PublishError::Denied { words });
+            let message =
+                format!("linked sites need {name}; add it to the provider's domain filter ({})", filter.description());
+            return Err(PublishError::Denied { words: message });
         }
         // Providers differ in their lowest TTL.
         let set = RecordSet { ttl: None, ..to_txt_parts(swap.after.as_bytes()) };
@@ -60,8 +60,12 @@ impl Webhook {
             Some(old) => Changes { update_old: vec![old], update_new: new, ..Changes::default() },
             None => Changes { create: new, ..Changes::default() },
         };
-        let answer = self.post_changes(&changes).await?;
-        if answer.status == StatusCode::NO_CONTENT { Ok(()) } else { Err(answer.trouble(&format!("writing {name}"))) }
+        let response = self.post_changes(&changes).await?;
+        if response.status == StatusCode::NO_CONTENT {
+            Ok(())
+        } else {
+            Err(response.to_error(&format!("writing {name}")))
+        }
     }
 }
 
@@ -73,7 +77,7 @@ impl LeaseStore for Webhook {
     fn read_lease<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<Option<Vec<u8>>, PublishError>> {
         Box::pin(async move {
             self.negotiate().await?;
-            Ok(self.noted(self.lease_and_listing(apex).await)?.0)
+            Ok(self.reset_on_failure(self.lease_and_listing(apex).await)?.0)
         })
     }
 
@@ -93,9 +97,9 @@ impl LeaseStore for Webhook {
             if before.as_deref().is_none_or(is_damaged)
                 && self.read_lease(apex).await?.as_deref().is_some_and(is_damaged)
             {
-                let words =
+                let message =
                     "the provider has altered it; linked sites need one that stores several TXT values at a name";
-                return Err(PublishError::Denied { words: words.to_owned() });
+                return Err(PublishError::Denied { words: message.to_owned() });
             }
             Ok(None)
         })

@@ -2,26 +2,26 @@
 //!
 //! ```text
 //!   first      GET /                  media type, domain filter
-//!   read       GET /records           all that the peer holds; whose it is, TXT records beside say
-//!   prepare    POST /adjustendpoints  the form in which the peer will hold what is wanted
-//!   apply      GET /records           does it still stand as the plan was made for?
+//!   read       GET /records           all records, including the TXT ownership records
+//!   prepare    POST /adjustendpoints  how the provider will store the desired records
+//!   apply      GET /records           check that the records have not changed since the plan
 //!              POST /records          one call for a batch: creates, updates in pairs, deletes
 //!              GET, POST /records     remove replaced records, once their successors exist
 //!              GET, POST /records     try new CNAME and TXT records at a temporary name, then replace the old ones
-//!              GET /records           were the changes made?
+//!              GET /records           verify the changes
 //! ```
 //!
-//! The peer is not trusted: its answers have limits in time and size, one invalid endpoint affects only its own name,
-//! and an answer that cannot be parsed is an error and never an empty zone.
+//! The provider, which messages call the peer, is not trusted: its responses have limits in time and size, one invalid
+//! endpoint affects only its own name, and a response that cannot be parsed is an error and never an empty zone.
 //!
 //! Invariants:
-//! * A change is sent only if the records that it replaces are present in a reading that is newer than the plan.
-//!   Replaced or deleted records are sent in the peer's own spelling.
+//! * A change is sent only if the records that it replaces are present in a read that is newer than the plan. Replaced
+//!   or deleted records are sent exactly as the provider listed them.
 //! * A record and its ownership record are sent in one call: the ownership record comes before a record that is
-//!   created, and after one that is deleted. So a peer that does half of a call, in order, leaves no record of ours
-//!   without one. The result is read again before anything else is sent.
-//! * Neither an answer 500 nor a 204 without effect tells an outage from a refusal. So a change counts as refused only
-//!   if it fails both before and after a write that succeeds, which a single outage cannot cause.
+//!   created, and after one that is deleted. So a provider that applies only the first half of a call leaves no record
+//!   without an owner. The result is read again before anything else is sent.
+//! * Neither HTTP 500 nor a 204 without effect distinguishes an outage from a refusal. So a change counts as refused
+//!   only if it fails both before and after a write that succeeds, which a single outage cannot cause.
 
 mod adjust;
 mod apply;
@@ -41,7 +41,7 @@ use std::{
     time::Instant,
 };
 
-use client::{Answer, Client};
+use client::{Client, Response};
 use filter::Filter;
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::{OwnerName, Ttl};
@@ -55,11 +55,11 @@ use serde_json::Value;
 use settings::Settings;
 use wire::{Changes, Listing, MEDIA_TYPE, read_listing};
 
-/// Most groups in one call: with its ownership record, a group has about 500 octets, and providers expect bodies of a
-/// few megabytes.
+/// The maximum number of groups in one call: with its ownership record, a group has about 500 octets, and providers
+/// expect bodies of a few megabytes.
 const MAX_GROUPS: usize = 1000;
 
-/// A publisher that uses a webhook provider. It connects later.
+/// Creates a publisher that uses a webhook provider. It connects on first use.
 pub fn open(
     name: &str,
     zones: &[OwnerName],
@@ -95,19 +95,19 @@ pub struct Webhook {
     state: Mutex<State>,
     /// Allows one change at a time, so that compared records are still the same when they are changed.
     writing: tokio::sync::Mutex<()>,
-    /// Keeps the writes of leases apart from other changes, because a peer may expect one request at a time.
+    /// Serializes lease writes with other writes, because a provider may expect one request at a time.
     posting: tokio::sync::Mutex<()>,
 }
 
-/// The known state of the peer.
+/// The known state of the provider.
 #[derive(Debug, Default)]
 struct State {
-    /// The negotiated filter; forgotten when the peer fails, since it may come back with another one.
+    /// The negotiated filter; forgotten when the provider fails, since it may restart with a different filter.
     filter: Option<Filter>,
-    /// Names as sent for adjustment, with the peer's answer.
+    /// Names as sent for adjustment, with the provider's response.
     adjusted: BTreeMap<OwnerName, (Group, Result<Group, String>)>,
-    /// Names whose change fails while the peer makes others, with their wanted records.
-    blamed: BTreeMap<OwnerName, Option<Group>>,
+    /// Names whose change fails while the provider makes others, with their wanted records.
+    suspect_changes: BTreeMap<OwnerName, Option<Group>>,
     /// The new records of each name that failed their last trial.
     rejected: BTreeMap<OwnerName, Vec<RecordSet>>,
     /// Number of consecutive batches that were answered with 500, and the time of the last.
@@ -117,7 +117,7 @@ struct State {
 }
 
 impl Webhook {
-    /// See [`publisher`], which alone applies `flattenFallbacks`.
+    /// Like [`publisher`], but returns the concrete type and ignores `flattenFallbacks`.
     pub fn new(name: &str, zones: &[OwnerName], manager: &ManagerId, section: &Value) -> Result<Self, Vec<String>> {
         Self::open(name, zones, manager, section).map_err(SettingError::texts)
     }
@@ -146,40 +146,40 @@ impl Webhook {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Negotiates with the peer if that has not been done, and returns the names that it accepts.
+    /// Negotiates with the provider if that has not been done, and returns the names that it accepts.
     async fn negotiate(&self) -> Result<Filter, PublishError> {
         if let Some(filter) = self.state().filter.clone() {
             return Ok(filter);
         }
-        let answer = self.client.get("/").await?;
-        if answer.status != 200 {
-            return Err(answer.trouble("the negotiation"));
+        let response = self.client.get("/").await?;
+        if response.status != 200 {
+            return Err(response.to_error("the negotiation"));
         }
-        if answer.content_type != MEDIA_TYPE {
-            let spoken = said(&answer.content_type);
-            let words = format!("the negotiation: the peer speaks `{spoken}` instead of `{MEDIA_TYPE}`");
-            return Err(PublishError::Garbage { words });
+        if response.content_type != MEDIA_TYPE {
+            let media_type = said(&response.content_type);
+            let message = format!("the negotiation: the peer speaks `{media_type}` instead of `{MEDIA_TYPE}`");
+            return Err(PublishError::Garbage { words: message });
         }
-        let filter = Filter::parse(&answer.body)
+        let filter = Filter::parse(&response.body)
             .map_err(|why| PublishError::Garbage { words: format!("the negotiation: {}", said(&why)) })?;
         tracing::info!(
             publisher = self.name,
-            peer = self.client.place(),
-            filter = filter.words(),
+            peer = self.client.base_url(),
+            filter = filter.description(),
             "connected to the webhook provider"
         );
         self.state().filter = Some(filter.clone());
         Ok(filter)
     }
 
-    /// Lists everything that the peer holds.
+    /// Lists everything that the provider holds.
     async fn listing(&self) -> Result<Listing, PublishError> {
-        let answer = self.client.get("/records").await?;
-        if answer.status != 200 {
-            return Err(answer.trouble("the records"));
+        let response = self.client.get("/records").await?;
+        if response.status != 200 {
+            return Err(response.to_error("the records"));
         }
-        let listing = read_listing(&answer.body).map_err(|why| PublishError::Garbage {
-            words: format!("the records: {}; it begins {}", said(&why), said(&beginning(&answer.body))),
+        let listing = read_listing(&response.body).map_err(|why| PublishError::Garbage {
+            words: format!("the records: {}; it begins {}", said(&why), said(&beginning(&response.body))),
         })?;
         if listing.nameless > 0 {
             tracing::warn!(
@@ -192,13 +192,13 @@ impl Webhook {
         Ok(listing)
     }
 
-    async fn post_changes(&self, changes: &Changes) -> Result<Answer, PublishError> {
+    async fn post_changes(&self, changes: &Changes) -> Result<Response, PublishError> {
         let _one_at_a_time = self.posting.lock().await;
         self.state().digest = None;
         self.client.post("/records", serde_json::to_vec(changes).unwrap_or_default()).await
     }
 
-    /// One zone of what the peer holds, without names that belong to another published zone below it.
+    /// Extracts one zone from a listing, without the names of published child zones.
     fn zone(&self, apex: &OwnerName, listing: &Listing) -> CurrentZone {
         let sets = listing.sets.iter().filter(|(owner, _, _)| self.is_in(apex, owner));
         let mut zone = self.registry.read(apex, sets.map(|(owner, set, _)| (owner.clone(), set.clone())));
@@ -216,10 +216,10 @@ impl Webhook {
     async fn read_now(&self, apex: &OwnerName) -> Result<CurrentZone, PublishError> {
         let filter = self.negotiate().await?;
         if !filter.may_match_in(apex) {
-            return Err(PublishError::NoZone { apex: apex.clone(), words: filter.words() });
+            return Err(PublishError::NoZone { apex: apex.clone(), words: filter.description() });
         }
         let zone = self.zone(apex, &self.listing().await?);
-        // The peer may adjust names differently by now.
+        // The provider may adjust names differently by now.
         self.state().adjusted.retain(|owner, _| !self.is_in(apex, owner));
         Ok(zone)
     }
@@ -229,8 +229,8 @@ impl Webhook {
         BTreeMap::from([("owner".to_owned(), self.manager.to_string())])
     }
 
-    /// Forgets the negotiation if the peer fails.
-    fn noted<T>(&self, result: Result<T, PublishError>) -> Result<T, PublishError> {
+    /// Forgets the negotiation if the provider fails.
+    fn reset_on_failure<T>(&self, result: Result<T, PublishError>) -> Result<T, PublishError> {
         if let Err(PublishError::Unavailable { .. } | PublishError::Garbage { .. }) = &result {
             self.state().filter = None;
         }
@@ -265,22 +265,22 @@ impl Publisher for Webhook {
         _: &'a OwnerName,
         names: &'a [RoutedName],
     ) -> BoxFuture<'a, Result<(), PublishError>> {
-        Box::pin(async { self.noted(self.adjust(names).await) })
+        Box::pin(async { self.reset_on_failure(self.adjust(names).await) })
     }
 
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {
         Box::pin(async {
-            let filter = self.noted(self.negotiate().await)?;
+            let filter = self.reset_on_failure(self.negotiate().await)?;
             Ok(self.zones.iter().filter(|apex| filter.may_match_in(apex)).cloned().collect())
         })
     }
 
     fn read<'a>(&'a self, apex: &'a OwnerName) -> BoxFuture<'a, Result<CurrentZone, PublishError>> {
-        Box::pin(async { self.noted(self.read_now(apex).await) })
+        Box::pin(async { self.reset_on_failure(self.read_now(apex).await) })
     }
 
     fn apply<'a>(&'a self, batch: &'a Batch) -> BoxFuture<'a, Result<ApplyReport, PublishError>> {
-        Box::pin(async { self.noted(self.apply_now(batch).await) })
+        Box::pin(async { self.reset_on_failure(self.apply_now(batch).await) })
     }
 
     fn changes<'a>(&'a self, _: &'a OwnerName) -> Option<BoxStream<'a, Result<Drift, PublishError>>> {
@@ -296,7 +296,7 @@ impl Publisher for Webhook {
     }
 }
 
-/// The beginning of an answer, as text.
+/// The beginning of a response, as text.
 fn beginning(body: &[u8]) -> String {
     String::from_utf8_lossy(&body[..body.len().min(200)]).into_owned()
 }

@@ -15,10 +15,10 @@ use serde_json::Value;
 
 use crate::client::Client;
 
-/// Default time limit in seconds. external-dns allows a peer 5 s to read and 10 s to write.
+/// Default time limit in seconds. external-dns allows a provider 5 s to read and 10 s to write.
 const TIMEOUT: u64 = 15;
 /// Longest time limit for one call in seconds: an hour.
-const LONGEST: u64 = 3600;
+const MAX_TIMEOUT: u64 = 3600;
 /// Default limit of a body in octets, that of external-dns: 32 MiB.
 const MAX_BODY: usize = 33_554_432;
 
@@ -51,7 +51,7 @@ struct Section {
     min_ttl: Option<TimeSpan>,
 }
 
-/// How much of what one section leads to is reached by another one too.
+/// Whether two publishers write to the same provider.
 pub fn overlap(one: &Value, other: &Value) -> Overlap {
     let url =
         |section| parse_section::<Section>(section, &help()).0.url.map(|url| url.trim_end_matches('/').to_owned());
@@ -71,25 +71,25 @@ pub(crate) struct Settings {
 impl Settings {
     /// Reads a section.
     pub(crate) fn read(section: &Value, manager: &ManagerId) -> Result<Self, Vec<SettingError>> {
-        let (section, mut faults): (Section, _) = parse_section(section, &help());
+        let (section, mut errors): (Section, _) = parse_section(section, &help());
         let timeout = section.timeout.map_or(Duration::from_secs(TIMEOUT), |span| span.0);
-        if !(Duration::from_secs(1)..=Duration::from_secs(LONGEST)).contains(&timeout) {
+        if !(Duration::from_secs(1)..=Duration::from_secs(MAX_TIMEOUT)).contains(&timeout) {
             let timeout = timeout.as_secs_f64();
-            faults.push(
+            errors.push(
                 SettingError::new("timeout", format!("{timeout} s is out of range"))
-                    .with_help(format!("write 1 to {LONGEST} seconds")),
+                    .with_help(format!("write 1 to {MAX_TIMEOUT} seconds")),
             );
         }
         let max_body = section.max_body.map_or(MAX_BODY, |size| usize::try_from(size.0).unwrap_or(usize::MAX));
         if max_body == 0 {
-            faults.push(
+            errors.push(
                 SettingError::new("maxBody", "must be above 0")
                     .with_help(format!("write a number of octets, such as {MAX_BODY}")),
             );
         }
         let min_ttl = section.min_ttl.map_or(0, |span| span.0.as_secs().try_into().unwrap_or(Ttl::MAX));
         if min_ttl > 86_400 {
-            faults.push(
+            errors.push(
                 SettingError::new("minTtl", "is longer than a day")
                     .with_help("write the provider's lowest TTL, such as 60"),
             );
@@ -101,12 +101,12 @@ impl Settings {
         };
         let registry = section.ownership.to_registry(manager.clone()).map_err(|error| error.within("ownership"));
         match (client, types(section.types), registry) {
-            (Ok(client), Ok(types), Ok(registry)) if faults.is_empty() => {
+            (Ok(client), Ok(types), Ok(registry)) if errors.is_empty() => {
                 Ok(Self { client, types, registry, flattens: section.flatten_fallbacks, min_ttl })
             }
             (client, types, registry) => {
-                faults.extend([client.err(), types.err(), registry.err()].into_iter().flatten());
-                Err(faults)
+                errors.extend([client.err(), types.err(), registry.err()].into_iter().flatten());
+                Err(errors)
             }
         }
     }
@@ -138,7 +138,7 @@ mod tests {
     #[test]
     fn a_url_is_enough() {
         let settings = read(&json!({"url": "http://127.0.0.1:8888"})).expect("settings");
-        assert_eq!(settings.client.place(), "http://127.0.0.1:8888");
+        assert_eq!(settings.client.base_url(), "http://127.0.0.1:8888");
         assert_eq!(settings.client.timeout, Duration::from_secs(15));
         assert_eq!(settings.client.max_body, 32 * 1024 * 1024);
         assert_eq!(settings.types.len(), KNOWN_TYPES.len());
@@ -157,11 +157,11 @@ mod tests {
     #[case::two_affixes(json!({"url": "http://h", "ownership": {"prefix": "a", "suffix": "b"}}), "ownership.suffix: ")]
     #[case::no_key(json!({"url": "http://h", "ownership": {"encrypt": true}}), "ownership.encrypt: there is no key")]
     #[case::missing_key(json!({"url": "http://h", "ownership": {"keyFile": "/nowhere/key"}}), "ownership.keyFile: /nowhere/key")]
-    fn what_is_wrong_is_said_with_what_would_be_right(#[case] section: Value, #[case] words: &str) {
-        let faults = read(&section).expect_err("it is refused");
-        let [why] = &faults[..] else { panic!("{faults:?}") };
-        assert!(why.starts_with(words) && why.contains("; help: "), "{why}");
-        assert!(!why.contains("a:b"), "no secret is told: {why}");
+    fn invalid_settings_are_reported_with_key_and_help(#[case] section: Value, #[case] message: &str) {
+        let errors = read(&section).expect_err("it is refused");
+        let [why] = &errors[..] else { panic!("{errors:?}") };
+        assert!(why.starts_with(message) && why.contains("; help: "), "{why}");
+        assert!(!why.contains("a:b"), "the password is not shown: {why}");
     }
 
     #[rstest]
@@ -175,8 +175,8 @@ mod tests {
 
     #[test]
     fn a_path_and_a_missing_port_are_fine() {
-        let place = |url: &str| read(&json!({"url": url})).expect("settings").client.place();
-        assert_eq!(place("http://provider"), "http://provider:80");
-        assert_eq!(place("http://[::1]:8888/some/path/"), "http://[::1]:8888/some/path");
+        let base_url = |url: &str| read(&json!({"url": url})).expect("settings").client.base_url();
+        assert_eq!(base_url("http://provider"), "http://provider:80");
+        assert_eq!(base_url("http://[::1]:8888/some/path/"), "http://[::1]:8888/some/path");
     }
 }

@@ -1,13 +1,12 @@
-//! The data of the protocol: endpoints and changes in JSON, and the conversion of their values in both directions.
-//! Pure.
+//! The JSON types of the webhook protocol, and their conversion to and from record sets.
 //!
 //! ```text
 //!   {"dnsName":"www.example.org","targets":["192.0.2.1"],"recordType":"A","recordTTL":60,
 //!    "setIdentifier":"eu","labels":{"owner":"prod"},"providerSpecific":[{"name":"aws/weight","value":"10"}]}
 //! ```
 //!
-//! Everything may be missing or `null`, members may be written in another case (before external-dns 0.17 they were
-//! `Create`, `UpdateOld`, …), and unknown members are skipped. An invalid element affects only its own name, as long as
+//! Any field may be missing or `null`, field names may be written in another case (before external-dns 0.17 they were
+//! `Create`, `UpdateOld`, …), and unknown fields are skipped. An invalid element affects only its own name, as long as
 //! that can be read.
 
 use std::{collections::BTreeMap, fmt};
@@ -18,7 +17,7 @@ use mcdns_plan::{Content, RecordSet};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
-/// The media type of both sides, compared octet by octet.
+/// The media type of requests and responses, which must match exactly.
 pub(crate) const MEDIA_TYPE: &str = "application/external.dns.webhook+json;version=1";
 
 /// One RRset of one set identifier.
@@ -54,7 +53,7 @@ pub(crate) struct Endpoint {
 pub(crate) struct Property {
     /// Such as `aws/weight`.
     pub(crate) name: String,
-    /// Text.
+    /// The property's value.
     pub(crate) value: String,
 }
 
@@ -65,29 +64,29 @@ pub(crate) struct Changes {
     /// Endpoints to create.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) create: Vec<Endpoint>,
-    /// Existing endpoints, as received from the peer.
+    /// Existing endpoints, as received from the provider.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) update_old: Vec<Endpoint>,
     /// Their replacements, in the same order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) update_new: Vec<Endpoint>,
-    /// Existing endpoints, as received from the peer.
+    /// Existing endpoints, as received from the provider.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) delete: Vec<Endpoint>,
 }
 
-/// The content of a peer's list of endpoints.
+/// The content of a provider's list of endpoints.
 #[derive(Debug, Default)]
 pub(crate) struct Listing {
-    /// The valid ones, with the endpoint as received.
+    /// The valid sets, each with its endpoint as received.
     pub(crate) sets: Vec<(OwnerName, RecordSet, Endpoint)>,
     /// Names with an invalid endpoint, with the reason.
     pub(crate) unreadable: BTreeMap<OwnerName, String>,
-    /// Number of endpoints whose name is not valid in DNS; they cannot be ours.
+    /// Number of endpoints whose name is not valid in DNS; mcdns cannot have written them.
     pub(crate) nameless: usize,
 }
 
-/// The list in `GET /records`, or in the answer of `POST /adjustendpoints`.
+/// The list in `GET /records`, or in the response of `POST /adjustendpoints`.
 ///
 /// # Errors
 ///
@@ -169,8 +168,8 @@ pub(crate) fn to_endpoint(owner: &OwnerName, set: &RecordSet, labels: BTreeMap<S
 }
 
 impl Endpoint {
-    /// Puts the TXT values that the peer already has first, in its spelling, so that an update cannot lose them. Azure's
-    /// provider stores only the first value, and Cloudflare's deletes a value whose spelling changes.
+    /// Puts the TXT values that the provider already has first, in its spelling, so that an update cannot lose them.
+    /// Azure's provider stores only the first value, and Cloudflare's deletes a value whose spelling changes.
     pub(crate) fn keep_listed_texts(&mut self, listed: &Self) {
         let normal = |text: &str| Some(to_target(RecordType::TXT, &to_data(RecordType::TXT, text).ok()?));
         let spellings: BTreeMap<_, _> = listed.targets.iter().filter_map(|one| Some((normal(one)?, one))).collect();
@@ -286,12 +285,12 @@ mod tests {
         "t.example.org TXT \"v=spf1 -all\""
     )]
     #[case::alias(r#"{"dnsName":"a.example.org","recordType":"A","targets":["lb.example.net"],"providerSpecific":[{"name":"alias","value":"true"}]}"#, "a.example.org A lb.example.net")]
-    fn values_are_read_in_any_spelling_and_written_in_one(#[case] json: &str, #[case] line: &str) {
+    fn values_are_normalized(#[case] json: &str, #[case] line: &str) {
         let listing = read_listing(format!("[{json}]").as_bytes()).expect("a list");
         let [(owner, set, _)] = &listing.sets[..] else { panic!("{listing:?}") };
         let endpoint = to_endpoint(owner, set, BTreeMap::new());
         assert_eq!(format!("{endpoint} {}", endpoint.targets.join(" / ")), line);
-        assert_eq!(to_set(&endpoint).expect("a set"), (owner.clone(), set.clone()), "what is written is read the same");
+        assert_eq!(to_set(&endpoint).expect("a set"), (owner.clone(), set.clone()), "the set survives a round trip");
     }
 
     #[rstest]
@@ -304,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn one_element_that_makes_no_sense_spoils_its_own_name_alone() {
+    fn an_invalid_element_affects_only_its_own_name() {
         let body = r#"[{"dnsName":"good.example.org","recordType":"A","targets":["192.0.2.1"]},
             {"dnsName":"bad.example.org","recordType":"A","targets":["no address"]},
             {"dnsName":"bad.example.org","recordType":"TXT","targets":["text"]},
@@ -325,7 +324,7 @@ mod tests {
     #[case("[1]")]
     #[case("[{\"targets\":7}]")]
     #[case("[")]
-    fn what_is_no_list_of_endpoints_is_refused_whole(#[case] body: &str) {
+    fn a_body_that_is_not_an_endpoint_list_is_rejected(#[case] body: &str) {
         assert!(read_listing(body.as_bytes()).is_err());
     }
 

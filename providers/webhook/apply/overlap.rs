@@ -10,18 +10,18 @@ use mcdns_plan::{Content, RecordSet, type_family};
 use mcdns_publish::{Batch, PublishError};
 
 use super::{
-    Edit, Held, NameEdits, Place, changes,
-    send::{Part, Sent},
+    Edit, NameEdits, SetKey, Snapshot, changes,
+    send::{NamedEdits, SendResult},
 };
 use crate::Webhook;
 
-/// An edit that is completed once the peer lists one of the new records.
+/// An edit that is completed once the provider lists any of the new records.
 struct Postponed<'a> {
     is_mark: bool,
-    place: &'a Place,
+    key: &'a SetKey,
     edit: &'a Edit,
-    /// The place and the set of the new records.
-    successor: (&'a Place, &'a RecordSet),
+    /// The key and the content of the new set.
+    successor: (&'a SetKey, &'a RecordSet),
 }
 
 impl Webhook {
@@ -29,41 +29,42 @@ impl Webhook {
     pub(super) async fn add_then_remove(
         &self,
         batch: &Batch,
-        held: &Held,
-        names: &[Part<'_>],
-        sent: &mut Sent,
+        snapshot: &Snapshot,
+        names: &[NamedEdits<'_>],
+        sent: &mut SendResult,
     ) -> Result<(), PublishError> {
         let (mut first, mut postponed) = (Vec::new(), Vec::new());
         for &(owner, ref edits) in names {
             let other_family = new_address_family(owner, edits);
-            for (place, edit) in edits {
-                let is_mark = place.0 != *owner;
-                if let Some((set, both)) = with_old_records(held, place, edit) {
+            for (key, edit) in edits {
+                let is_mark = key.0 != *owner;
+                if let Some((set, both)) = with_old_records(snapshot, key, edit) {
                     first.push((is_mark, both));
-                    postponed.push(Postponed { is_mark, place, edit, successor: (place, set) });
+                    postponed.push(Postponed { is_mark, key, edit, successor: (key, set) });
                 } else if let Some(successor) = other_family.filter(|_| edit.after.is_none()) {
-                    postponed.push(Postponed { is_mark, place, edit, successor });
+                    postponed.push(Postponed { is_mark, key, edit, successor });
                 } else {
                     first.push((is_mark, edit.clone()));
                 }
             }
         }
         sent.is_intact = false;
-        sent.add(Self::verdict(&self.post_changes(&changes(first)).await?));
+        sent.add(Self::classify(&self.post_changes(&changes(first)).await?));
         if postponed.is_empty() || !sent.is_reachable() {
             return Ok(());
         }
-        let now = self.held(&batch.apex, self.begin_request(batch).await?);
-        let second: Vec<_> = postponed.iter().filter_map(|one| Some((one.is_mark, one.rest(held, &now)?))).collect();
+        let now = self.snapshot(&batch.apex, self.begin_request(batch).await?);
+        let second: Vec<_> =
+            postponed.iter().filter_map(|one| Some((one.is_mark, one.rest(snapshot, &now)?))).collect();
         if second.is_empty() {
-            let mut places = names.iter().flat_map(|(_, edits)| edits.keys());
-            sent.is_intact = places.all(|place| now.set(place) == held.set(place));
+            let mut by_key = names.iter().flat_map(|(_, edits)| edits.keys());
+            sent.is_intact = by_key.all(|key| now.set(key) == snapshot.set(key));
             return Ok(());
         }
         if !batch.leadership.holds() {
             return Err(PublishError::NotLeader);
         }
-        let last = Self::verdict(&self.post_changes(&changes(second)).await?);
+        let last = Self::classify(&self.post_changes(&changes(second)).await?);
         let not_added = postponed.iter().filter(|one| last.is_ok() && !one.has_successor(&now));
         sent.not_added.extend(not_added.map(|one| one.successor.0.0.clone()));
         sent.add(last);
@@ -72,20 +73,20 @@ impl Webhook {
 }
 
 impl Postponed<'_> {
-    fn has_successor(&self, now: &Held) -> bool {
-        let (place, wanted) = self.successor;
-        now.places.get(place).is_some_and(|(stored, _)| {
+    fn has_successor(&self, now: &Snapshot) -> bool {
+        let (key, wanted) = self.successor;
+        now.by_key.get(key).is_some_and(|(stored, _)| {
             stored.content == wanted.content || records(stored).any(|record| contains(wanted, record))
         })
     }
 
-    /// What is left to do. None if no new record exists, or if somebody else has added one meanwhile.
-    fn rest(&self, before: &Held, now: &Held) -> Option<Edit> {
-        let (old, new) = (&before.places.get(self.place)?.0, self.edit.after.as_ref().map(|(_, set, _)| set));
-        let (set, listed) = now.places.get(self.place)?;
-        let is_ours = records(set).all(|record| contains(old, record) || new.is_some_and(|new| contains(new, record)));
+    /// The remaining edit; `None` if no new record exists, or if another writer has added a record meanwhile.
+    fn rest(&self, before: &Snapshot, now: &Snapshot) -> Option<Edit> {
+        let (old, new) = (&before.by_key.get(self.key)?.0, self.edit.after.as_ref().map(|(_, set, _)| set));
+        let (set, listed) = now.by_key.get(self.key)?;
+        let is_owned = records(set).all(|record| contains(old, record) || new.is_some_and(|new| contains(new, record)));
         let is_done = new.is_some_and(|new| new.content == set.content);
-        (self.has_successor(now) && is_ours && !is_done)
+        (self.has_successor(now) && is_owned && !is_done)
             .then(|| Edit { before: Some(listed.clone()), after: self.edit.after.clone() })
     }
 }
@@ -96,22 +97,22 @@ pub(super) fn can_coexist(record_type: RecordType) -> bool {
 }
 
 /// For an edit that replaces every record of a set: the new set, and the same edit with the old records kept.
-fn with_old_records<'a>(held: &Held, place: &Place, edit: &'a Edit) -> Option<(&'a RecordSet, Edit)> {
-    let ((old, listed), (owner, new, endpoint)) = (held.places.get(place)?, edit.after.as_ref()?);
+fn with_old_records<'a>(snapshot: &Snapshot, key: &SetKey, edit: &'a Edit) -> Option<(&'a RecordSet, Edit)> {
+    let ((old, listed), (owner, new, endpoint)) = (snapshot.by_key.get(key)?, edit.after.as_ref()?);
     // An alias has no records, and neither has a set that cannot be parsed.
     let has_records = [old, new].iter().all(|set| records(set).next().is_some());
-    if !can_coexist(place.1) || !has_records || records(old).any(|record| contains(new, record)) {
+    if !can_coexist(key.1) || !has_records || records(old).any(|record| contains(new, record)) {
         return None;
     }
-    // The new records come first, for a peer that stores only one.
+    // The new records come first, for a provider that stores only one.
     let mut both = endpoint.clone();
     both.targets.extend_from_slice(&listed.targets);
     Some((new, Edit { before: edit.before.clone(), after: Some((owner.clone(), new.clone(), both)) }))
 }
 
 /// The new set of a name that changes from IPv4 to IPv6 addresses, or the reverse.
-fn new_address_family<'a>(owner: &OwnerName, edits: &'a NameEdits) -> Option<(&'a Place, &'a RecordSet)> {
-    let addresses = edits.iter().filter(|(place, _)| place.0 == *owner && type_family(place.1) == RecordType::A);
+fn new_address_family<'a>(owner: &OwnerName, edits: &'a NameEdits) -> Option<(&'a SetKey, &'a RecordSet)> {
+    let addresses = edits.iter().filter(|(key, _)| key.0 == *owner && type_family(key.1) == RecordType::A);
     let (deleted, written): (Vec<_>, Vec<_>) = addresses.partition(|(_, edit)| edit.after.is_none());
     let ([(old, _)], [(new, edit)]) = (&deleted[..], &written[..]) else { return None };
     edit.after.as_ref().filter(|_| old.1 != new.1 && edit.before.is_none()).map(|(_, set, _)| (*new, set))

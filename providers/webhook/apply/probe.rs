@@ -1,4 +1,4 @@
-//! Tells a peer that refuses some records from one that cannot write at all. Both answer 500 or, at Azure, 204.
+//! Distinguishes refused records from a provider outage. Both result in HTTP 500 or, at Azure, 204.
 //!
 //! If a batch has no change that works, a harmless write decides: it raises the TTL of an ownership record, and lowers
 //! it again. Without this evidence, a refused failover would be retried every few seconds, which can exhaust the
@@ -8,7 +8,7 @@ use mcdns_dns::Ttl;
 use mcdns_plan::{Change, Ownership};
 use mcdns_publish::{Batch, PublishError};
 
-use super::{Held, place};
+use super::{Snapshot, set_key};
 use crate::{
     Webhook,
     wire::{Changes, Endpoint},
@@ -18,9 +18,10 @@ use crate::{
 const RAISE: Ttl = 600;
 
 impl Webhook {
-    /// Blames changes that have all failed with `error`, if the peer accepts another write. Otherwise returns the error.
+    /// Marks changes that all failed with `error` as suspects, if the provider accepts a test write. Otherwise returns
+    /// the error.
     ///
-    /// The peer may only just have recovered, so this is no refusal yet: each change gets one more attempt.
+    /// The provider may only just have recovered, so each change gets one more attempt before it counts as refused.
     pub(super) async fn rule_out_outage(
         &self,
         batch: &Batch,
@@ -30,28 +31,28 @@ impl Webhook {
         if !matches!(error, PublishError::Unavailable { .. }) || !self.accepts_writes(batch, changes).await? {
             return Err(error);
         }
-        self.blame(changes);
+        self.mark_suspect(changes);
         Ok(())
     }
 
-    /// True if the peer has stored a change to one of our ownership records, preferably of these names.
+    /// True if the provider has stored a change to one of our ownership records, preferably of these names.
     async fn accepts_writes(&self, batch: &Batch, changes: &[Change]) -> Result<bool, PublishError> {
-        let held = self.held(&batch.apex, self.begin_request(batch).await?);
+        let snapshot = self.snapshot(&batch.apex, self.begin_request(batch).await?);
         let changed = changes.iter().filter_map(Change::before);
-        let ours = held.zone.names.values().filter(|name| name.ownership == Ownership::Ours);
-        let Some(mark) = changed.chain(ours).flat_map(|name| &name.marks).find(|mark| held.has(mark)) else {
+        let owned = snapshot.zone.names.values().filter(|name| name.ownership == Ownership::Ours);
+        let Some(mark) = changed.chain(owned).flat_map(|name| &name.marks).find(|mark| snapshot.has(mark)) else {
             return Ok(false);
         };
-        let listed = |held: &Held| {
-            let (set, endpoint) = held.places.get(&place(&mark.owner, &mark.set))?;
+        let listed = |snapshot: &Snapshot| {
+            let (set, endpoint) = snapshot.by_key.get(&set_key(&mark.owner, &mark.set))?;
             (set.content == mark.set.content && batch.leadership.holds()).then(|| endpoint.clone())
         };
-        let Some(original) = listed(&held) else { return Ok(false) };
+        let Some(original) = listed(&snapshot) else { return Ok(false) };
         let raised = Endpoint { record_ttl: original.record_ttl.saturating_add(RAISE.into()), ..original.clone() };
         if !self.post_changes(&update(original.clone(), raised)).await?.status.is_success() {
             return Ok(false);
         }
-        let now = self.held(&batch.apex, self.begin_request(batch).await?);
+        let now = self.snapshot(&batch.apex, self.begin_request(batch).await?);
         let Some(stored) = listed(&now).filter(|stored| stored.record_ttl != original.record_ttl) else {
             return Ok(false);
         };

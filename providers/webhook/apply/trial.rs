@@ -1,12 +1,12 @@
-//! Finds out at a temporary name whether the peer accepts new records, before the old ones are deleted.
+//! Finds out at a temporary name whether the provider accepts new records, before the old ones are deleted.
 //!
 //! If it does not, the old records get the same trial. If it refuses those as well, the cause is not the new records
 //! but, for example, a full zone or a rule about names. That must not hold up a failover, so they count as accepted.
 //! A retry of rejected records skips this second trial, which would double its cost.
 //!
 //! A temporary name is `mcdns-trial-MANAGER-OWNER-new` or `-old`, with two hashes. It lies below the real name, where
-//! the peer's filters are most likely to allow it, and has no underscore, because BIND refuses addresses at such names.
-//! The manager's hash stands in for an ownership record, so that the next write removes whatever a crash has left.
+//! the provider's filters are most likely to allow it, and has no underscore, because BIND refuses addresses at such
+//! names. The manager's hash serves as an ownership record, so that the next write removes whatever a crash has left.
 
 use std::iter;
 
@@ -16,7 +16,7 @@ use mcdns_plan::RecordSet;
 use mcdns_publish::{Batch, PublishError};
 use sha2::{Digest as _, Sha256};
 
-use super::{Held, NOT_STORED, Trouble, place};
+use super::{NOT_STORED, Snapshot, WriteError, set_key};
 use crate::{
     Webhook,
     wire::{Changes, to_endpoint},
@@ -29,10 +29,10 @@ pub(super) struct Candidate<'a> {
     pub(super) new: Vec<&'a RecordSet>,
 }
 
-/// The names whose new records the peer did not store, although it stored their old ones.
+/// The names whose new records the provider did not store, although it stored their old ones.
 pub(super) struct Rejected {
     pub(super) names: Vec<OwnerName>,
-    pub(super) trouble: Trouble,
+    pub(super) error: WriteError,
 }
 
 /// Records at a temporary name.
@@ -40,7 +40,7 @@ type Trial<'a> = (OwnerName, &'a [&'a RecordSet]);
 
 impl Webhook {
     /// Tries the new records of these names, and removes the temporary names again.
-    pub(super) async fn try_out(
+    pub(super) async fn run_trials(
         &self,
         batch: &Batch,
         candidates: &[Candidate<'_>],
@@ -53,7 +53,7 @@ impl Webhook {
         if trials.is_empty() {
             return Ok(None);
         }
-        let (answer, mut now) = self.create_trials(batch, trials.iter().map(|(_, new, _)| new).collect()).await?;
+        let (response, mut now) = self.create_trials(batch, trials.iter().map(|(_, new, _)| new).collect()).await?;
         trials.retain(|(_, new, _)| !is_stored(&now, new));
         let is_retry = |(owner, (_, new), _): &(&OwnerName, Trial<'_>, Trial<'_>)| {
             self.state().rejected.get(*owner).is_some_and(|sets| sets.iter().eq(new.iter().copied()))
@@ -62,7 +62,7 @@ impl Webhook {
             (_, now) = self.create_trials(batch, trials.iter().map(|(_, _, old)| old).collect()).await?;
             trials.retain(|(_, new, old)| is_stored(&now, old) && !is_stored(&now, new));
         }
-        // Before the replacement, which may need the room in the zone's quota.
+        // Clean up first, because the replacement may need the zone's record quota.
         self.remove_trials(batch, &now).await?;
         let rejected = &mut self.state().rejected;
         for one in candidates {
@@ -71,35 +71,40 @@ impl Webhook {
         for &(owner, (_, new), _) in &trials {
             rejected.insert(owner.clone(), new.iter().copied().cloned().collect());
         }
-        let trouble = answer.err().unwrap_or_else(|| Trouble::Unclear(NOT_STORED.to_owned()));
+        let error = response.err().unwrap_or_else(|| WriteError::Ambiguous(NOT_STORED.to_owned()));
         let names: Vec<_> = trials.into_iter().map(|(owner, ..)| owner.clone()).collect();
-        Ok((!names.is_empty()).then_some(Rejected { names, trouble }))
+        Ok((!names.is_empty()).then_some(Rejected { names, error }))
     }
 
     /// Deletes this manager's temporary names in a zone. A refusal is only logged, so that it blocks no change.
-    pub(super) async fn remove_trials(&self, batch: &Batch, held: &Held) -> Result<(), PublishError> {
+    pub(super) async fn remove_trials(&self, batch: &Batch, snapshot: &Snapshot) -> Result<(), PublishError> {
         let prefix = self.trial_prefix();
         let is_trial = |name: &OwnerName| {
             name.labels().next().is_some_and(|label| label.starts_with(prefix.as_bytes()))
                 && self.is_in(&batch.apex, name)
         };
-        let found = held.places.iter().filter(|(place, _)| is_trial(&place.0));
+        let found = snapshot.by_key.iter().filter(|(key, _)| is_trial(&key.0));
         let changes = Changes { delete: found.map(|(_, (_, listed))| listed.clone()).collect(), ..Changes::default() };
         let Some(first) = changes.delete.first().filter(|_| batch.leadership.may_repair()) else { return Ok(()) };
-        let answer = self.post_changes(&changes).await?;
-        if !answer.status.is_success() {
-            let (name, answer) = (&first.dns_name, answer.words());
-            tracing::warn!(publisher = self.name, name, answer, "the provider did not delete a temporary name");
+        let response = self.post_changes(&changes).await?;
+        if !response.status.is_success() {
+            let (name, response) = (&first.dns_name, response.message());
+            tracing::warn!(
+                publisher = self.name,
+                name,
+                answer = response,
+                "the provider did not delete a temporary name"
+            );
         }
         Ok(())
     }
 
-    /// Returns the peer's answer, and its records afterwards.
+    /// Creates the temporary records. Returns the result of the call, and a new listing.
     async fn create_trials(
         &self,
         batch: &Batch,
         trials: Vec<&Trial<'_>>,
-    ) -> Result<(Result<(), Trouble>, Held), PublishError> {
+    ) -> Result<(Result<(), WriteError>, Snapshot), PublishError> {
         if !batch.leadership.holds() {
             return Err(PublishError::NotLeader);
         }
@@ -107,15 +112,16 @@ impl Webhook {
         for (name, sets) in trials {
             changes.create.extend(sets.iter().map(|set| to_endpoint(name, set, self.labels())));
         }
-        match Self::verdict(&self.post_changes(&changes).await?) {
-            Err(Trouble::Told(error @ (PublishError::Throttled { .. } | PublishError::Unavailable { .. }))) => {
+        match Self::classify(&self.post_changes(&changes).await?) {
+            Err(WriteError::Definite(error @ (PublishError::Throttled { .. } | PublishError::Unavailable { .. }))) => {
                 Err(error)
             }
-            answer => Ok((answer, self.held(&batch.apex, self.listing().await?))),
+            response => Ok((response, self.snapshot(&batch.apex, self.listing().await?))),
         }
     }
 
-    /// The name below `owner`, or below its nearest ancestor that allows one. None if the peer's filter excludes it.
+    /// The name below `owner`, or below its nearest ancestor that allows one. `None` if the provider's filter excludes
+    /// it.
     fn trial_name(&self, apex: &OwnerName, owner: &OwnerName, role: &str) -> Option<OwnerName> {
         let label = format!("{}{}-{role}", self.trial_prefix(), hash(owner.as_wire()));
         let parents = iter::successors(Some(owner.clone()), OwnerName::parent);
@@ -133,6 +139,6 @@ fn hash(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes)[..4])
 }
 
-fn is_stored(now: &Held, (name, sets): &Trial<'_>) -> bool {
-    sets.iter().all(|set| now.places.get(&place(name, set)).is_some_and(|(stored, _)| stored.content == set.content))
+fn is_stored(now: &Snapshot, (name, sets): &Trial<'_>) -> bool {
+    sets.iter().all(|set| now.by_key.get(&set_key(name, set)).is_some_and(|(stored, _)| stored.content == set.content))
 }

@@ -10,7 +10,7 @@ use mcdns_publish::{ApplyReport, Batch, Outcome, PublishError};
 use super::{Attempt, set_all};
 use crate::Webhook;
 
-/// At Cloudflare, this stands for a TTL that is above its minimum.
+/// At Cloudflare, TTL 1 means "automatic", which is above its minimum.
 const AUTOMATIC: Ttl = 1;
 
 impl Webhook {
@@ -31,11 +31,11 @@ impl Webhook {
         if rest.is_empty() {
             return Ok(report);
         }
-        if let Ok(Attempt { outcomes, answer: Ok(()), .. }) = self.attempt(batch, &rest).await {
+        if let Ok(Attempt { outcomes, response: Ok(()), .. }) = self.attempt(batch, &rest).await {
             report.outcomes.extend(outcomes);
         } else {
             set_all(&mut report, &rest, &Outcome::Unknown("the TTL could not be lowered".to_owned()));
-            self.blame(&rest);
+            self.mark_suspect(&rest);
         }
         Ok(report)
     }

@@ -1,8 +1,8 @@
-//! The battery over a strict webhook provider in this process.
+//! Runs the publisher conformance suite against a strict in-process webhook provider.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use super::peer::{Fault, Manners, Peer};
+use super::fixture::{Behaviour, FakeProvider, Fault};
 use futures::future::BoxFuture;
 use mcdns_core::{
     dns::{OwnerName, display_rdata, parse_rdata, parse_rdata_text},
@@ -14,35 +14,35 @@ use mcdns_publish::{
 };
 use serde_json::{Value, json};
 
-struct OverTheWire {
+struct WebhookSubject {
     apex: OwnerName,
-    peer: Peer,
+    provider: FakeProvider,
     many: usize,
 }
 
-impl OverTheWire {
-    async fn new(manners: Manners) -> Self {
+impl WebhookSubject {
+    async fn new(behaviour: Behaviour) -> Self {
         let apex = OwnerName::parse("example.com").expect("a name");
-        // Size is tried once; the second run is about forms.
-        let many = if manners.opinionated { 1_000 } else { 10_000 };
-        Self { apex, peer: Peer::start(manners).await, many }
+        // Only one run needs a large zone. The other tests adjusted endpoints.
+        let many = if behaviour.adjusts { 1_000 } else { 10_000 };
+        Self { apex, provider: FakeProvider::start(behaviour).await, many }
     }
 }
 
-impl Subject for OverTheWire {
+impl Subject for WebhookSubject {
     fn apex(&self) -> OwnerName {
         self.apex.clone()
     }
 
     fn publisher(&self, manager: &ManagerId) -> Arc<dyn Publisher> {
-        let section = json!({"url": self.peer.url(), "timeout": 300});
+        let section = json!({"url": self.provider.url(), "timeout": 300});
         mcdns_webhook::publisher("other", std::slice::from_ref(&self.apex), manager, &section).expect("a publisher")
     }
 
     fn put_foreign<'a>(&'a self, owner: &'a OwnerName, set: RecordSet) -> BoxFuture<'a, bool> {
         let Content::Data(data) = &set.content else { return Box::pin(std::future::ready(false)) };
         let targets: Vec<String> = data.iter().map(|data| display_rdata(set.record_type, data)).collect();
-        self.peer.put(json!({
+        self.provider.put(json!({
             "dnsName": owner.to_string(), "recordType": set.record_type.to_string(),
             "recordTTL": set.ttl, "targets": targets,
         }));
@@ -51,29 +51,29 @@ impl Subject for OverTheWire {
 
     fn sets<'a>(&'a self, owner: &'a OwnerName) -> BoxFuture<'a, Vec<RecordSet>> {
         let name = owner.to_string();
-        let here = self.peer.store().into_iter().filter(|endpoint| endpoint["dnsName"] == name.as_str());
+        let here = self.provider.store().into_iter().filter(|endpoint| endpoint["dnsName"] == name.as_str());
         let mut sets: Vec<RecordSet> = here.map(|endpoint| read(&endpoint)).collect();
         sets.sort();
         Box::pin(std::future::ready(sets))
     }
 
-    fn fail(&self, calls: usize, trouble: Trouble) -> bool {
-        let fault = match trouble {
+    fn fail(&self, calls: usize, failure: Trouble) -> bool {
+        let fault = match failure {
             Trouble::Fails => Fault::Fails,
             Trouble::Crash => Fault::Crash,
             Trouble::Throttled => Fault::Throttled,
         };
-        self.peer.fail(calls, fault);
+        self.provider.fail(calls, fault);
         true
     }
 
     fn poison(&self, owner: &OwnerName, poisoned: bool) -> bool {
-        self.peer.poison(&owner.to_string(), poisoned);
+        self.provider.set_refused(&owner.to_string(), poisoned);
         true
     }
 
     fn calls(&self) -> Option<usize> {
-        Some(self.peer.calls())
+        Some(self.provider.calls())
     }
 
     fn many(&self) -> usize {
@@ -81,7 +81,7 @@ impl Subject for OverTheWire {
     }
 }
 
-/// Reads what the peer holds without the code under test.
+/// Parses a stored endpoint without using the code under test.
 fn read(endpoint: &Value) -> RecordSet {
     let record_type = endpoint["recordType"].as_str().expect("a type").parse().expect("a type");
     let root = OwnerName::root();
@@ -99,20 +99,20 @@ fn read(endpoint: &Value) -> RecordSet {
     }
 }
 
-async fn run(manners: Manners) {
+async fn run(behaviour: Behaviour) {
     let factory = move || -> BoxFuture<'static, Box<dyn Subject>> {
-        Box::pin(async move { Box::new(OverTheWire::new(manners).await) as Box<dyn Subject> })
+        Box::pin(async move { Box::new(WebhookSubject::new(behaviour).await) as Box<dyn Subject> })
     };
     let outcome = battery::run(&factory).await.map_err(|failures| failures.to_string());
     assert!(outcome.is_ok(), "{}", outcome.err().unwrap_or_default());
 }
 
 #[tokio::test]
-async fn the_battery() {
-    run(Manners::default()).await;
+async fn passes_the_conformance_suite() {
+    run(Behaviour::default()).await;
 }
 
 #[tokio::test]
-async fn the_battery_with_a_peer_that_has_a_form_of_its_own() {
-    run(Manners { opinionated: true, ..Manners::default() }).await;
+async fn passes_the_conformance_suite_with_adjusted_endpoints() {
+    run(Behaviour { adjusts: true, ..Behaviour::default() }).await;
 }

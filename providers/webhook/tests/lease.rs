@@ -1,4 +1,4 @@
-//! The lease at a provider without conditional writes. The battery has the takeovers.
+//! Tests the publishing lease at a provider without conditional writes. The conformance suite covers takeovers.
 
 use std::{collections::BTreeSet, net::IpAddr};
 
@@ -11,15 +11,15 @@ use mcdns_publish::{
 };
 use serde_json::json;
 
-use super::peer::{Manners, Peer};
+use super::fixture::{Behaviour, FakeProvider};
 
 fn apex() -> OwnerName {
     "example.com".parse().expect("a name")
 }
 
-fn site(peer: &Peer, name: &str, servers: &[&str]) -> TestSite {
+fn site(provider: &FakeProvider, name: &str, servers: &[&str]) -> TestSite {
     let manager: ManagerId = "prod".parse().expect("a manager");
-    let publisher = mcdns_webhook::publisher("other", &[apex()], &manager, &json!({"url": peer.url()}));
+    let publisher = mcdns_webhook::publisher("other", &[apex()], &manager, &json!({"url": provider.url()}));
     TestSite::new(publisher.expect("a publisher"), manager, apex(), name, servers)
 }
 
@@ -29,16 +29,16 @@ fn www() -> Wishes {
 
 #[tokio::test]
 async fn the_lease_precedes_changes_and_is_not_renewed() {
-    let peer = Peer::start(Manners::default()).await;
-    let [mut a, mut b] = ["a", "b"].map(|name| site(&peer, name, &["a", "b"]));
-    assert_eq!((site(&peer, "alone", &[]).run(700).await, b.run(700).await, peer.calls()), (true, false, 0));
+    let provider = FakeProvider::start(Behaviour::default()).await;
+    let [mut a, mut b] = ["a", "b"].map(|name| site(&provider, name, &["a", "b"]));
+    assert_eq!((site(&provider, "alone", &[]).run(700).await, b.run(700).await, provider.calls()), (true, false, 0));
     a.run(1).await;
     a.publish(&www()).await;
     a.run(20).await;
-    let is_lease: Vec<_> = peer.log().iter().map(|body| body.to_string().contains("_mcdns-lease-")).collect();
+    let is_lease: Vec<_> = provider.log().iter().map(|body| body.to_string().contains("_mcdns-lease-")).collect();
     assert_eq!(is_lease, [true, true, false, true]);
-    let calls = peer.calls();
-    assert_eq!((a.run(700).await, peer.calls()), (true, calls));
+    let calls = provider.calls();
+    assert_eq!((a.run(700).await, provider.calls()), (true, calls));
 
     (b.view.is_coordinator, b.view.coordinator_term) = (true, 2);
     assert!(b.run(1).await && b.lease.status().behind.is_empty());
@@ -52,16 +52,16 @@ async fn a_provider_that_cannot_store_the_lease_is_published_to_with_caution() {
         ("svc.example.com", false, "_mcdns-lease-6754af96.example.com; add it to the provider's domain filter"),
         ("example.com", true, "several TXT values"),
     ] {
-        let peer = Peer::start(Manners::default()).await;
-        peer.set_filter(json!({"include": [filter]}));
-        peer.set_truncates(truncates);
-        let mut a = site(&peer, "a", &["a", "b"]);
+        let provider = FakeProvider::start(Behaviour::default()).await;
+        provider.set_filter(json!({"include": [filter]}));
+        provider.set_truncates(truncates);
+        let mut a = site(&provider, "a", &["a", "b"]);
         assert_eq!((a.run(10).await, a.publish(&www()).await.done), (true, 1));
         assert!(a.lease.status().error.is_some_and(|error| error.to_string().contains(remedy)), "{:?}", a.lease);
         a.view.sites.get_mut("b").expect("a site").is_heard = false;
         assert!(a.run(130).await && a.lease.status().behind.contains("b") && a.lease.status().gap.is_some());
-        peer.set_filter(json!({}));
-        peer.set_truncates(false);
+        provider.set_filter(json!({}));
+        provider.set_truncates(false);
         assert!(a.run(60).await);
         let status = a.lease.status();
         assert_eq!((status.is_unstored, status.gap, status.error), (false, None, None));
@@ -116,9 +116,9 @@ async fn without_a_lease_a_replaced_coordinator_withdraws_only_failed_addresses(
         ("", "192.0.2.1", "192.0.2.2 2001:db8::2"),
         ("", published, ""),
     ] {
-        let peer = Peer::start(Manners::default()).await;
-        peer.set_filter(json!({"include": ["svc.example.com"]}));
-        let [mut a, mut b] = ["a", "b"].map(|name| site(&peer, name, &["a", "b"]));
+        let provider = FakeProvider::start(Behaviour::default()).await;
+        provider.set_filter(json!({"include": ["svc.example.com"]}));
+        let [mut a, mut b] = ["a", "b"].map(|name| site(&provider, name, &["a", "b"]));
         (b.view.is_coordinator, b.view.coordinator_term) = (true, 2);
         assert_eq!((b.run(10).await, b.publish(&Workload(published, "")).await.done), (true, 1));
         a.view.sites.get_mut("b").expect("a site").is_heard = false;

@@ -1,4 +1,4 @@
-//! Outages and refusals at external-dns's providers for Azure and Cloudflare, which answer both alike.
+//! Outages and refusals at external-dns's providers for Azure and Cloudflare, which use the same status code for both.
 
 use mcdns_model::Timestamp;
 use mcdns_publish::{PublishedZone, Scope, battery::Wishes};
@@ -6,14 +6,14 @@ use rstest::rstest;
 use serde_json::json;
 
 use super::{
-    bad_peers::{publish_www, publisher, zone},
-    peer::{Cloud, Manners, Peer},
+    failures::{publish_www, publisher, zone},
+    fixture::{Behaviour, Cloud, FakeProvider},
 };
 
-async fn start(cloud: Cloud) -> (Peer, PublishedZone) {
-    let peer = Peer::start(Manners { cloud: Some(cloud), ..Manners::default() }).await;
-    let zone = zone(publisher(&json!({"url": peer.url()})));
-    (peer, zone)
+async fn start(cloud: Cloud) -> (FakeProvider, PublishedZone) {
+    let provider = FakeProvider::start(Behaviour { cloud: Some(cloud), ..Behaviour::default() }).await;
+    let zone = zone(publisher(&json!({"url": provider.url()})));
+    (provider, zone)
 }
 
 fn two_names(record: &str) -> Wishes {
@@ -21,7 +21,7 @@ fn two_names(record: &str) -> Wishes {
     Wishes::of(&apex, &[&format!("api 60 {record}"), &format!("www 60 {record}")]).expect("records")
 }
 
-/// The clock stands still, so a quarantine would never end.
+/// The clock does not advance, so a quarantine would never end.
 #[rstest]
 #[case::address("A 192.0.2.1", "A 192.0.2.2")]
 #[case::cname("CNAME old.test.", "CNAME new.test.")]
@@ -32,12 +32,12 @@ async fn a_failover_follows_an_outage_of_any_length(
     #[values(Cloud::Azure, Cloud::Cloudflare)] cloud: Cloud,
 ) {
     for outage in (1..18).flat_map(|end| [0..end, 1..end]) {
-        let (peer, mut zone) = start(cloud).await;
+        let (provider, mut zone) = start(cloud).await;
         zone.converge(&two_names(old), Scope::Zone, Timestamp(0)).await;
-        peer.set_outage(outage.clone());
+        provider.set_outage(outage.clone());
         let mut done = 0;
         while done < 2 {
-            let has_recovered = peer.has_recovered();
+            let has_recovered = provider.has_recovered();
             let step = zone.converge(&two_names(new), Scope::Zone, Timestamp(0)).await;
             done += step.done;
             assert!(zone.quarantine().is_empty(), "{outage:?}: {:?}", zone.quarantine());
@@ -48,8 +48,8 @@ async fn a_failover_follows_an_outage_of_any_length(
 
 #[tokio::test]
 async fn an_outage_at_azure_is_reported() {
-    let (peer, mut zone) = start(Cloud::Azure).await;
-    peer.set_away(true);
+    let (provider, mut zone) = start(Cloud::Azure).await;
+    provider.set_unavailable(true);
     let step = zone.converge(&two_names("A 192.0.2.1"), Scope::Zone, Timestamp(0)).await;
     assert_eq!(step.error.expect("an error").kind(), "unavailable");
 }
@@ -62,12 +62,12 @@ async fn a_second_txt_value_does_not_replace_the_first_at_azure(
     #[case] texts: &str,
     #[values("\"v=spf1 -all\"", "v=spf1 -all")] spf: &str,
 ) {
-    let (peer, mut zone) = start(Cloud::Azure).await;
-    publish_www(&mut zone, &peer, &["A 192.0.2.1", "TXT \"v=spf1 -all\""]).await;
-    peer.put(json!({"dnsName": "www.example.com", "recordType": "TXT", "recordTTL": 60, "targets": [spf]}));
+    let (provider, mut zone) = start(Cloud::Azure).await;
+    publish_www(&mut zone, &provider, &["A 192.0.2.1", "TXT \"v=spf1 -all\""]).await;
+    provider.put(json!({"dnsName": "www.example.com", "recordType": "TXT", "recordTTL": 60, "targets": [spf]}));
     for address in ["192.0.2.1", "192.0.2.2"] {
         for _ in 0..2 {
-            assert_eq!(publish_www(&mut zone, &peer, &[&format!("A {address}"), texts]).await, [address, spf]);
+            assert_eq!(publish_www(&mut zone, &provider, &[&format!("A {address}"), texts]).await, [address, spf]);
         }
         assert!(zone.quarantine().values().any(|one| one.words.contains("one TXT value")), "{:?}", zone.quarantine());
     }
@@ -87,18 +87,18 @@ async fn a_retry_of_a_refused_name_takes_few_calls(
     #[case] target: &str,
     #[case] calls_per_name: usize,
 ) {
-    let (peer, mut zone) = start(cloud).await;
+    let (provider, mut zone) = start(cloud).await;
     zone.converge(&two_names(old), Scope::Zone, Timestamp(0)).await;
-    let (before, wanted) = (peer.store(), two_names(new));
-    peer.poison(target, true);
+    let (before, wanted) = (provider.store(), two_names(new));
+    provider.set_refused(target, true);
     for _ in 0..5 {
         zone.converge(&wanted, Scope::Zone, Timestamp(0)).await;
     }
-    let (calls, later) = (peer.calls(), Timestamp(0).plus_seconds(3600));
+    let (calls, later) = (provider.calls(), Timestamp(0).plus_seconds(3600));
     zone.converge(&wanted, Scope::Names(zone.due(later)), later).await;
-    assert_eq!((peer.calls() - calls, zone.quarantine().len()), (2 * calls_per_name, 2));
-    assert_eq!(peer.store(), before);
+    assert_eq!((provider.calls() - calls, zone.quarantine().len()), (2 * calls_per_name, 2));
+    assert_eq!(provider.store(), before);
 
-    peer.poison(target, false);
+    provider.set_refused(target, false);
     assert_eq!(zone.converge(&wanted, Scope::Zone, later.plus_seconds(3600)).await.done, 2);
 }

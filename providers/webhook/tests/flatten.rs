@@ -1,4 +1,4 @@
-//! `flattenFallbacks`: empty levels are copies that follow their target.
+//! Tests `flattenFallbacks`: a region or availability zone name without addresses copies those of its fallback.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use mcdns_publish::{PublishedZone, Scope, Step, battery::Wishes};
 use rstest::rstest;
 use serde_json::json;
 
-use super::peer::{Fault, Manners, Peer};
+use super::fixture::{Behaviour, FakeProvider, Fault};
 
 /// The global name, a region, and an availability zone.
 const LEVELS: [&str; 3] = ["web.shop.f.svc", "web.shop.f.svc.us", "web.shop.f.svc.us1.us"];
@@ -23,15 +23,15 @@ fn apex() -> OwnerName {
     "example.com".parse().expect("a name")
 }
 
-fn start(peer: &Peer, flattens: bool) -> PublishedZone {
+fn start(provider: &FakeProvider, flattens: bool) -> PublishedZone {
     let manager: ManagerId = "prod".parse().expect("an ID");
-    let section = json!({"url": peer.url(), "flattenFallbacks": flattens});
+    let section = json!({"url": provider.url(), "flattenFallbacks": flattens});
     let publisher = mcdns_webhook::publisher("other", &[apex()], &manager, &section).expect("a publisher");
     let leads = Arc::new(tokio::sync::watch::channel(true).1);
     PublishedZone::new(publisher, manager, apex(), PlanOptions::default(), GuardOptions::default(), leads)
 }
 
-fn wishes(state: State) -> Wishes {
+fn desired(state: State) -> Wishes {
     let mut lines = Vec::new();
     for (index, (level, addresses)) in LEVELS.into_iter().zip(state).enumerate() {
         let kind = |address: &str| if address.contains(':') { "AAAA" } else { "A" };
@@ -45,12 +45,12 @@ fn wishes(state: State) -> Wishes {
 async fn change(zone: &mut PublishedZone, from: State, to: State) -> Step {
     let changed = (0..3).filter(|index| from[*index] != to[*index]);
     let names = changed.map(|index| format!("{}.example.com", LEVELS[index]).parse().expect("a name"));
-    zone.converge(&wishes(to), Scope::Names(names.collect()), Timestamp(0)).await
+    zone.converge(&desired(to), Scope::Names(names.collect()), Timestamp(0)).await
 }
 
-fn answers(peer: &Peer) -> [String; 3] {
+fn answers(provider: &FakeProvider) -> [String; 3] {
     LEVELS.map(|level| {
-        let (name, store) = (format!("{level}.example.com"), peer.store());
+        let (name, store) = (format!("{level}.example.com"), provider.store());
         let here = store.iter().filter(|one| one["dnsName"] == *name && one["recordType"] != "TXT");
         let targets = here.filter_map(|one| one["targets"].as_array()).flatten();
         targets.filter_map(serde_json::Value::as_str).collect::<Vec<_>>().join(" ")
@@ -63,20 +63,20 @@ fn resolved(state: State) -> State {
 
 #[rstest]
 #[tokio::test]
-async fn no_transition_writes_a_cname(#[values(false, true)] opinionated: bool) {
-    let peer = Peer::start(Manners { opinionated, ..Manners::default() }).await;
+async fn no_transition_writes_a_cname(#[values(false, true)] adjusts: bool) {
+    let provider = FakeProvider::start(Behaviour { adjusts, ..Behaviour::default() }).await;
     let states = [[ONE; 3], [TWO, ONE, ""], [ONE, "", ""], [TWO, "", ""], [TWO, "", ONE], [ONE, TWO, ""]];
-    let (mut zone, mut last) = (start(&peer, true), states[0]);
+    let (mut zone, mut last) = (start(&provider, true), states[0]);
     for state in states.iter().flat_map(|from| states.iter().flat_map(|to| [*from, *to])) {
         let step = change(&mut zone, last, state).await;
         assert!(step.error.is_none() && step.again.is_empty(), "{last:?} to {state:?}: {step:?}");
-        assert_eq!(answers(&peer), resolved(state), "{last:?} to {state:?}");
-        assert_eq!(start(&peer, true).preview(&wishes(state), Timestamp(0)).await.expect("a plan").changes, []);
+        assert_eq!(answers(&provider), resolved(state), "{last:?} to {state:?}");
+        assert_eq!(start(&provider, true).preview(&desired(state), Timestamp(0)).await.expect("a plan").changes, []);
         last = state;
     }
-    assert!(!json!(peer.log()).to_string().contains("CNAME"));
+    assert!(!json!(provider.log()).to_string().contains("CNAME"));
     zone.converge(&Wishes::default(), Scope::Zone, Timestamp(0)).await;
-    assert!(peer.store().is_empty(), "{:?}", peer.store());
+    assert!(provider.store().is_empty(), "{:?}", provider.store());
 }
 
 #[rstest]
@@ -84,67 +84,67 @@ async fn no_transition_writes_a_cname(#[values(false, true)] opinionated: bool) 
 async fn a_copy_catches_up_after_any_failed_call(#[values(Fault::Fails, Fault::Crash, Fault::Throttled)] fault: Fault) {
     let (from, to) = ([TWO, "", ""], [ONE, "", ""]);
     for call in 0..8 {
-        let peer = Peer::start(Manners::default()).await;
-        let mut zone = start(&peer, true);
+        let provider = FakeProvider::start(Behaviour::default()).await;
+        let mut zone = start(&provider, true);
         change(&mut zone, from, from).await;
-        peer.fail(call, fault);
+        provider.fail(call, fault);
         let mut step = change(&mut zone, from, to).await;
         // A 429 does not invalidate the cache, so the first retry only finds out that a part was written.
         for _ in 0..=usize::from(fault == Fault::Throttled) {
-            step = zone.converge(&wishes(to), Scope::Names(step.again), Timestamp(0)).await;
+            step = zone.converge(&desired(to), Scope::Names(step.again), Timestamp(0)).await;
             assert_eq!(step.error, None, "call {call}");
         }
-        assert_eq!(answers(&peer), [ONE; 3], "call {call}");
+        assert_eq!(answers(&provider), [ONE; 3], "call {call}");
     }
 }
 
 #[tokio::test]
 async fn a_refused_copy_blocks_no_other_name() {
-    let (peer, from, to) = (Peer::start(Manners::default()).await, [TWO, "", ""], [ONE, "", ""]);
-    let mut zone = start(&peer, true);
+    let (provider, from, to) = (FakeProvider::start(Behaviour::default()).await, [TWO, "", ""], [ONE, "", ""]);
+    let mut zone = start(&provider, true);
     change(&mut zone, from, from).await;
-    peer.poison("web.shop.f.svc.us.example.com", true);
+    provider.set_refused("web.shop.f.svc.us.example.com", true);
     let step = change(&mut zone, from, to).await;
-    assert_eq!(answers(&peer), [ONE, TWO, ONE]);
-    assert!(!zone.holds(&wishes(to), &step.again).await, "a drain waits for the copy");
+    assert_eq!(answers(&provider), [ONE, TWO, ONE]);
+    assert!(!zone.holds(&desired(to), &step.again).await, "a drain waits for the copy");
 }
 
 #[tokio::test]
 async fn the_setting_can_be_turned_on_and_off() {
-    let (peer, state) = (Peer::start(Manners::default()).await, [ONE, "", ""]);
-    change(&mut start(&peer, false), state, state).await;
-    let with_cnames = peer.store();
-    change(&mut start(&peer, true), state, state).await;
-    assert_eq!(answers(&peer), [ONE; 3]);
-    change(&mut start(&peer, false), state, state).await;
-    assert_eq!(peer.store(), with_cnames);
+    let (provider, state) = (FakeProvider::start(Behaviour::default()).await, [ONE, "", ""]);
+    change(&mut start(&provider, false), state, state).await;
+    let with_cnames = provider.store();
+    change(&mut start(&provider, true), state, state).await;
+    assert_eq!(answers(&provider), [ONE; 3]);
+    change(&mut start(&provider, false), state, state).await;
+    assert_eq!(provider.store(), with_cnames);
 }
 
 #[rstest]
 #[tokio::test]
 async fn a_level_with_a_record_of_another_writer_still_fails_over(#[values(false, true)] flattens: bool) {
-    let peer = Peer::start(Manners::default()).await;
-    let theirs = json!({"dnsName": "web.shop.f.svc.us.example.com", "recordType": "TXT", "targets": ["\"theirs\""]});
-    peer.put(theirs.clone());
-    let (mut zone, mut last) = (start(&peer, flattens), [ONE; 3]);
+    let provider = FakeProvider::start(Behaviour::default()).await;
+    let foreign = json!({"dnsName": "web.shop.f.svc.us.example.com", "recordType": "TXT", "targets": ["\"theirs\""]});
+    provider.put(foreign.clone());
+    let (mut zone, mut last) = (start(&provider, flattens), [ONE; 3]);
     for state in [last, [TWO, "", ""], [ONE, "", ""], [TWO; 3]] {
         change(&mut zone, last, state).await;
         let levels = 2 + usize::from(flattens);
-        assert_eq!(answers(&peer)[..levels], resolved(state)[..levels]);
+        assert_eq!(answers(&provider)[..levels], resolved(state)[..levels]);
         assert_eq!(zone.last_plan().skipped.len(), usize::from(state[1].is_empty()));
         last = state;
     }
-    assert!(peer.store().contains(&theirs));
+    assert!(provider.store().contains(&foreign));
 }
 
 #[tokio::test]
 async fn the_listings_around_a_write_show_changes_by_others() {
-    let peer = Peer::start(Manners::default()).await;
-    let mut zone = start(&peer, true);
+    let provider = FakeProvider::start(Behaviour::default()).await;
+    let mut zone = start(&provider, true);
     let (publisher, apex) = (zone.publisher().clone(), apex());
     let mut drift = publisher.changes(&apex).expect("a stream");
     change(&mut zone, [ONE; 3], [ONE; 3]).await;
-    peer.put(json!({"dnsName": "web.shop.f.svc.us.example.com", "recordType": "A", "targets": ["192.0.2.9"]}));
+    provider.put(json!({"dnsName": "web.shop.f.svc.us.example.com", "recordType": "A", "targets": ["192.0.2.9"]}));
     change(&mut zone, [ONE; 3], [TWO, ONE, ONE]).await;
     let event = tokio::time::timeout(std::time::Duration::from_mins(1), futures::StreamExt::next(&mut drift)).await;
     assert_eq!(event, Ok(Some(Ok(mcdns_publish::Drift::Zone))));

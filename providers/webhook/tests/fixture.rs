@@ -1,9 +1,9 @@
-//! A webhook provider in this process whose store is strict: it refuses what a lenient one would swallow.
+//! A fake in-process webhook provider that validates requests strictly.
 //!
-//! * A create finds nothing at its place, and an update or a deletion says what stands there, member by member.
-//! * A call is made as a whole or not at all.
-//! * Headers are those of the protocol, octet by octet.
-//! * What DNS forbids is refused: a CNAME beside anything, values that are none of their type, names outside.
+//! * A created set must not exist, and an updated or deleted set must match the stored set in every field.
+//! * A call is atomic.
+//! * Headers must match the protocol exactly.
+//! * Invalid data is refused: a CNAME with other records, malformed values, and names that are not normalized.
 //!
 //! With a [`Cloud`], it writes as that provider of external-dns 0.21 does instead.
 
@@ -24,22 +24,22 @@ use axum::{
 use serde_json::{Map, Value, json};
 use tokio::net::TcpListener;
 
-/// What the protocol writes.
+/// The media type of the webhook protocol.
 pub(crate) const MEDIA_TYPE: &str = "application/external.dns.webhook+json;version=1";
 
 /// Name, type, identifier.
-type Place = (String, String, String);
+type SetKey = (String, String, String);
 
-/// What goes wrong with one call.
+/// The way in which one call fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// Nothing is done; 503.
     Fails,
-    /// It is done, and the connection breaks instead of an answer.
+    /// The call takes effect, but the connection closes without a response.
     Crash,
     /// Nothing is done; 429.
     Throttled,
-    /// The first half of the changes is done; 500 without a word, as the built-in server of external-dns answers.
+    /// Half of the changes are applied; 500 with an empty body, as from the built-in server of external-dns.
     Half,
 }
 
@@ -52,35 +52,35 @@ pub(crate) enum Cloud {
     Cloudflare,
 }
 
-/// How a peer behaves.
+/// How a provider behaves.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Manners {
-    /// Refuses with 500 and no word, as the built-in server of external-dns does, instead of 400 with what is wrong.
-    pub(crate) mute: bool,
-    /// Raises TTLs to 120 s and adds a property of its own, as its `/adjustendpoints` says.
-    pub(crate) opinionated: bool,
+pub(crate) struct Behaviour {
+    /// Refuses with 500 and an empty body, like the built-in server of external-dns, instead of 400 with a reason.
+    pub(crate) hides_errors: bool,
+    /// Raises TTLs to 120 s and adds a property in `/adjustendpoints`.
+    pub(crate) adjusts: bool,
     /// Keeps the deletions of a call that it refuses.
     pub(crate) deletes_first: bool,
     pub(crate) cloud: Option<Cloud>,
 }
 
-/// The peer.
+/// A handle to the running provider.
 #[derive(Clone)]
-pub(crate) struct Peer {
+pub(crate) struct FakeProvider {
     pub(crate) address: SocketAddr,
     inner: Arc<Mutex<Inner>>,
 }
 
 #[derive(Default)]
 struct Inner {
-    manners: Manners,
+    behaviour: Behaviour,
     /// Endpoints without labels, as they were written. Every change copies the map.
-    store: BTreeMap<Place, Arc<Value>>,
+    store: BTreeMap<SetKey, Arc<Value>>,
     calls: usize,
     changes: usize,
     faults: BTreeMap<usize, Fault>,
     /// Names and targets that are refused.
-    poisoned: BTreeSet<String>,
+    refused: BTreeSet<String>,
     /// Calls of `POST /records` since `outage` was set.
     writes: usize,
     /// The writes for which its back end is unavailable.
@@ -96,15 +96,15 @@ struct Inner {
     log: Vec<Value>,
 }
 
-impl Peer {
-    pub(crate) async fn start(manners: Manners) -> Self {
+impl FakeProvider {
+    pub(crate) async fn start(behaviour: Behaviour) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
-        let inner = Inner { manners, filter: json!({}), ..Inner::default() };
-        let peer = Self { address, inner: Arc::new(Mutex::new(inner)) };
-        let router = Router::new().fallback(answer).with_state(peer.clone());
+        let inner = Inner { behaviour, filter: json!({}), ..Inner::default() };
+        let provider = Self { address, inner: Arc::new(Mutex::new(inner)) };
+        let router = Router::new().fallback(handle).with_state(provider.clone());
         tokio::spawn(async move { axum::serve(listener, router).await });
-        peer
+        provider
     }
 
     pub(crate) fn url(&self) -> String {
@@ -121,17 +121,17 @@ impl Peer {
         inner.faults.insert(at, fault);
     }
 
-    pub(crate) fn poison(&self, name: &str, poisoned: bool) {
+    pub(crate) fn set_refused(&self, name: &str, refused: bool) {
         let mut inner = self.lock();
-        if poisoned {
-            inner.poisoned.insert(name.to_owned());
+        if refused {
+            inner.refused.insert(name.to_owned());
         } else {
-            inner.poisoned.remove(name);
+            inner.refused.remove(name);
         }
     }
 
-    pub(crate) fn set_away(&self, away: bool) {
-        self.set_outage(0..if away { usize::MAX } else { 0 });
+    pub(crate) fn set_unavailable(&self, unavailable: bool) {
+        self.set_outage(0..if unavailable { usize::MAX } else { 0 });
     }
 
     /// Makes these writes fail, counted from now.
@@ -166,14 +166,14 @@ impl Peer {
         self.lock().log.clone()
     }
 
-    /// Everything that stands there.
+    /// All stored endpoints.
     pub(crate) fn store(&self) -> Vec<Value> {
         self.lock().store.values().map(|endpoint| Value::clone(endpoint)).collect()
     }
 
-    /// Puts an endpoint there as somebody else would.
+    /// Stores an endpoint as another writer would.
     pub(crate) fn put(&self, endpoint: Value) {
-        self.lock().store.insert(place(&endpoint), endpoint.into());
+        self.lock().store.insert(set_key(&endpoint), endpoint.into());
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -181,24 +181,30 @@ impl Peer {
     }
 }
 
-async fn answer(State(peer): State<Peer>, method: Method, uri: Uri, headers: HeaderMap, body: Bytes) -> Response {
-    let (fault, answer) = {
-        let mut inner = peer.lock();
+async fn handle(
+    State(provider): State<FakeProvider>,
+    method: Method,
+    uri: Uri,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Response {
+    let (fault, response) = {
+        let mut inner = provider.lock();
         let call = inner.calls;
         let fault = inner.faults.remove(&call);
         inner.calls += 1;
         match fault {
             Some(Fault::Fails) => (fault, (StatusCode::SERVICE_UNAVAILABLE, "try later").into_response()),
             Some(Fault::Throttled) => {
-                let answer = (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "1")], "Rate exceeded");
-                (fault, answer.into_response())
+                let response = (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "1")], "Rate exceeded");
+                (fault, response.into_response())
             }
             _ => (fault, inner.route(&method, uri.path(), &headers, &body, fault)),
         }
     };
-    // The connection ends with the task that serves it.
+    // The panic ends the serving task, which closes the connection.
     assert!(fault != Some(Fault::Crash), "the peer crashes on purpose");
-    answer
+    response
 }
 
 impl Inner {
@@ -210,11 +216,12 @@ impl Inner {
         body: &[u8],
         fault: Option<Fault>,
     ) -> Response {
-        let says = |name: header::HeaderName| headers.get(name) == Some(&HeaderValue::from_static(MEDIA_TYPE));
+        let has_media_type =
+            |name: header::HeaderName| headers.get(name) == Some(&HeaderValue::from_static(MEDIA_TYPE));
         let wanted = match (method.as_str(), path) {
-            ("GET", _) => says(header::ACCEPT),
-            ("POST", "/adjustendpoints") => says(header::ACCEPT) && says(header::CONTENT_TYPE),
-            _ => says(header::CONTENT_TYPE),
+            ("GET", _) => has_media_type(header::ACCEPT),
+            ("POST", "/adjustendpoints") => has_media_type(header::ACCEPT) && has_media_type(header::CONTENT_TYPE),
+            _ => has_media_type(header::CONTENT_TYPE),
         };
         if !wanted {
             return (StatusCode::NOT_ACCEPTABLE, format!("headers {headers:?}")).into_response();
@@ -242,14 +249,14 @@ impl Inner {
         let is_available = !self.outage.contains(&self.writes);
         self.writes += 1;
         let is_done = is_available
-            && match self.manners.cloud {
+            && match self.behaviour.cloud {
                 Some(cloud) => self.change_separately(cloud, &serde_json::from_slice(body).expect("JSON")),
                 None => match self.change(body, fault) {
-                    Err(why) if !self.manners.mute => return (StatusCode::BAD_REQUEST, why).into_response(),
+                    Err(why) if !self.behaviour.hides_errors => return (StatusCode::BAD_REQUEST, why).into_response(),
                     result => result.is_ok(),
                 },
             };
-        let is_success = is_done || self.manners.cloud == Some(Cloud::Azure);
+        let is_success = is_done || self.behaviour.cloud == Some(Cloud::Azure);
         (if is_success { StatusCode::NO_CONTENT } else { StatusCode::INTERNAL_SERVER_ERROR }).into_response()
     }
 
@@ -257,27 +264,27 @@ impl Inner {
     fn change_separately(&mut self, cloud: Cloud, body: &Value) -> bool {
         let list = |key: &str| body[key].as_array().into_iter().flatten();
         for endpoint in list("delete").chain(list("updateOld").filter(|_| cloud == Cloud::Cloudflare)) {
-            self.store.remove(&place(endpoint));
+            self.store.remove(&set_key(endpoint));
         }
         let mut is_done = true;
         for mut endpoint in list("create").chain(list("updateNew")).cloned() {
-            let place = place(&endpoint);
+            let set_key = set_key(&endpoint);
             let targets = endpoint["targets"].as_array_mut().expect("targets");
-            if cloud == Cloud::Azure && place.1 == "TXT" {
+            if cloud == Cloud::Azure && set_key.1 == "TXT" {
                 targets.truncate(1);
             }
             let count = targets.len();
-            targets.retain(|one| !self.poisoned.contains(one.as_str().expect("a text")));
+            targets.retain(|one| !self.refused.contains(one.as_str().expect("a text")));
             is_done &= targets.len() == count;
             if targets.len() == count || cloud == Cloud::Cloudflare && !targets.is_empty() {
-                self.store.insert(place, endpoint.into());
+                self.store.insert(set_key, endpoint.into());
             }
         }
         is_done
     }
 
     fn adjusted(&self, mut endpoint: Value) -> Value {
-        if self.manners.opinionated && endpoint["recordType"] != "NS" {
+        if self.behaviour.adjusts && endpoint["recordType"] != "NS" {
             endpoint["recordTTL"] = endpoint["recordTTL"].as_i64().unwrap_or_default().max(120).into();
             endpoint["providerSpecific"] = json!([{"name": "webhook/flavour", "value": "plain"}]);
         }
@@ -292,29 +299,29 @@ impl Inner {
         };
         let (old, new) = (list("updateOld"), list("updateNew"));
         if old.len() != new.len() {
-            return Err("updates are no pairs".to_owned());
+            return Err("updateOld and updateNew differ in length".to_owned());
         }
         let mut store = self.store.clone();
-        // What goes makes room first, as a provider would sort it.
+        // Apply deletions first, as a real provider would.
         for endpoint in list("delete").iter().chain(&old) {
-            let stored = store.remove(&place(endpoint)).ok_or_else(|| format!("{endpoint} does not exist"))?;
+            let stored = store.remove(&set_key(endpoint)).ok_or_else(|| format!("{endpoint} does not exist"))?;
             if without_labels(&stored) != without_labels(endpoint) {
-                return Err(format!("{stored} stands there, not {endpoint}"));
+                return Err(format!("{endpoint} does not match the stored {stored}"));
             }
         }
-        if self.manners.deletes_first {
+        if self.behaviour.deletes_first {
             self.store.clone_from(&store);
         }
         for (before, after) in old.iter().zip(&new) {
-            if place(before) != place(after) {
-                return Err(format!("{before} and {after} are no pair"));
+            if set_key(before) != set_key(after) {
+                return Err(format!("{before} and {after} are different sets"));
             }
         }
         let added: Vec<Value> = list("create").into_iter().chain(new).collect();
-        let most = if fault == Some(Fault::Half) { added.len() / 2 } else { added.len() };
-        for endpoint in &added[..most] {
+        let count = if fault == Some(Fault::Half) { added.len() / 2 } else { added.len() };
+        for endpoint in &added[..count] {
             self.check(endpoint)?;
-            if store.insert(place(endpoint), endpoint.clone().into()).is_some() {
+            if store.insert(set_key(endpoint), endpoint.clone().into()).is_some() {
                 return Err(format!("{endpoint} exists already"));
             }
         }
@@ -337,10 +344,9 @@ impl Inner {
     fn check(&self, endpoint: &Value) -> Result<(), String> {
         let name = endpoint["dnsName"].as_str().unwrap_or_default();
         let targets = endpoint["targets"].as_array().cloned().unwrap_or_default();
-        if self.poisoned.contains(name)
-            || targets.iter().filter_map(Value::as_str).any(|one| self.poisoned.contains(one))
+        if self.refused.contains(name) || targets.iter().filter_map(Value::as_str).any(|one| self.refused.contains(one))
         {
-            return Err(format!("{name} is not wanted here"));
+            return Err(format!("{name} is refused"));
         }
         if name.is_empty() || name.ends_with('.') || name.to_lowercase() != name {
             return Err(format!("the name `{name}` is not in normal form"));
@@ -361,14 +367,14 @@ impl Inner {
                 _ => false,
             };
             if !good {
-                return Err(format!("`{target}` is no value of {endpoint}"));
+                return Err(format!("`{target}` is not a valid target of {endpoint}"));
             }
         }
         Ok(())
     }
 }
 
-fn place(endpoint: &Value) -> Place {
+fn set_key(endpoint: &Value) -> SetKey {
     let text = |key: &str| endpoint[key].as_str().unwrap_or_default().to_owned();
     (text("dnsName"), text("recordType"), text("setIdentifier"))
 }

@@ -1,0 +1,10 @@
+//! Tests the publisher against strict and faulty in-process webhook providers.
+
+mod clouds;
+mod conformance;
+mod failures;
+mod fixture;
+mod flatten;
+mod lease;
+mod replacements;
+mod routing;
