@@ -9,7 +9,7 @@ use std::{
 use serde_json::{Value, json};
 use support::{
     federation::{Federation, Shape},
-    random::Numbers,
+    random::Rng,
 };
 
 use crate::program::{PATIENCE, Program, Scratch, edit, endpoints, replace, run, until_equal};
@@ -151,7 +151,7 @@ fn after_any_changes_the_lists_equal_those_of_a_new_server() {
     let shape =
         Shape { clusters: 6, regions: 3, availability_zones: 2, records: 450, clusters_per_record: 2, endpoints: 900 };
     Federation::new(shape).unwrap().write(&directory).unwrap();
-    let (program, mut random) = (Program::run(&directory), Numbers::from_env());
+    let (program, mut random) = (Program::run(&directory), Rng::from_env());
     let clusters = column(&program.api("GET clusters"), "name");
     let mut cordoned = BTreeSet::new();
     for step in 0..12 {

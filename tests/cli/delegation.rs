@@ -69,8 +69,8 @@ fn a_delegation_as_it_should_be_is_fine() {
     let child = Child::new();
     for with_file in [true, false] {
         let finished = child.check(RIGHT, with_file, &[]).expect_code(0);
-        assert_eq!(finished.stdout, "", "{}", finished.told());
-        assert!(finished.stderr.contains("the delegation of child.example matches the zone"), "{}", finished.told());
+        assert_eq!(finished.stdout, "", "{}", finished.summary());
+        assert!(finished.stderr.contains("the delegation of child.example matches the zone"), "{}", finished.summary());
     }
 }
 
@@ -109,8 +109,8 @@ fn each_difference_at_the_parent_is_an_error_with_its_code() {
             let finished = child.check(&delegation, with_file, &[]).expect_code(1);
             let first = finished.stdout.lines().next().unwrap_or_default();
             let (before, rest) = expected.split_once("PARENT").expect("a place for the server");
-            assert!(first.starts_with(before) && first.ends_with(rest), "{expected}\n{}", finished.told());
-            assert_eq!(finished.stdout.matches("[delegation-").count(), 1, "{}", finished.told());
+            assert!(first.starts_with(before) && first.ends_with(rest), "{expected}\n{}", finished.summary());
+            assert_eq!(finished.stdout.matches("[delegation-").count(), 1, "{}", finished.summary());
         }
     }
 }
@@ -124,15 +124,15 @@ fn servers_that_are_lame_behind_or_silent_are_named() {
     let server = lame.server.to_string();
     let finished = child.check(RIGHT, true, &["--server", &server]).expect_code(1);
     let expected = format!("error[delegation-lame]: server {server}: answers REFUSED for child.example\n");
-    assert!(finished.stdout.contains(&expected), "{}", finished.told());
+    assert!(finished.stdout.contains(&expected), "{}", finished.summary());
 
     fs::write(&other, CHILD.replace(" 7 3600", " 8 3600")).expect("written");
     let behind = Program::serve(&[&other]);
     let server = behind.server.to_string();
     let finished = child.check(RIGHT, true, &["--server", &server]).expect_code(0);
     let expected = format!("7 at {}; 8 at {server}", child.program.server);
-    assert!(finished.stdout.contains("warning[delegation-serial]"), "{}", finished.told());
-    assert!(finished.stdout.contains(&expected), "{}", finished.told());
+    assert!(finished.stdout.contains("warning[delegation-serial]"), "{}", finished.summary());
+    assert!(finished.stdout.contains(&expected), "{}", finished.summary());
 
     // A socket that talks to itself takes nothing from others, and keeps its port from everybody else.
     let deaf = UdpSocket::bind("127.0.0.1:0").expect("a port");
@@ -141,7 +141,7 @@ fn servers_that_are_lame_behind_or_silent_are_named() {
     let server = address.to_string();
     let finished = child.check(RIGHT, true, &["--server", &server, "-o", "json"]).expect_code(1);
     let findings: Vec<serde_json::Value> = serde_json::from_str(&finished.stdout).expect("JSON");
-    assert_eq!(findings.len(), 1, "{}", finished.told());
+    assert_eq!(findings.len(), 1, "{}", finished.summary());
     assert_eq!(findings[0]["code"], "delegation-lame");
     assert_eq!(findings[0]["object"], format!("server {server}"));
 }
@@ -155,8 +155,8 @@ fn a_linked_site_may_have_its_own_serial() {
     let ahead = Program::serve(&[&file]);
     let finished = child.check(&linked(RIGHT), false, &[text(&file), "--server", &ahead.server.to_string()]);
     // The first server still has `ns2`.
-    assert_eq!(finished.stdout.matches("[delegation-").count(), 2, "{}", finished.told());
-    assert!(!finished.stdout.contains("delegation-serial"), "{}", finished.told());
+    assert_eq!(finished.stdout.matches("[delegation-").count(), 2, "{}", finished.summary());
+    assert!(!finished.stdout.contains("delegation-serial"), "{}", finished.summary());
 }
 
 #[test]
@@ -178,7 +178,7 @@ fn a_server_without_tcp_is_an_error() {
     let finished = child.check(RIGHT, true, &["--server", &address.to_string()]).expect_code(1);
     let expected =
         format!("error[delegation-tcp]: server {address}: does not answer over TCP: cannot be reached over TCP");
-    assert!(finished.stdout.starts_with(&expected), "{}", finished.told());
+    assert!(finished.stdout.starts_with(&expected), "{}", finished.summary());
 }
 
 #[test]
@@ -189,9 +189,9 @@ fn settings_and_directories_say_what_the_zone_is_too() {
     fs::write(&settings, format!("version: 1\nserve: {{zones: [{{apex: child.example, file: {zone}}}]}}\n"))
         .expect("written");
     let finished = child.check(RIGHT, false, &[text(&settings)]).expect_code(0);
-    assert_eq!(finished.stdout, "", "{}", finished.told());
+    assert_eq!(finished.stdout, "", "{}", finished.summary());
     let finished = child.check(RIGHT, false, &["zones/examples/example.com.zone"]).expect_code(2);
-    assert!(finished.stderr.contains("none of the paths contains the zone child.example"), "{}", finished.told());
+    assert!(finished.stderr.contains("none of the paths contains the zone child.example"), "{}", finished.summary());
 }
 
 #[test]
@@ -203,8 +203,8 @@ fn the_parent_is_found_with_a_resolver() {
     let address = address.to_string();
     let finished = run(&["check", "--delegation", "child.example", "--resolver", &address]).expect_code(2);
     let expected = "no server of the parent zone of child.example answers (ns.example (127.83.0.9): cannot be reached";
-    assert!(finished.stderr.contains(expected), "{}", finished.told());
-    assert!(finished.stderr.contains("--parent and --server"), "{}", finished.told());
+    assert!(finished.stderr.contains(expected), "{}", finished.summary());
+    assert!(finished.stderr.contains("--parent and --server"), "{}", finished.summary());
     drop(nsd);
 }
 

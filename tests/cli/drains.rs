@@ -36,7 +36,7 @@ fn drains(program: &Program) -> Vec<Value> {
 
 #[track_caller]
 fn assert_says(finished: &Finished, part: &str) {
-    assert!(finished.stderr.contains(part), "{part}\n{}", finished.told());
+    assert!(finished.stderr.contains(part), "{part}\n{}", finished.summary());
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn commands_and_the_console_name_a_target_that_leads_to_the_drained_cluster() {
     let program = Program::run(&federation);
     let warning = format!("{TARGET} (ServiceDNSRecord shop/web in ohio-2)");
     let preview = at(&program, "drain tokyo-1 --dry-run").expect_code(0);
-    assert!(preview.stdout.contains(&format!("moves, but keeps {TARGET}")), "{}", preview.told());
+    assert!(preview.stdout.contains(&format!("moves, but keeps {TARGET}")), "{}", preview.summary());
     assert_says(&preview, &warning);
     assert_says(&at(&program, "drain tokyo-1 --over 0s --wait").expect_code(0), &warning);
     for path in ["/", "/ui/cluster?name=tokyo-1", "/ui/what-if?action=drain&cluster=tokyo-1"] {
@@ -217,7 +217,7 @@ fn in_a_host_cluster_the_commands_use_its_objects() {
     server.fail("/sites", Fault::Status(403));
     assert_says(&in_host("undrain ohio-1").expect_code(0), "cannot tell whether this site is linked");
     assert_says(&in_host("sites").expect_code(2), "does not let you list its Sites");
-    server.mend();
+    server.clear_faults();
     assert_says(&in_host("sites").expect_code(0), "this site is not linked");
 
     assert_says(&in_host("drain ohio-1 --to tokyo-1 --over 90s").expect_code(0), "created drain ohio-1");

@@ -231,7 +231,8 @@ fn a_publisher_without_limits_has_no_estimate() {
     let fixture = Fixture::new(1, Targets::Ipv4, None);
     fixture.publish(&[json!({"name": "local", "zones": ["example.com"], "memory": {}})]);
     for command in [&FAIL[..], &["plan"]] {
-        let output = fixture.finish(&[command, &["-o", "json"]].concat()).told() + &fixture.finish(command).told();
+        let output =
+            fixture.finish(&[command, &["-o", "json"]].concat()).summary() + &fixture.finish(command).summary();
         assert!(!output.contains("estimates") && !output.contains("rate limit"), "{output}");
     }
 }

@@ -16,7 +16,7 @@ fn examples_over_files_of_the_repository_end_with_0() {
     let mut count = 0;
     for example in examples().iter().filter(|example| names_files_here(example) && !serves(example)) {
         let finished = run(&words(example));
-        assert_eq!(finished.code, Some(0), "mcdns {example}\n{}", finished.told());
+        assert_eq!(finished.code, Some(0), "mcdns {example}\n{}", finished.summary());
         count += 1;
     }
     assert!(count >= 5, "only {count} examples name files of the repository");
@@ -61,7 +61,7 @@ fn examples_that_ask_the_running_program_end_with_0() {
             arguments.extend(["--admin", &admin]);
         }
         let finished = run(&arguments);
-        assert_eq!(finished.code, Some(0), "mcdns {example}\n{}", finished.told());
+        assert_eq!(finished.code, Some(0), "mcdns {example}\n{}", finished.summary());
         count += 1;
     }
     assert!(count >= 4, "only {count} examples ask the running program");

@@ -32,7 +32,7 @@ fn what_is_fine_ends_with_0() {
         &["--help"],
     ] {
         let finished = run(arguments);
-        assert_eq!(finished.code, Some(0), "{arguments:?}\n{}", finished.told());
+        assert_eq!(finished.code, Some(0), "{arguments:?}\n{}", finished.summary());
     }
 }
 
@@ -50,7 +50,7 @@ fn findings_of_severity_error_end_with_1() {
         &["check", text(&settings)],
     ] {
         let finished = run(arguments);
-        assert_eq!(finished.code, Some(1), "{arguments:?}\n{}", finished.told());
+        assert_eq!(finished.code, Some(1), "{arguments:?}\n{}", finished.summary());
     }
 }
 
@@ -74,8 +74,8 @@ fn check_finds_in_settings_what_run_would_not_start_with() {
     {
         fs::write(&settings, format!("version: 1\n{fault}")).expect("written");
         let finished = run(&["check", text(&settings)]);
-        assert_eq!(finished.code, Some(1), "{fault}\n{}", finished.told());
-        assert!(finished.told().contains(told), "{fault}\n{}", finished.told());
+        assert_eq!(finished.code, Some(1), "{fault}\n{}", finished.summary());
+        assert!(finished.summary().contains(told), "{fault}\n{}", finished.summary());
     }
 }
 
@@ -150,11 +150,15 @@ fn a_file_that_cannot_be_read_is_a_finding_and_the_rest_goes_on() {
     let directory = scratch.copy_of(DEMO);
     symlink("nowhere", directory.join("host/link.yaml")).expect("a link");
     let finished = run(&["records", text(&directory)]).expect_code(1);
-    assert!(finished.stderr.contains("host/link.yaml: error[unreadable]: is a dangling link"), "{}", finished.told());
+    assert!(
+        finished.stderr.contains("host/link.yaml: error[unreadable]: is a dangling link"),
+        "{}",
+        finished.summary()
+    );
     assert!(
         finished.stdout.contains("\nweb.shop.galactic.svc.example.com. 60 IN A 192.0.2.11\n"),
         "{}",
-        finished.told()
+        finished.summary()
     );
 }
 
@@ -164,7 +168,7 @@ fn a_directory_without_objects_is_a_warning() {
     fs::create_dir(scratch.path("host")).expect("a folder");
     let finished = run(&["records", text(&scratch.path(""))]).expect_code(0);
     assert_eq!(finished.stdout, "");
-    assert!(finished.stderr.contains("warning[empty-federation]"), "{}", finished.told());
+    assert!(finished.stderr.contains("warning[empty-federation]"), "{}", finished.summary());
 }
 
 #[test]
@@ -207,7 +211,7 @@ fn refused_settings_end_every_command_with_2() {
         }
     }
     let finished = finish(mcdns(&["settings"]).env("MCDNS_STATE_DRI", "/tmp")).expect_code(2);
-    assert!(finished.stderr.contains("did you mean `MCDNS_STATE_DIR`?"), "{}", finished.told());
+    assert!(finished.stderr.contains("did you mean `MCDNS_STATE_DIR`?"), "{}", finished.summary());
 }
 
 #[test]
@@ -275,17 +279,17 @@ fn lookup_ends_with_0_when_servers_agree_and_with_1_when_they_do_not() {
 
     let differing = run(&["lookup", NAME, "A", "--server", &one, "--server", &three]).expect_code(1);
     for part in ["do not agree", &one, &three, "192.0.2.22"] {
-        assert!(differing.stderr.contains(part), "{part}\n{}", differing.told());
+        assert!(differing.stderr.contains(part), "{part}\n{}", differing.summary());
     }
     let unreachable = run(&["lookup", NAME, "A", "--server", &one, "--server", "127.0.0.1:1"]).expect_code(1);
-    assert!(!unreachable.stderr.contains("do not agree"), "{}", unreachable.told());
+    assert!(!unreachable.stderr.contains("do not agree"), "{}", unreachable.summary());
     let table = run(&["lookup", NAME, "A", "--server", &one, "--table"]).expect_code(0);
-    assert!(table.stdout.starts_with("SERVER\tSTATUS\tNAME\tTTL\tTYPE\tDATA\n"), "{}", table.told());
-    assert!(table.stdout.contains(&format!("{one}\tNOERROR\t{NAME}.\t60\tA\t192.0.2.11\n")), "{}", table.told());
+    assert!(table.stdout.starts_with("SERVER\tSTATUS\tNAME\tTTL\tTYPE\tDATA\n"), "{}", table.summary());
+    assert!(table.stdout.contains(&format!("{one}\tNOERROR\t{NAME}.\t60\tA\t192.0.2.11\n")), "{}", table.summary());
 
     let missing = run(&["lookup", "nothing.example.com", "--server", &one]).expect_code(0);
     assert_eq!(missing.stdout, "");
-    assert!(missing.stderr.contains("NXDOMAIN"), "{}", missing.told());
+    assert!(missing.stderr.contains("NXDOMAIN"), "{}", missing.summary());
 }
 
 #[test]
@@ -304,7 +308,7 @@ fn lookup_prints_data_as_master_files_have_it_and_compares_every_octet() {
     assert_eq!(lookup("txt.a.test", "TXT").expect_code(0).stdout, "\"AbC\" \"\\027\"\n");
     assert_eq!(lookup("odd.a.test", "TYPE65400").expect_code(0).stdout, "\\# 4 DEADBEEF\n");
     let unreadable = lookup("empty.a.test", "TYPE124").expect_code(1);
-    assert!(unreadable.stderr.contains("the answer cannot be read"), "{}", unreadable.told());
+    assert!(unreadable.stderr.contains("the answer cannot be read"), "{}", unreadable.summary());
     run(&["lookup", "txt.a.test", "TXT", "--server", &first, "--server", &second]).expect_code(1);
 }
 
@@ -316,7 +320,7 @@ fn lookup_ends_with_1_and_says_why_when_no_server_answers() {
     deaf.connect(address).expect("a socket that can be connected");
     let finished = run(&["lookup", NAME, "A", "--server", &address.to_string()]).expect_code(1);
     assert_eq!(finished.stdout, "");
-    assert!(finished.stderr.contains(&format!("{address}: cannot be reached")), "{}", finished.told());
+    assert!(finished.stderr.contains(&format!("{address}: cannot be reached")), "{}", finished.summary());
 }
 
 #[test]
@@ -344,14 +348,14 @@ fn explain_asks_the_running_program() {
 fn machine_output_goes_to_stdout_and_the_rest_to_stderr() {
     let zone = run(&["records", BROKEN]);
     let is_record = |line: &str| line.split(' ').nth(2) == Some("IN");
-    assert!(zone.stdout.lines().all(is_record), "{}", zone.told());
-    assert!(zone.stderr.contains("error[syntax]") && zone.stderr.contains("ignored"), "{}", zone.told());
+    assert!(zone.stdout.lines().all(is_record), "{}", zone.summary());
+    assert!(zone.stderr.contains("error[syntax]") && zone.stderr.contains("ignored"), "{}", zone.summary());
     for arguments in
         [&["records", BROKEN, "-o", "json"][..], &["check", BROKEN, "-o", "json"], &["check", DEMO, "-o", "json"]]
     {
         let finished = run(arguments);
         let parsed = serde_json::from_str::<serde_json::Value>(&finished.stdout);
-        assert!(parsed.is_ok(), "{arguments:?}: {parsed:?}\n{}", finished.told());
+        assert!(parsed.is_ok(), "{arguments:?}: {parsed:?}\n{}", finished.summary());
     }
     let fine = run(&["check", DEMO]);
     assert_eq!(fine.stdout, "");
@@ -399,7 +403,7 @@ fn a_pipe_gets_no_colours_unless_they_are_asked_for() {
         assert!(finished.stdout.contains(ESCAPE) || finished.stderr.contains(ESCAPE), "{arguments:?}");
     }
     let server = Program::run(repository_demo()).stop();
-    assert!(!server.stdout.contains(ESCAPE) && !server.stderr.contains(ESCAPE), "{}", server.told());
+    assert!(!server.stdout.contains(ESCAPE) && !server.stderr.contains(ESCAPE), "{}", server.summary());
     let server = Program::run_with(&[DEMO, "--color", "always"]);
     server.signal(rustix::process::Signal::HUP);
     server.until_log_has("settings reloaded");
@@ -443,9 +447,9 @@ fn as_a_plugin_of_kubectl_the_program_completes_under_that_name() {
 #[track_caller]
 fn refused(arguments: &[&str], part: &str) {
     let finished = run(arguments);
-    assert_eq!(finished.code, Some(2), "{arguments:?}\n{}", finished.told());
+    assert_eq!(finished.code, Some(2), "{arguments:?}\n{}", finished.summary());
     assert_eq!(finished.stdout, "", "{arguments:?}");
-    assert!(finished.stderr.contains(part), "{arguments:?} does not say {part:?}\n{}", finished.told());
+    assert!(finished.stderr.contains(part), "{arguments:?} does not say {part:?}\n{}", finished.summary());
 }
 
 fn repository_demo() -> &'static std::path::Path {

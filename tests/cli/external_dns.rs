@@ -56,7 +56,7 @@ impl Stage {
     }
 
     fn publish_endpoints(&self, policy: &str, endpoints: &[Endpoint], owner: &str) -> Finished {
-        let mut command = Connector::start(endpoints).command_under(policy);
+        let mut command = Connector::start(endpoints).command_with_policy(policy);
         command.args(["--provider=webhook", "--registry=txt", &format!("--txt-owner-id={owner}")]);
         command.arg(format!("--webhook-provider-url=http://{}", self.program().webhook()));
         finish(&mut command)
@@ -93,7 +93,7 @@ fn external_dns_makes_keeps_changes_and_takes_away_its_records() {
 
     let serial = stage.program().serial("example.net");
     let again = stage.publish(FIRST, "theirs").expect_code(0);
-    assert!(again.stderr.contains("All records are already up to date"), "{}", again.told());
+    assert!(again.stderr.contains("All records are already up to date"), "{}", again.summary());
     assert_eq!(stage.program().serial("example.net"), serial, "a second run changes nothing");
     assert_eq!(calls(stage.program(), "apply", "ok"), 1);
 
@@ -102,7 +102,7 @@ fn external_dns_makes_keeps_changes_and_takes_away_its_records() {
     stage.start();
     assert_eq!(stage.program().data("www.example.net A"), ["192.0.2.1", "192.0.2.2"]);
     let again = stage.publish(FIRST, "theirs").expect_code(0);
-    assert!(again.stderr.contains("All records are already up to date"), "{}", again.told());
+    assert!(again.stderr.contains("All records are already up to date"), "{}", again.summary());
 
     stage.publish(SECOND, "theirs").expect_code(0);
     let data = |question: &str| stage.program().data(question);
@@ -149,7 +149,7 @@ fn a_change_that_cannot_be_made_ends_nobody_and_holds_up_no_other() {
     // With deletions it is made.
     let made = stage.publish(&changed, "theirs").expect_code(0);
     let alias = stage.program().dig("www.example.net A");
-    assert_eq!(alias.answer, ["www.example.net. 180 IN CNAME other.example.com."], "{}", made.told());
+    assert_eq!(alias.answer, ["www.example.net. 180 IN CNAME other.example.com."], "{}", made.summary());
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn a_source_that_turned_empty_does_not_empty_the_zone() {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     stage.publish(&names, "theirs").expect_code(0);
     let held = stage.publish(NOTHING, "theirs");
-    assert_eq!(stage.program().data("n0.example.net A"), ["192.0.2.1"], "{}", held.told());
+    assert_eq!(stage.program().data("n0.example.net A"), ["192.0.2.1"], "{}", held.summary());
     assert_eq!(calls(stage.program(), "apply", "held"), 1);
 }
 
@@ -170,8 +170,8 @@ fn blue_and_green_sets_converge_and_switch_by_weight() {
         let mut alias = Endpoint::parse("example.net - A lb.example.com");
         alias.properties.push(("alias".to_owned(), "true".to_owned()));
         let endpoints = [
-            Endpoint::parse("www.example.net - A 192.0.2.1").one_of("blue", "webhook/aws-weight", blue),
-            Endpoint::parse("www.example.net - A 192.0.2.2").one_of("green", "webhook/aws-weight", green),
+            Endpoint::parse("www.example.net - A 192.0.2.1").routed("blue", "webhook/aws-weight", blue),
+            Endpoint::parse("www.example.net - A 192.0.2.2").routed("green", "webhook/aws-weight", green),
             alias,
         ];
         stage.publish_endpoints("sync", &endpoints, "theirs").expect_code(0)
@@ -180,7 +180,7 @@ fn blue_and_green_sets_converge_and_switch_by_weight() {
         publish(blue, green);
         assert_eq!(stage.program().data("www.example.net A"), [address]);
         let again = publish(blue, green);
-        assert!(again.stderr.contains("All records are already up to date"), "{}", again.told());
+        assert!(again.stderr.contains("All records are already up to date"), "{}", again.summary());
     }
     stage.publish(NOTHING, "theirs").expect_code(0);
     assert_eq!(stage.program().dig("a-www.example.net TXT").status, "NXDOMAIN");

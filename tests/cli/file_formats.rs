@@ -58,7 +58,7 @@ fn a_windows_export_is_served_under_its_zone_with_the_ttls_of_bind() {
     let file = scratch.path("example.com.dns");
     fs::write(&file, as_powershell_writes(ZONE)).expect("a file");
     let checked = run(&["check", text(&file)]).expect_code(0);
-    assert!(checked.stderr.contains("the apex example.com is taken from the file name"), "{}", checked.told());
+    assert!(checked.stderr.contains("the apex example.com is taken from the file name"), "{}", checked.summary());
     let program = Program::serve(&[&file]);
     assert_eq!(program.dig("www.example.com A").answer, ["www.example.com. 3600 IN A 192.0.2.1"]);
     assert_eq!(program.dig("laptop.example.com A").answer, ["laptop.example.com. 1200 IN A 192.0.2.7"]);

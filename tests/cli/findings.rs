@@ -20,14 +20,18 @@ fn the_command_lists_all_warnings_that_status_counts() {
     let admin = program.admin.to_string();
     let ask = |arguments: &[&str]| run(&[arguments, &["--admin", &admin]].concat());
 
-    let status = ask(&["status"]).told();
+    let status = ask(&["status"]).summary();
     assert!(status.contains("and 996 more") && status.contains("`mcdns findings --admin"), "{status}");
     assert_eq!(ask(&["findings"]).expect_code(0).stdout.matches("warning[refused-setting]").count(), 1001);
     let listed: Vec<Value> =
         serde_json::from_str(&ask(&["findings", "--severity", "warning", "-o", "json"]).stdout).unwrap();
     assert_eq!((listed.len(), &listed[0]["code"]), (1001, &json!("refused-setting")));
     let errors = ask(&["findings", "--severity", "error"]).expect_code(0);
-    assert!(errors.stdout.is_empty() && errors.stderr.contains("no findings of severity error"), "{}", errors.told());
+    assert!(
+        errors.stdout.is_empty() && errors.stderr.contains("no findings of severity error"),
+        "{}",
+        errors.summary()
+    );
 }
 
 #[test]

@@ -91,7 +91,7 @@ fn what_is_right_in_a_broken_federation_is_published() {
     let printed = run(&["records", BROKEN]).expect_code(1);
     golden::matches("tests/golden/findings/broken.zone", &printed.stdout);
     let good = "\ntelemetry.factory.plant.svc.plant.example.net. 30 IN A 203.0.113.20\n";
-    assert!(printed.stdout.contains(good), "{}", printed.told());
+    assert!(printed.stdout.contains(good), "{}", printed.summary());
 }
 
 #[test]

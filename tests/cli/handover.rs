@@ -149,7 +149,7 @@ fn a_successor_that_fails_leaves_the_running_program_as_it_was() {
     let taken = holder.local_addr().expect("an address").to_string();
     let arguments = [fixture.arguments(&listen), vec!["--listen", &taken]].concat();
     let failed = crate::program::finish(&mut mcdns(&arguments)).expect_code(2);
-    assert!(failed.stderr.contains("another program has this port"), "{}", failed.told());
+    assert!(failed.stderr.contains("another program has this port"), "{}", failed.summary());
     first.until_log_has("handover failed; watches resumed");
     first.until_log_has("state directory reopened");
 
@@ -160,7 +160,7 @@ fn a_successor_that_fails_leaves_the_running_program_as_it_was() {
     // The state directory is its own again.
     let settings = ["--state-dir", text(&fixture.state), "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
     let other = run(&[&["run", text(&fixture.directory)], &settings[..]].concat()).expect_code(2);
-    assert!(other.stderr.contains("is in use by"), "{}", other.told());
+    assert!(other.stderr.contains("is in use by"), "{}", other.summary());
     load.assert_nothing_lost();
     first.stop().expect_code(0);
 }

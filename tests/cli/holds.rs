@@ -52,9 +52,9 @@ fn held_objects_are_shown_survive_a_restart_and_are_released_for_good() {
     let (code, ready) = program.page("/readyz");
     assert!(code == 200 && ready.contains("\nheld: 12 ") && ready.contains(&checksum), "{ready}");
     let explained = run(&["explain", "n12.example.com", "--admin", &program.admin.to_string()]).expect_code(0);
-    assert!(explained.stdout.contains(&format!("mcdns release {checksum}")), "{}", explained.told());
+    assert!(explained.stdout.contains(&format!("mcdns release {checksum}")), "{}", explained.summary());
     assert!(release(&program, &["0123"]).expect_code(2).stderr.contains("`mcdns release` lists"));
-    assert!(release(&program, &[&checksum]).expect_code(0).told().contains("released 12 objects"));
+    assert!(release(&program, &[&checksum]).expect_code(0).summary().contains("released 12 objects"));
     assert_eq!(program.dig("n12.example.com A").status, "NXDOMAIN");
     program.kill();
 
@@ -85,7 +85,7 @@ fn changes_that_a_publisher_holds_are_listed_and_released() {
     let (checksum, listed) = until_listed(&program, "publisher");
     assert!(listed.contains("example.com at tries"), "{listed}");
     assert!(program.page("/readyz").1.contains(&checksum));
-    assert!(release(&program, &[&checksum]).expect_code(0).told().contains("changes applied"));
+    assert!(release(&program, &[&checksum]).expect_code(0).summary().contains("changes applied"));
     until_equal("nothing is held", &String::new(), || release(&program, &[]).stdout);
 }
 

@@ -27,7 +27,7 @@ fn a_ca_certificate_at_the_api_server_is_explained() {
     let advice = "give the server a certificate with CA:FALSE";
     for command in ["clusters", "status", "cordon c", "join c"] {
         let flags = ["--kubeconfig", text(&file), "--settings", text(&settings)];
-        let output = run(&command.split(' ').chain(flags).collect::<Vec<_>>()).told();
+        let output = run(&command.split(' ').chain(flags).collect::<Vec<_>>()).summary();
         assert!(output.contains(advice) && !output.contains("CaUsedAsEndEntity"), "{output}");
     }
     Program::run_with(&["--kubeconfig", text(&file)]).until_log_has(advice);

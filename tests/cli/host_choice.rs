@@ -153,7 +153,7 @@ fn status_advises_permissions_only_if_they_are_missing() {
     assert!(error.contains("Connection refused") && error.contains("can reach the server"), "{error}");
     assert!(!error.contains("portforward") && !error.contains("client error"), "{error}");
     for (code, help) in [(401, "log in again"), (403, "pods/portforward")] {
-        host.mend();
+        host.clear_faults();
         host.fail("/pods", Fault::Status(code));
         let error = site.run("status").expect_code(2).stderr;
         assert!(error.contains(help), "{error}");

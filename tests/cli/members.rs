@@ -151,7 +151,7 @@ fn a_cordon_in_a_directory_is_followed_at_once_and_told() {
     let explained = run(&["explain", NAME, text(&federation)]).expect_code(0).stdout;
     assert!(explained.contains("the cluster is cordoned") && explained.contains("ClusterCordoned"), "{explained}");
     let checked = run(&["check", text(&federation)]).expect_code(0);
-    assert!(checked.told().contains("cluster-cordoned"), "{}", checked.told());
+    assert!(checked.summary().contains("cluster-cordoned"), "{}", checked.summary());
     fs::write(&file, written).expect("written");
     until_equal("the cluster is back", &everything, || addresses(&program));
 }

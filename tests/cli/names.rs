@@ -20,7 +20,7 @@ fn explain_names_every_object_that_shares_a_name() {
     for record in ["60 IN A 192.0.2.11", "180 IN TXT \"note\""] {
         assert!(zone.contains(&format!("{name}. {record}")), "{zone}");
     }
-    let explanation = run(&["explain", name, &directory]).expect_code(0).told();
+    let explanation = run(&["explain", name, &directory]).expect_code(0).summary();
     assert!(explanation.contains("ServiceDNSRecord shop/web") && explanation.contains("mail/mail"), "{explanation}");
 }
 
@@ -29,7 +29,7 @@ fn check_and_explain_say_why_an_entry_is_missing() {
     let scratch = Scratch::new();
     let directory = demo_with(&scratch, "{dnsName: app.exmaple.com, recordType: A, targets: [192.0.2.1]}");
     for arguments in [&["check", &directory][..], &["explain", "app.exmaple.com", &directory]] {
-        let output = run(arguments).told();
+        let output = run(arguments).summary();
         assert!(output.contains("did you mean app.example.com?") && !output.contains("everything wanted"), "{output}");
     }
 }

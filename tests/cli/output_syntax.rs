@@ -25,7 +25,7 @@ fn a_checker_refuses_a_zone_that_is_wrong() {
         tool("nsd-checkzone").args(["example.com", file]),
     ] {
         let finished = finish(command);
-        assert_ne!(finished.code, Some(0), "{command:?}\n{}", finished.told());
+        assert_ne!(finished.code, Some(0), "{command:?}\n{}", finished.summary());
     }
 }
 
@@ -48,7 +48,7 @@ fn completions_come_out_for_the_common_shells_and_bash_accepts_them() {
 
 fn accepts(command: &mut std::process::Command) {
     let finished = finish(command);
-    assert_eq!(finished.code, Some(0), "{command:?}\n{}", finished.told());
-    let warned = finished.told().to_lowercase().contains("warning");
-    assert!(!warned, "{command:?}\n{}", finished.told());
+    assert_eq!(finished.code, Some(0), "{command:?}\n{}", finished.summary());
+    let warned = finished.summary().to_lowercase().contains("warning");
+    assert!(!warned, "{command:?}\n{}", finished.summary());
 }

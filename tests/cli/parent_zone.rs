@@ -52,7 +52,7 @@ fn a_manual_delegation_is_reported_adopted_and_followed() {
     edit(&file, "adopt: false", "adopt: true");
     for (command, part) in [(&["plan"][..], "glue for gslb"), (&["explain", ZONE], "publisher bind delegates")] {
         let output = run(&[command, &arguments].concat());
-        assert!(output.stdout.contains(part), "{}", output.told());
+        assert!(output.stdout.contains(part), "{}", output.summary());
     }
     assert_eq!(bind.serial(PARENT), serial);
 
@@ -91,8 +91,8 @@ fn unreachable_addresses_do_not_replace_glue() {
         );
         fs::write(&file, settings).expect("written");
         let output = run(&["plan", text(&directory), "--settings", text(&file)]);
-        assert!(output.stdout.contains(expected) && !output.stdout.contains("127.0.0.1"), "{}", output.told());
-        assert_eq!(output.stdout.contains("glue for gslb"), expected.starts_with("A "), "{}", output.told());
+        assert!(output.stdout.contains(expected) && !output.stdout.contains("127.0.0.1"), "{}", output.summary());
+        assert_eq!(output.stdout.contains("glue for gslb"), expected.starts_with("A "), "{}", output.summary());
     }
 }
 

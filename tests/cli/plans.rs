@@ -175,9 +175,9 @@ fn route_53_is_reached_through_the_proxy(
         }
     });
     let finished = finish(fixture.command(&["plan", "-o", "json"]).envs([(variable, &*url), ("NO_PROXY", no_proxy)]));
-    assert!(!finished.told().contains("hunter2"), "{}", finished.told());
+    assert!(!finished.summary().contains("hunter2"), "{}", finished.summary());
     let request = requests.try_recv().unwrap_or_default();
-    assert_eq!(request.split_whitespace().next(), method, "{}", finished.told());
+    assert_eq!(request.split_whitespace().next(), method, "{}", finished.summary());
     assert_eq!(fixture.service.log().is_empty(), method.is_some());
     if method.is_some() {
         assert!(request.contains(&server) && request.contains("Basic bWU6aHVudGVyMg=="), "{request}");

@@ -32,7 +32,7 @@ fn a_valid_policy_has_no_findings_and_decides_the_records() {
     let scratch = Scratch::new();
     let external = "externalTargets: [{name: vm, addresses: [192.0.2.90], region: ap-northeast-1}]";
     let directory = demo_with(&scratch, &format!("failover: {{tiers: [{{regions: [ap-northeast-1]}}]}}, {external}"));
-    let output = run(&["check", text(&directory)]).expect_code(0).told();
+    let output = run(&["check", text(&directory)]).expect_code(0).summary();
     assert!(output.contains("no findings: everything wanted is published"), "{output}");
     assert_eq!(addresses(&directory), ["192.0.2.90", "198.51.100.31"]);
 }
@@ -48,7 +48,7 @@ fn bad_input_names_its_field_and_removes_no_answer() {
     ] {
         let scratch = Scratch::new();
         let directory = demo_with(&scratch, fields);
-        let output = run(&["check", text(&directory)]).told();
+        let output = run(&["check", text(&directory)]).summary();
         for part in ["host/policy.yaml:1", &format!("TrafficPolicy shop/web: {finding}"), "help: "] {
             assert!(output.contains(part), "{output}");
         }
@@ -104,7 +104,7 @@ fn a_misspelt_cluster_moves_no_traffic_even_after_a_restart() {
 
 /// Runs a command in a demo of a source.
 fn in_demo(demo: &Path, command: &str) -> String {
-    finish(mcdns(&[command, ".", "--settings", "settings.yaml"]).current_dir(demo)).told()
+    finish(mcdns(&[command, ".", "--settings", "settings.yaml"]).current_dir(demo)).summary()
 }
 
 /// The TTL of a name's first address in a demo of a source.

@@ -40,7 +40,7 @@ fn what_prevents_the_start_is_a_finding() {
         assert!(refusal.contains(cause), "{cause}: {refusal}");
         for line in CHECKS {
             let checked = finish(&mut command(&site, line)).expect_code(code);
-            assert!(checked.stdout.contains(cause) && !checked.stderr.contains("no findings"), "{}", checked.told());
+            assert!(checked.stdout.contains(cause) && !checked.stderr.contains("no findings"), "{}", checked.summary());
         }
     }
 }

@@ -167,7 +167,7 @@ fn the_peer_listener_needs_its_token_and_survives_a_handover() {
     assert!(
         refused.stderr.contains("probes.tokenFile") && refused.stderr.contains("cannot be read"),
         "{}",
-        refused.told()
+        refused.summary()
     );
 
     replace(&token_file, token);

@@ -114,5 +114,5 @@ fn two_views_cannot_go_to_one_hosted_zone(#[case] internal: Value, #[case] publi
     let (fixture, _) = Fixture::with_views(None, false);
     fixture.publish_views(internal, public);
     let finished = finish(&mut fixture.command(&["plan"]));
-    assert_eq!(finished.told().contains("has another view"), is_refused, "{}", finished.told());
+    assert_eq!(finished.summary().contains("has another view"), is_refused, "{}", finished.summary());
 }

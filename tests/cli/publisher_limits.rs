@@ -14,7 +14,7 @@ use crate::{
 fn until_printed(program: &Program, command: &str, parts: &[&str]) -> Finished {
     eventually(&format!("{command} prints {parts:?}"), || {
         let finished = run(&[command, "--admin", &program.admin.to_string()]);
-        if parts.iter().all(|part| finished.stdout.contains(part)) { Ok(finished) } else { Err(finished.told()) }
+        if parts.iter().all(|part| finished.stdout.contains(part)) { Ok(finished) } else { Err(finished.summary()) }
     })
 }
 

@@ -63,7 +63,7 @@ fn what_is_served_is_published_and_what_changes_follows() {
     let names = metric(&program, "mcdns_publish_names").expect("a metric");
     assert!(names > 10.0, "{names}");
     let output = fixture.plan(&program, &[]).expect_code(0);
-    assert!(output.stderr.contains("uses the running server's settings"), "{}", output.told());
+    assert!(output.stderr.contains("uses the running server's settings"), "{}", output.summary());
     let plan = output.stdout;
     assert!(plan.contains("0 to create, 0 to replace, 0 to delete"), "{plan}");
     let before = metric(&program, "mcdns_publish_changes_total").expect("a metric");
@@ -107,9 +107,9 @@ fn a_bulk_loss_waits_for_a_person_who_releases_exactly_that() {
     fixture.plan(&program, &[]).expect_code(1);
     // Another plan by then: nothing happens.
     let outdated = fixture.plan(&program, &["--apply", "--force", "--checksum", "0000"]).expect_code(1);
-    assert!(outdated.stdout.contains("nothing was changed"), "{}", outdated.told());
+    assert!(outdated.stdout.contains("nothing was changed"), "{}", outdated.summary());
     let applied = fixture.plan(&program, &["--apply", "--force", "--checksum", &held]).expect_code(0);
-    assert!(applied.stdout.contains("19 changes applied"), "{}", applied.told());
+    assert!(applied.stdout.contains("19 changes applied"), "{}", applied.summary());
     eventually("the names are gone", || {
         let left = metric(&program, "mcdns_publish_names");
         if left < names { Ok(()) } else { Err(format!("{left:?}")) }

@@ -224,7 +224,7 @@ fn a_second_program_on_the_same_state_directory_is_refused() {
     let arguments = ["run", text(&fixture.directory), "--state-dir", text(&fixture.state)];
     let refused =
         run(&[&arguments[..], &["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]].concat()).expect_code(2);
-    assert!(refused.stderr.contains("is in use by process"), "{}", refused.told());
+    assert!(refused.stderr.contains("is in use by process"), "{}", refused.summary());
     assert_eq!(first.data(CHECKOUT), ["192.0.2.41"], "the first one goes on");
     // The lock goes with its holder, even when that is killed.
     first.kill();

@@ -94,7 +94,7 @@ fn follow(start: impl FnOnce(&Path, &Path, SocketAddr, &[SocketAddr]) -> Reload)
     for secondary in &mut secondaries {
         wait(secondary.address, &zone, Some(secondary));
     }
-    let mut chance = Chance(support::random::Numbers::from_env());
+    let mut chance = Chance(support::random::Rng::from_env());
     for round in 1..=CHANGES / AT_ONCE {
         for _ in 0..AT_ONCE {
             zone.change(&mut chance);
@@ -222,7 +222,7 @@ impl Zone {
     }
 }
 
-struct Chance(support::random::Numbers);
+struct Chance(support::random::Rng);
 
 impl Chance {
     fn below(&mut self, limit: u32) -> u32 {

@@ -88,7 +88,7 @@ fn addresses(explained: &Value) -> Value {
 
 #[track_caller]
 fn assert_says(finished: &Finished, part: &str) {
-    assert!(finished.told().contains(part), "{part}: {}", finished.told());
+    assert!(finished.summary().contains(part), "{part}: {}", finished.summary());
 }
 
 #[test]

@@ -72,7 +72,7 @@ fn check_accepts_a_signed_file_and_rejects_one_with_an_unsigned_record() {
         let signed = fs::read_to_string(&signer.file).expect("a signed file");
         fs::write(&signer.file, format!("{signed}late.{APEX}. 60 IN A 192.0.2.9\n")).expect("a master file");
         let finished = run(&["check", text(&signer.file)]).expect_code(1);
-        assert!(finished.stdout.contains("late.signed.example A has no signature"), "{}", finished.told());
+        assert!(finished.stdout.contains("late.signed.example A has no signature"), "{}", finished.summary());
     }
 }
 
@@ -132,7 +132,7 @@ fn signatures_that_expire_in_service_are_reported(#[values(Source::Argument, Sou
     until_finding(program, "signatures-expired");
     assert_eq!(program.data(&absolute("mail A")), ["192.0.2.25"]);
     let finished = run(&["check", text(&signer.file)]).expect_code(1);
-    assert!(finished.stdout.contains("signatures have expired"), "{}", finished.told());
+    assert!(finished.stdout.contains("signatures have expired"), "{}", finished.summary());
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn check_reports_an_rrset_that_leaves_no_room_for_its_signature() {
     let records: Vec<_> = (0..50).map(|number| format!("large TXT {number:016} {strings}\n")).collect();
     signer.sign(&master_file(APEX, 1, &records.concat()), NSEC);
     let finished = run(&["check", text(&signer.file)]).expect_code(1);
-    assert!(finished.stdout.contains("octets with its signatures"), "{}", finished.told());
+    assert!(finished.stdout.contains("octets with its signatures"), "{}", finished.summary());
 }
 
 #[test]

@@ -91,7 +91,7 @@ fn serve_signs_a_master_file_and_its_changes() {
     let serve =
         ["serve", text(&file), "--settings", text(&settings), "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
     let finished = run(&serve).expect_code(2);
-    assert!(finished.stderr.contains("--state-dir"), "{}", finished.told());
+    assert!(finished.stderr.contains("--state-dir"), "{}", finished.summary());
 
     let program = Program::start(&[&serve[..], &["--state-dir", text(&site.path("state"))]].concat());
     let anchor = program.ds(APEX);

@@ -71,7 +71,7 @@ fn the_command_fails_for_an_unsigned_zone_and_without_a_server() {
     let program = site.start();
     for action in ["status", "ds", "rollover", "new-key", "adopt"] {
         let finished = program.dnssec(&[action, "example.org"]).expect_code(2);
-        assert!(finished.stdout.is_empty() && finished.stderr.contains("example.org"), "{}", finished.told());
+        assert!(finished.stdout.is_empty() && finished.stderr.contains("example.org"), "{}", finished.summary());
         run(&["dnssec", action, APEX, "--admin", &free_address().to_string()]).expect_code(2);
     }
     for action in ["rollover", "new-key", "adopt"] {
@@ -88,7 +88,7 @@ fn a_rollover_starts_once_and_survives_a_kill() {
     let anchor = first.ds(APEX);
     first.dnssec(&["rollover", APEX]).expect_code(0);
     let again = first.dnssec(&["rollover", APEX]).expect_code(2);
-    assert!(again.stderr.contains("already in progress"), "{}", again.told());
+    assert!(again.stderr.contains("already in progress"), "{}", again.summary());
     let keys = status(&first)["keys"].take();
     first.kill();
 
@@ -146,7 +146,7 @@ fn the_key_after_starting_over_is_protected_like_the_first(#[case] start_over: f
     let site = signed_site();
     let mut program = site.start();
     let refused = program.dnssec(&["new-key", APEX]).expect_code(2);
-    assert!(refused.stderr.contains("dnssec rollover"), "{}", refused.told());
+    assert!(refused.stderr.contains("dnssec rollover"), "{}", refused.summary());
     for _ in 0..2 {
         let lost = program.ds(APEX);
         program.kill();
@@ -194,7 +194,7 @@ fn a_zone_that_is_signed_online_is_not_transferred() {
         let dnssec = "dnssec: {enabled: true, parentServers: ['127.0.0.1:9']}";
         site.configure(&[&format!("{{apex: {APEX}, {dnssec}, transfer: {secondaries}}}")]);
         let finished = run(&["check", text(&site.path("settings.yaml"))]).expect_code(1);
-        assert!(finished.stdout.contains("would serve it without signatures"), "{}", finished.told());
+        assert!(finished.stdout.contains("would serve it without signatures"), "{}", finished.summary());
     }
 }
 
@@ -224,7 +224,7 @@ fn check_follows_the_ds_of_the_parent_to_the_signatures() {
         (same_tag, 1, "error[delegation-chain]"),
     ] {
         let finished = check_delegation(&program, APEX, &ds).expect_code(code);
-        assert_eq!(finished.stdout.split(':').next(), Some(finding), "{ds}\n{}", finished.told());
+        assert_eq!(finished.stdout.split(':').next(), Some(finding), "{ds}\n{}", finished.summary());
     }
 }
 
@@ -234,6 +234,6 @@ fn check_verifies_a_signed_master_file_and_its_expiry() {
     for (flags, code) in [(&[][..], 0), (&["-P", "-s", "20200101000000", "-e", "20200201000000"], 1)] {
         signer.sign(&master_file(APEX, 1, ""), flags);
         let finished = check_delegation(&Program::serve(&[&signer.file]), APEX, &signer.ds).expect_code(code);
-        assert_eq!(finished.stdout.contains("expired"), code == 1, "{}", finished.told());
+        assert_eq!(finished.stdout.contains("expired"), code == 1, "{}", finished.summary());
     }
 }

@@ -219,7 +219,7 @@ async fn a_restored_site_continues_above_its_copies_also_at_a_server_that_return
         assert_eq!(follower.runtime.view(State::report_sequence).await, Some(1 << 50));
         let _leader = hosts.start("tokyo", true).await;
         hosts.copy_at("ohio", 1 << 50).await;
-        hosts.0["paris"].mend();
+        hosts.0["paris"].clear_faults();
         for server in NAMES {
             hosts.copy_at(server, 1 << 51).await;
         }
@@ -322,7 +322,7 @@ async fn a_site_learns_of_an_unreachable_member_from_its_copy_at_a_server_that_r
             report.expect("an intact copy").expect("a copy").knows(&list)
         };
         assert!(!knows_list("paris").await);
-        hosts.0["ohio"].mend();
+        hosts.0["ohio"].clear_faults();
         assert!(knows_list("ohio").await);
     })
     .await;
@@ -349,7 +349,7 @@ async fn a_follower_at_a_restored_host_is_unready_until_it_reads_the_copy_that_a
         let follower = hosts.start("tokyo", false).await;
         let why = follower.runtime.view(State::unready_reason).await.flatten().expect("a reason");
         assert!(why.contains("latest report"), "{why}");
-        hosts.0["ohio"].mend();
+        hosts.0["ohio"].clear_faults();
         until(async || follower.runtime.view(State::unready_reason).await?.is_none().then_some(())).await;
         assert_eq!(follower.runtime.view(State::report_sequence).await, Some(1 << 50));
     })

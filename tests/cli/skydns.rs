@@ -33,16 +33,16 @@ async fn keys_that_are_meant_to_go_are_released_by_the_command_that_the_finding_
     );
     assert!(program.page("/readyz").1.contains(&format!("; mcdns {command}\n")));
     let wrong = run(&["release", "0123456789abcdef", "--admin", &admin]).expect_code(2);
-    assert!(wrong.stderr.contains("409") && wrong.stderr.contains("held"), "{}", wrong.told());
+    assert!(wrong.stderr.contains("409") && wrong.stderr.contains("held"), "{}", wrong.summary());
     assert_eq!(program.data("n1.example.org A"), ["192.0.2.1"]);
 
     let mut words: Vec<&str> = command.split(' ').collect();
     words.extend(["--admin", &admin]);
     let done = run(&words).expect_code(0);
-    assert!(done.told().contains("12 keys"), "{}", done.told());
+    assert!(done.summary().contains("12 keys"), "{}", done.summary());
     program.until_data("n1.example.org A", &[]);
     assert_eq!(program.dig("n1.example.org A").status, "NXDOMAIN");
     until_equal("nothing is held any more", &false, || program.page("/findings").1.contains("held"));
     let again = run(&words).expect_code(2);
-    assert!(again.stderr.contains("no SkyDNS keys are held"), "{}", again.told());
+    assert!(again.stderr.contains("no SkyDNS keys are held"), "{}", again.summary());
 }

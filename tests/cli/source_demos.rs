@@ -19,7 +19,7 @@ fn demos() -> Vec<PathBuf> {
 fn every_demo_passes_the_check() {
     for demo in demos() {
         let checked = finish(mcdns(&["check", "settings.yaml"]).current_dir(&demo));
-        assert_eq!(checked.code, Some(0), "{}: {}", demo.display(), checked.told());
+        assert_eq!(checked.code, Some(0), "{}: {}", demo.display(), checked.summary());
     }
 }
 

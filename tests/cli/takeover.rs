@@ -20,7 +20,7 @@ fn external_dns(bind: &Primary, address: &str, ownership: &str) {
         bind.address.port(),
     );
     let source = Connector::start(&NAMES.map(|name| Endpoint::new(name, "A", 60, &[address])));
-    finish(source.command().args(provider.split(' ')).args(ownership.split(' '))).well();
+    finish(source.command().args(provider.split(' ')).args(ownership.split(' '))).expect_success();
 }
 
 /// Writes a directory with the names, and settings with this publisher. Returns the arguments for both.

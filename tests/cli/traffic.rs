@@ -33,7 +33,7 @@ fn federation(scratch: &Scratch, fields: &[&str]) -> PathBuf {
 
 #[track_caller]
 pub(crate) fn parsed(finished: &Finished) -> Value {
-    assert!(!finished.stdout.is_empty(), "{}", finished.told());
+    assert!(!finished.stdout.is_empty(), "{}", finished.summary());
     serde_json::from_str(&finished.stdout).expect("JSON")
 }
 
@@ -103,8 +103,8 @@ fn explain_locates_a_client_in_a_directory_and_at_a_server() {
 #[test]
 fn simulate_lists_moves_and_names_without_a_healthy_target() {
     let safe = run(&["simulate", "--fail-cluster", "tokyo-1", DEMO]).expect_code(0);
-    assert!(safe.stdout.contains("www.example.com\tohio-1,tokyo-1\tohio-1\tmoves\t"), "{}", safe.told());
-    assert!(!safe.stdout.contains("checkout"), "{}", safe.told());
+    assert!(safe.stdout.contains("www.example.com\tohio-1,tokyo-1\tohio-1\tmoves\t"), "{}", safe.summary());
+    assert!(!safe.stdout.contains("checkout"), "{}", safe.summary());
 
     // The last known addresses of checkout stay in its answers, but are not healthy.
     let lost = run(&["simulate", "--fail-region", "US-East-2", DEMO]).expect_code(1);
@@ -112,7 +112,7 @@ fn simulate_lists_moves_and_names_without_a_healthy_target() {
 
     for (flag, name, meant) in [("--fail-cluster", "ohio1", "ohio-1"), ("--fail-region", "us-east2", "us-east-2")] {
         let refused = run(&["simulate", flag, name, DEMO]).expect_code(2);
-        assert!(refused.stderr.contains(&format!("did you mean `{meant}`?")), "{}", refused.told());
+        assert!(refused.stderr.contains(&format!("did you mean `{meant}`?")), "{}", refused.summary());
     }
     run(&["simulate", DEMO]).expect_code(2);
 }
@@ -171,7 +171,7 @@ fn simulate_says_how_soon_a_name_moves_and_what_notices_the_failure() {
         let simulation = parsed(&finished);
         let web = item(&simulation["names"], "name", WEB);
         assert_eq!(json!([web["ttl"], web["detection"], web["moveSeconds"]]), expected, "{fields:?} {host}");
-        assert!(finished.stderr.contains(warning), "{}", finished.told());
+        assert!(finished.stderr.contains(warning), "{}", finished.summary());
     }
 }
 
@@ -198,7 +198,7 @@ fn simulate_does_not_call_an_incomplete_result_safe() {
     let federation = scratch.copy_of(DEMO);
     edit(&federation.join("hosts"), "192.0.2.41 ", "# 192.0.2.41 ");
     let incomplete = run(&["simulate", "--fail-cluster", "ohio-1", text(&federation)]).expect_code(1);
-    assert!(incomplete.stderr.contains("do not resolve: d4c3pay-4444"), "{}", incomplete.told());
+    assert!(incomplete.stderr.contains("do not resolve: d4c3pay-4444"), "{}", incomplete.summary());
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn lookup_tells_steered_answers_from_disagreement() {
         crate::program::eventually("the first answers differ", || {
             programs[0].dig(WEB);
             let finished = run(&["lookup", WEB, "A", "--server", &one, "--server", second]);
-            if finished.stderr.is_empty() { Err(finished.expect_code(0).told()) } else { Ok(finished) }
+            if finished.stderr.is_empty() { Err(finished.expect_code(0).summary()) } else { Ok(finished) }
         })
     };
     assert!(until_different(&two).expect_code(0).stderr.contains("answers vary"));

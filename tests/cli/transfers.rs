@@ -264,12 +264,12 @@ fn two_programs_on_one_state_directory_are_refused() {
     let kept = Kept::new(&content(1, ""));
     let first = kept.start();
     let refused = crate::program::run(&kept.arguments()).expect_code(2);
-    assert!(refused.stderr.contains("is in use by process"), "{}", refused.told());
+    assert!(refused.stderr.contains("is in use by process"), "{}", refused.summary());
     let demo = kept.scratch.copy_of("deploy/demo/two-regions");
     let run =
         ["run", text(&demo), "--state-dir", text(&kept.state), "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
     let refused = crate::program::run(&run).expect_code(2);
-    assert!(refused.stderr.contains("is in use by process"), "{}", refused.told());
+    assert!(refused.stderr.contains("is in use by process"), "{}", refused.summary());
     assert!(first.page("/metrics").1.contains("mcdns_state_problems 0"));
     first.kill();
     assert_eq!(kept.start().serial(APEX), 1);

@@ -26,7 +26,7 @@ fn publish(program: &Program, endpoints: &[&str]) -> external_dns::Finished {
     command.args(["--rfc2136-host=127.0.0.1", "--rfc2136-tsig-keyname=admin", "--rfc2136-tsig-secret-alg=hmac-sha256"]);
     command.args([format!("--rfc2136-port={}", program.server.port()), format!("--rfc2136-tsig-secret={SECRET}")]);
     command.args([format!("--rfc2136-zone={APEX}"), format!("--domain-filter={APEX}")]);
-    external_dns::finish(&mut command).well()
+    external_dns::finish(&mut command).expect_success()
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn pebble_issues_a_certificate_for_generated_and_wildcard_names(#[case] client: 
     let issued = client(&scratch, &format!("https://{address}/dir"), program.server);
     let shown = finish(tool("openssl").args(["x509", "-noout", "-ext", "subjectAltName", "-in", text(&issued)]));
     for name in NAMES {
-        assert!(shown.stdout.contains(&format!("DNS:{name}")), "{}", shown.told());
+        assert!(shown.stdout.contains(&format!("DNS:{name}")), "{}", shown.summary());
     }
     let zone = transfer(program.server, APEX, "AXFR");
     assert!(zone.len() > 10 && !zone.concat().contains("_acme-challenge"), "{zone:#?}");
@@ -115,7 +115,7 @@ fn with_lego(scratch: &Scratch, url: &str, server: SocketAddr) -> PathBuf {
     lego.args(["--accept-tos", "--email", "admin@example.com", "--dns", "rfc2136"]);
     // Without these, lego asks the resolvers of the system, and the name servers of the zone on port 53.
     lego.args(["--dns.resolvers", &server, "--dns.disable-cp"]);
-    external_dns::finish(lego.args(NAMES.map(|name| format!("--domains={name}"))).arg("run")).well();
+    external_dns::finish(lego.args(NAMES.map(|name| format!("--domains={name}"))).arg("run")).expect_success();
     scratch.path("lego/certificates/web.example.com.crt")
 }
 
@@ -133,6 +133,7 @@ fn with_certbot(scratch: &Scratch, url: &str, server: SocketAddr) -> PathBuf {
     certbot.args(["certonly", "--server", url, "-n", "--agree-tos", "--register-unsafely-without-email"]);
     certbot.args(["config", "work", "logs"].map(|kind| format!("--{kind}-dir={}", text(&directory))));
     certbot.args(["--dns-rfc2136", "--dns-rfc2136-credentials", text(&credentials)]);
-    external_dns::finish(certbot.args(["--dns-rfc2136-propagation-seconds=0", "-d", &NAMES.join(",")])).well();
+    external_dns::finish(certbot.args(["--dns-rfc2136-propagation-seconds=0", "-d", &NAMES.join(",")]))
+        .expect_success();
     directory.join("live/web.example.com/cert.pem")
 }

@@ -111,7 +111,7 @@ fn an_acceptance_that_cannot_match_is_refused(#[case] entry: &str, #[case] error
     let scratch = Scratch::new();
     let file = scratch.path("settings.yaml");
     fs::write(&file, format!("version: 1\nfindings: {{accept: [{entry}]}}")).expect("a file");
-    let told = run(&["settings", "--settings", text(&file)]).told();
+    let told = run(&["settings", "--settings", text(&file)]).summary();
     assert!(told.contains(error), "{told}");
 }
 
@@ -154,7 +154,7 @@ fn only_an_error_blocks_a_wait_and_its_commands_work_as_printed() {
     for command in shown.split('`').filter_map(|text| text.strip_prefix("mcdns ")) {
         run(&command.split(' ').collect::<Vec<_>>()).expect_code(0);
     }
-    assert!(wait("1s").expect_code(1).told().contains("shop/checkout: no cluster has a usable target"));
+    assert!(wait("1s").expect_code(1).summary().contains("shop/checkout: no cluster has a usable target"));
     edit(&federation.join("members/ohio-1/checkout.yaml"), "ready: false", "ready: true");
     assert!(wait("2m").expect_code(0).stdout.contains("Verdict: warning"));
 }

@@ -49,7 +49,7 @@ impl Control {
             Who::Bind => ("named", "-v", "BIND 9.18.", bind(folder.path(), address.port())?, &["-g", "-n", "1", "-c"]),
             Who::Mcdns => bail!("mcdns is no control of itself"),
         };
-        let notes_hold = run(tool(program).arg(version_flag)).told().contains(noted);
+        let notes_hold = run(tool(program).arg(version_flag)).summary().contains(noted);
         let file = folder.path().join("settings");
         fs::write(&file, settings)?;
         let mut process = Process::start(tool(program).args(arguments).arg(&file).current_dir(folder.path()));

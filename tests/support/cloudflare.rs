@@ -1,8 +1,8 @@
-//! The part of Cloudflare's API that external-dns uses, with one zone. Like a zone without an Enterprise plan, it
-//! refuses TTLs below 60 s, except 1 for "automatic". It also refuses a CNAME beside addresses or another CNAME,
-//! and the contents that a test names.
+//! A fake of the part of Cloudflare's API that external-dns uses, with one zone. Like a zone without an Enterprise
+//! plan, it rejects TTLs below 60 s, except 1 for "automatic". It also rejects a CNAME at a name with addresses or
+//! another CNAME, and any record content that a test specifies.
 
-#![allow(clippy::missing_panics_doc, reason = "a test fails by a panic")]
+#![allow(clippy::missing_panics_doc, reason = "tests fail by panicking")]
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -58,7 +58,7 @@ impl Cloudflare {
         Self { address, zone, _runtime: runtime }
     }
 
-    /// The environment that leads external-dns here.
+    /// The environment variables that point external-dns at this server.
     pub fn variables(&self) -> [(&str, String); 2] {
         [("CLOUDFLARE_BASE_URL", format!("http://{}/", self.address)), ("CF_API_TOKEN", "token".to_owned())]
     }
@@ -74,7 +74,7 @@ impl Cloudflare {
         zone.quota = Some(zone.records.len());
     }
 
-    /// The names that lost their last record outside a batch, or in a batch before the one that gave them another.
+    /// The names that were left without records: by a single deletion, or between two batches.
     pub fn interrupted(&self) -> BTreeSet<String> {
         self.zone.lock().expect("a zone").interrupted.clone()
     }

@@ -1,7 +1,7 @@
-//! The real external-dns, and endpoints for it.
+//! Runs the real external-dns with endpoints that a test supplies.
 //!
-//! Its source `connector` reads its endpoints from a server, which is [`Connector`]. They come in Go's own encoding (gob,
-//! <https://pkg.go.dev/encoding/gob>): once the shape of the types, as a Go program wrote it, then one value.
+//! Its `connector` source reads endpoints from a TCP server, here [`Connector`]. The encoding is Go's gob
+//! (<https://pkg.go.dev/encoding/gob>): the type definitions, recorded from a Go program, followed by one value.
 
 use std::{
     io::Write as _,
@@ -11,8 +11,8 @@ use std::{
     thread,
 };
 
-/// `[]*Endpoint`: `DNSName`, `Targets`, `RecordType`, `SetIdentifier`, `RecordTTL`, `Labels`, and `ProviderSpecific`, which is
-/// `[]ProviderSpecificProperty`: `Name`, `Value`.
+/// The gob type definitions of `[]*Endpoint`: `DNSName`, `Targets`, `RecordType`, `SetIdentifier`, `RecordTTL`,
+/// `Labels`, and `ProviderSpecific`, a list of `Name` and `Value`.
 const TYPES: &str = "0dff89020102ff8a0001ff800000757f030102ff800001070107444e534e616d65010c0001075461726765747301ff820001\
     0a5265636f726454797065010c00010d5365744964656e746966696572010c0001095265636f726454544c01040001064c61\
     62656c7301ff8400011050726f7669646572537065636966696301ff8800000015ff81020101075461726765747301ff8200\
@@ -20,45 +20,45 @@ const TYPES: &str = "0dff89020102ff8a0001ff800000757f030102ff800001070107444e534
     01ff880001ff86000039ff850301011850726f7669646572537065636966696350726f706572747901ff8600010201044e61\
     6d65010c00010556616c7565010c000000";
 
-/// Which of these types the value has, and that it is no structure.
-const IS_ENDPOINTS: [u8; 3] = [0xff, 0x8a, 0x00];
+/// The start of the value: the type ID of `[]*Endpoint`, and the zero byte that precedes a non-struct value.
+const VALUE_HEADER: [u8; 3] = [0xff, 0x8a, 0x00];
 
-/// What external-dns is asked to publish: its word for an RRset.
+/// An RRset for external-dns to publish.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint {
-    /// As a person writes it.
+    /// The DNS name in presentation format.
     pub name: String,
-    /// As in `AAAA`.
+    /// The record type, such as `AAAA`.
     pub kind: String,
     /// In seconds; 0 for none.
     pub ttl: u32,
-    /// One for each record.
+    /// The value of each record.
     pub targets: Vec<String>,
-    /// What tells sets of one name and type apart; empty for none.
+    /// Distinguishes sets with the same name and type. Empty for a simple set.
     pub set_identifier: String,
-    /// What asked for it, as in `ingress/default/www`; empty for none. Ownership records say it.
+    /// The source object for the ownership record, such as `ingress/default/www`. May be empty.
     pub resource: String,
-    /// Names and values, as in `aws/weight` and `10`.
+    /// Provider-specific properties, such as `aws/weight` with the value `10`.
     pub properties: Vec<(String, String)>,
 }
 
-/// A server that hands endpoints to whoever connects.
+/// A TCP server that sends the endpoints to every client.
 #[derive(Debug, Clone, Copy)]
 pub struct Connector {
     address: SocketAddr,
 }
 
-/// How a run ended.
+/// The result of a run of external-dns.
 #[derive(Debug)]
 pub struct Finished {
-    /// Of a process that was not killed.
+    /// The exit code, or `None` if a signal ended the process.
     pub code: Option<i32>,
     /// Its log.
     pub log: String,
 }
 
 impl Endpoint {
-    /// An endpoint without more.
+    /// A simple endpoint, without a set identifier or properties.
     pub fn new(name: &str, kind: &str, ttl: u32, targets: &[&str]) -> Self {
         Self {
             name: name.to_owned(),
@@ -71,11 +71,11 @@ impl Endpoint {
         }
     }
 
-    /// `name TTL type target target`, where the TTL may be `-` for none, and targets have no blanks.
+    /// Parses `name TTL type target...`. The TTL may be `-` for none. Targets cannot contain spaces.
     ///
     /// # Panics
     ///
-    /// If the line is otherwise.
+    /// If the line is malformed.
     pub fn parse(line: &str) -> Self {
         let words: Vec<&str> = line.split_whitespace().collect();
         let ([name, ttl, kind], targets) = words.split_first_chunk().expect("a name, a TTL and a type");
@@ -83,56 +83,56 @@ impl Endpoint {
         Self::new(name, kind, ttl, targets)
     }
 
-    /// One of several sets of its name and type, with a property such as `aws/weight`.
+    /// Adds a set identifier and a routing property such as `aws/weight`.
     #[must_use]
-    pub fn one_of(mut self, set_identifier: &str, property: &str, value: &str) -> Self {
+    pub fn routed(mut self, set_identifier: &str, property: &str, value: &str) -> Self {
         set_identifier.clone_into(&mut self.set_identifier);
         self.properties.push((property.to_owned(), value.to_owned()));
         self
     }
 
-    /// Asked for by this resource.
+    /// Sets the source object.
     #[must_use]
-    pub fn of(mut self, resource: &str) -> Self {
+    pub fn with_resource(mut self, resource: &str) -> Self {
         resource.clone_into(&mut self.resource);
         self
     }
 
-    /// In gob: each member that is not empty, by its distance from the one before.
+    /// Encodes a gob struct: each non-empty field, preceded by the delta of its field number.
     fn encode(&self, into: &mut Vec<u8>) {
         let mut last = 0;
-        let mut member = |number: u8, into: &mut Vec<u8>| {
+        let mut field = |number: u8, into: &mut Vec<u8>| {
             into.push(number - last);
             last = number;
         };
-        member(1, into);
+        field(1, into);
         string(&self.name, into);
         if !self.targets.is_empty() {
-            member(2, into);
+            field(2, into);
             unsigned(self.targets.len(), into);
             for target in &self.targets {
                 string(target, into);
             }
         }
-        member(3, into);
+        field(3, into);
         string(&self.kind, into);
         if !self.set_identifier.is_empty() {
-            member(4, into);
+            field(4, into);
             string(&self.set_identifier, into);
         }
         if self.ttl > 0 {
-            member(5, into);
+            field(5, into);
             // The lowest bit is the sign.
             unsigned(2 * self.ttl as usize, into);
         }
         if !self.resource.is_empty() {
-            member(6, into);
+            field(6, into);
             unsigned(1, into);
             string("resource", into);
             string(&self.resource, into);
         }
         if !self.properties.is_empty() {
-            member(7, into);
+            field(7, into);
             unsigned(self.properties.len(), into);
             for (name, value) in &self.properties {
                 into.push(1);
@@ -147,7 +147,7 @@ impl Endpoint {
 }
 
 impl Connector {
-    /// Hands these out as long as the process lives.
+    /// Serves these endpoints until the process exits.
     ///
     /// # Panics
     ///
@@ -158,34 +158,33 @@ impl Connector {
         let message = message(endpoints);
         thread::spawn(move || {
             for mut stream in listener.incoming().flatten() {
-                // Whoever breaks off says so himself.
+                // A client that disconnects early reports the error itself.
                 let _ = stream.write_all(&message);
             }
         });
         Self { address }
     }
 
-    /// A command that reads these endpoints, publishes them once, and ends; the provider and more are to be added. It has
-    /// no environment.
+    /// A command with an empty environment that publishes these endpoints once. The caller adds the provider's flags.
     pub fn command(&self) -> Command {
-        self.command_under("sync")
+        self.command_with_policy("sync")
     }
 
-    /// The same under another policy.
-    pub fn command_under(&self, policy: &str) -> Command {
-        let mut command = command_under(policy);
+    /// Like `command`, with another `--policy`.
+    pub fn command_with_policy(&self, policy: &str) -> Command {
+        let mut command = command_with_policy(policy);
         command.args(["--source=connector", &format!("--connector-source-server={}", self.address)]);
         command
     }
 }
 
-/// A command that publishes once and ends; source, provider and more are to be added. It has no environment.
+/// A command with an empty environment that publishes once. The caller adds the source and the provider.
 pub fn command() -> Command {
-    command_under("sync")
+    command_with_policy("sync")
 }
 
-/// The same under another policy.
-fn command_under(policy: &str) -> Command {
+/// Like `command`, with another `--policy`.
+fn command_with_policy(policy: &str) -> Command {
     let mut command = Command::new(program());
     command.env_clear().stdin(Stdio::null());
     command.args(["--once", "--log-level=debug", "--metrics-address=127.0.0.1:0"]);
@@ -193,7 +192,7 @@ fn command_under(policy: &str) -> Command {
     command
 }
 
-/// Has a command find a Route 53 where [`Route53`](crate::route53::Route53) is.
+/// Points a command at a fake [`Route53`](crate::route53::Route53).
 pub fn with_route53(command: &mut Command, endpoint: &str) {
     command.arg("--provider=aws");
     command.envs([
@@ -202,13 +201,13 @@ pub fn with_route53(command: &mut Command, endpoint: &str) {
         ("AWS_ACCESS_KEY_ID", "AKIAIOSFODNN7EXAMPLE"),
         ("AWS_SECRET_ACCESS_KEY", "secret"),
         ("AWS_EC2_METADATA_DISABLED", "true"),
-        // No files of whoever runs the tests.
+        // Ignore the developer's own AWS configuration.
         ("AWS_CONFIG_FILE", "/dev/null"),
         ("AWS_SHARED_CREDENTIALS_FILE", "/dev/null"),
     ]);
 }
 
-/// Runs a command to its end.
+/// Runs a command to completion.
 ///
 /// # Panics
 ///
@@ -220,14 +219,18 @@ pub fn finish(command: &mut Command) -> Finished {
 }
 
 impl Finished {
-    /// Of a run that must have gone well.
+    /// Asserts that the run succeeded.
     ///
     /// # Panics
     ///
-    /// If it has not.
+    /// If the exit code is not 0.
     #[track_caller]
-    #[allow(clippy::must_use_candidate, clippy::return_self_not_must_use, reason = "it is a check")]
-    pub fn well(self) -> Self {
+    #[allow(
+        clippy::must_use_candidate,
+        clippy::return_self_not_must_use,
+        reason = "many callers need only the assertion"
+    )]
+    pub fn expect_success(self) -> Self {
         assert_eq!(self.code, Some(0), "{}", self.log);
         self
     }
@@ -238,7 +241,7 @@ impl Finished {
     }
 }
 
-/// Where external-dns is.
+/// The path of the external-dns binary.
 ///
 /// # Panics
 ///
@@ -249,7 +252,7 @@ pub fn program() -> PathBuf {
 
 fn message(endpoints: &[Endpoint]) -> Vec<u8> {
     let mut message = octets(TYPES);
-    let mut value = IS_ENDPOINTS.to_vec();
+    let mut value = VALUE_HEADER.to_vec();
     unsigned(endpoints.len(), &mut value);
     for endpoint in endpoints {
         endpoint.encode(&mut value);
@@ -269,7 +272,7 @@ fn string(text: &str, into: &mut Vec<u8>) {
     into.extend(text.as_bytes());
 }
 
-/// Up to 127 as it is; else how many octets it has, as a negative number, and these, the highest first.
+/// Encodes a gob unsigned integer: one byte up to 127, otherwise the negated byte count and the big-endian bytes.
 fn unsigned(number: usize, into: &mut Vec<u8>) {
     let octets = number.to_be_bytes();
     let octets: Vec<u8> = octets.into_iter().skip_while(|octet| *octet == 0).collect();
@@ -277,7 +280,7 @@ fn unsigned(number: usize, into: &mut Vec<u8>) {
         [] => into.push(0),
         [octet] if octet < 128 => into.push(octet),
         _ => {
-            into.push(u8::try_from(octets.len()).expect("a few").wrapping_neg());
+            into.push(u8::try_from(octets.len()).expect("at most 8 bytes").wrapping_neg());
             into.extend(octets);
         }
     }
@@ -289,7 +292,7 @@ mod tests {
 
     #[test]
     fn endpoints_are_encoded_as_go_encodes_them() {
-        let endpoint = Endpoint::new("a.example", "A", 300, &["192.0.2.1"]).one_of("s", "aws/weight", "10");
+        let endpoint = Endpoint::new("a.example", "A", 300, &["192.0.2.1"]).routed("s", "aws/weight", "10");
         let expected = "39ff8a00010109612e6578616d706c650101093139322e302e322e3101014101017301fe02580201010a6177732f77\
             656967687401023130 0000";
         let expected = octets(&format!("{TYPES}{}", expected.replace(' ', "")));

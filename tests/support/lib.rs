@@ -1,8 +1,8 @@
-//! Input for tests and benchmarks: federations and zones of any size, API servers to serve them, a Route 53 to publish
-//! them to, and external-dns with endpoints. The shared harness is [`process`], [`etcd`] and [`proxy`].
+//! Shared code for tests and benchmarks: generated federations and zones, fake Kubernetes and provider APIs, and
+//! runners for real servers. The common harness is [`process`], [`etcd`] and [`proxy`].
 //!
-//! Nothing here comes from chance: equal arguments give equal bytes on every machine, so that two measurements, or a
-//! failure and its replay, are about the same thing.
+//! Generated input is deterministic: the same arguments give the same bytes on every machine, so measurements are
+//! comparable and failures can be replayed.
 
 #![allow(deprecated, reason = "the tests cover the released interface too")]
 

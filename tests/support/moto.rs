@@ -1,24 +1,24 @@
-//! moto, which pretends to be AWS: whether somebody else understands what we ask of Route 53.
+//! Runs moto, a third-party AWS mock, to check that an independent implementation accepts our Route 53 requests.
 //!
-//! It is no measure of what is refused: it takes CNAMEs beside others, addresses that are none, values without quotation
-//! marks, and half of a batch. [`crate::route53`] is.
+//! moto validates little: it accepts conflicting CNAMEs, invalid addresses and unquoted TXT values, and applies partial
+//! batches. Use [`crate::route53`] to test rejections.
 
 use std::process::{Command, Stdio};
 
 use crate::process::Process;
 
-/// A moto with an account of its own; it ends when it is dropped.
+/// A moto server with its own account. It stops when dropped.
 pub struct Moto {
     endpoint: String,
     _process: Process,
 }
 
 impl Moto {
-    /// Starts one on a loopback port of its own.
+    /// Starts a server on a free loopback port.
     ///
     /// # Panics
     ///
-    /// If it is not installed, or does not say where it listens.
+    /// If moto cannot be installed, or does not log its address.
     pub fn start() -> Self {
         let mut command = Command::new(tools::MOTO.path());
         let mut process = Process::start(command.args(["-H", "127.0.0.1", "-p", "0"]).stdin(Stdio::null()));
@@ -27,7 +27,7 @@ impl Moto {
         Self { endpoint, _process: process }
     }
 
-    /// Where it listens, as in `http://127.0.0.1:41234`.
+    /// The URL, such as `http://127.0.0.1:41234`.
     pub fn endpoint(&self) -> String {
         self.endpoint.clone()
     }

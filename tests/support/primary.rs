@@ -1,6 +1,6 @@
 //! A real primary name server that accepts signed updates and transfers. It listens on loopback and contacts nothing.
 
-#![allow(clippy::missing_panics_doc, reason = "this is for tests, which fail so")]
+#![allow(clippy::missing_panics_doc, reason = "tests fail by panicking")]
 
 use std::{
     fmt::Write as _,
@@ -20,7 +20,7 @@ use crate::process::{Process, logged, wait_for};
 pub const KEY_NAME: &str = "publisher";
 /// Its secret.
 pub const SECRET: &[u8] = b"0123456789abcdef0123456789abcdef";
-/// The same in base64.
+/// The secret in base64.
 pub const SECRET_BASE64: &str = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
 /// Its entry in `serve.keys`, as JSON or YAML.
 pub const KEY_SETTINGS: &str = r#"{"name": "publisher", "secret": "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="}"#;

@@ -1,6 +1,6 @@
 //! Runs programs for tests. Every wait has a deadline, and a process is killed when its value is dropped.
 
-#![allow(clippy::panic, clippy::missing_panics_doc, reason = "a test fails by a panic")]
+#![allow(clippy::panic, clippy::missing_panics_doc, reason = "tests fail by panicking")]
 
 use std::{
     fmt::Display,
@@ -85,7 +85,7 @@ pub struct Finished {
 
 impl Finished {
     /// The exit code and both streams, for assertion messages.
-    pub fn told(&self) -> String {
+    pub fn summary(&self) -> String {
         format!("exit code {:?}\n--- stdout\n{}--- stderr\n{}", self.code, self.stdout, self.stderr)
     }
 
@@ -93,7 +93,7 @@ impl Finished {
     #[track_caller]
     #[allow(clippy::return_self_not_must_use, reason = "many callers need only the assertion")]
     pub fn expect_code(self, code: i32) -> Self {
-        assert_eq!(self.code, Some(code), "{}", self.told());
+        assert_eq!(self.code, Some(code), "{}", self.summary());
         self
     }
 }

@@ -6,11 +6,11 @@ pub fn seed() -> u64 {
 }
 
 /// `SplitMix64` (Steele, Lea, Flood: Fast Splittable Pseudorandom Number Generators, 2014): small, and good enough to
-/// mix questions.
+/// generate test input.
 #[derive(Debug, Clone)]
-pub struct Numbers(u64);
+pub struct Rng(u64);
 
-impl Numbers {
+impl Rng {
     /// The sequence that starts from the [`seed`] of this test run.
     pub fn from_env() -> Self {
         Self(seed())
@@ -21,7 +21,7 @@ impl Numbers {
         Self(seed)
     }
 
-    /// The next number below `end`, which must not be 0. Small ends are hit evenly enough; nothing here is a secret.
+    /// The next number below `end`, which must not be 0. The modulo bias is negligible for small ranges.
     pub fn below(&mut self, end: usize) -> usize {
         let end = end as u64;
         usize::try_from(self.next() % end).unwrap_or(0)
@@ -45,9 +45,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_sequence_is_the_published_one() {
+    fn the_sequence_matches_the_reference_implementation() {
         // First outputs of the reference implementation for the seed 1234567.
-        let mut numbers = Numbers::from_seed(1_234_567);
-        assert_eq!([numbers.next(), numbers.next()], [6_457_827_717_110_365_317, 3_203_168_211_198_807_973]);
+        let mut rng = Rng::from_seed(1_234_567);
+        assert_eq!([rng.next(), rng.next()], [6_457_827_717_110_365_317, 3_203_168_211_198_807_973]);
     }
 }

@@ -3,7 +3,7 @@
 //! A shell reads the IDs of process groups from a pipe. When the pipe closes, the shell kills the remaining groups and
 //! removes the temporary files.
 
-#![allow(clippy::missing_panics_doc, reason = "a test fails by a panic")]
+#![allow(clippy::missing_panics_doc, reason = "tests fail by panicking")]
 
 use std::{
     io::Write,
@@ -66,7 +66,7 @@ impl Watchdog {
 pub struct Scratch(PathBuf);
 
 impl Scratch {
-    /// Creates one in the watchdog's directory, which is in memory if possible.
+    /// Creates a directory below that of the watchdog, which is in memory if possible.
     pub fn new(name: &str) -> Self {
         Self::under(&WATCHDOG.folder, name)
     }
@@ -75,7 +75,7 @@ impl Scratch {
         Self(tempfile::TempDir::with_prefix_in(format!("{name}-"), parent).expect("a temporary directory").keep())
     }
 
-    /// Where it is.
+    /// The path of the directory.
     pub fn path(&self) -> &Path {
         &self.0
     }

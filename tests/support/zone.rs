@@ -1,38 +1,38 @@
-//! A zone as a federation of two regions makes it, and the questions that its users ask.
+//! Generates the zone of a two-region federation, and a query mix for benchmarks.
 
 use std::{fmt::Write, net::Ipv4Addr};
 
-use crate::random::Numbers;
+use crate::random::Rng;
 
 /// Apex of the zone.
 pub const APEX: &str = "example.com";
-/// The one service of which every server must know the global name; it has four addresses.
+/// A global name with four addresses, for checking that a server has loaded the zone.
 pub const KNOWN_NAME: &str = "service-1.namespace-1.galactic.svc.example.com";
-/// Questions in [`Services::questions`].
+/// The number of queries in [`Services::questions`].
 pub const QUESTIONS: usize = 200_000;
 
 /// Namespaces that services are spread over.
 const NAMESPACES: u32 = 200;
-/// One service in so many has no targets in the second region, so that its levels there climb.
-const ONE_IN_CLIMBS: u32 = 10;
+/// Every nth service has no targets in the second region, so its names there are fallback CNAMEs.
+const FALLBACK_INTERVAL: u32 = 10;
 /// Regions with their availability zones.
 const REGIONS: [(&str, [&str; 2]); 2] =
     [("us-east-2", ["us-east-2a", "us-east-2b"]), ("ap-northeast-1", ["ap-northeast-1a", "ap-northeast-1c"])];
 
-/// A zone and a mix of questions for it.
+/// A zone and its query mix.
 #[derive(Debug, Clone)]
 pub struct Services {
     /// The master file (RFC 1035 section 5).
     pub master_file: String,
-    /// One question a line, name and type, as dnsperf reads them: 60 in a hundred for the addresses of a global name,
-    /// 15 of a region, 10 of an availability zone, 5 for IPv6 where there is none, and 10 for names that do not exist.
+    /// Queries in dnsperf's format: 60% for the addresses of a global name, 15% of a region, 10% of an availability
+    /// zone, 5% for missing AAAA records, and 10% for nonexistent names.
     pub questions: String,
 }
 
-/// The zone of `count` services: each has a name for the federation, two regions and four availability zones, which
-/// makes 7 names; a tenth of them is without targets in one region and climbs there by CNAME.
+/// Generates a zone of `count` services. Each has 7 names: a global name, two regions and four availability zones. A
+/// tenth of the services have no targets in one region, and fall back by CNAME there.
 ///
-/// There are no questions when there are no services.
+/// Without services, the query mix is empty.
 pub fn services(count: u32) -> Services {
     let mut zone = Zone::new();
     for number in 0..count {
@@ -41,7 +41,7 @@ pub fn services(count: u32) -> Services {
     Services { questions: zone.questions(), master_file: zone.master_file }
 }
 
-/// The zone as it grows.
+/// A zone under construction.
 struct Zone {
     master_file: String,
     global: Vec<String>,
@@ -65,16 +65,16 @@ impl Zone {
         let mut addresses = Vec::new();
         for (index, (region, availability_zones)) in (0..).zip(REGIONS) {
             let regional = format!("{global}.{region}");
-            let climbs = index == 1 && number.is_multiple_of(ONE_IN_CLIMBS);
-            if climbs {
+            let falls_back = index == 1 && number.is_multiple_of(FALLBACK_INTERVAL);
+            if falls_back {
                 self.line(&regional, "CNAME", &global);
             }
-            for (place, availability_zone) in (0..).zip(availability_zones) {
+            for (offset, availability_zone) in (0..).zip(availability_zones) {
                 let zonal = format!("{global}.{availability_zone}.{region}");
-                if climbs {
+                if falls_back {
                     self.line(&zonal, "CNAME", &regional);
                 } else {
-                    let address = address(index * 2 + place, number);
+                    let address = address(index * 2 + offset, number);
                     self.line(&zonal, "A", &address);
                     self.line(&regional, "A", &address);
                     addresses.push(address);
@@ -99,21 +99,21 @@ impl Zone {
         if self.global.is_empty() {
             return text;
         }
-        let mut numbers = Numbers::from_seed(7_492_519);
+        let mut rng = Rng::from_seed(7_492_519);
         for _ in 0..QUESTIONS {
-            let of_a_hundred = numbers.below(100);
-            let (names, record_type) = match of_a_hundred {
+            let percentile = rng.below(100);
+            let (names, record_type) = match percentile {
                 0..60 => (&self.global, "A"),
                 60..75 => (&self.regional, "A"),
                 75..85 => (&self.zonal, "A"),
                 85..90 => (&self.global, "AAAA"),
                 _ => {
-                    let (name, namespace) = (numbers.below(1_000_000), numbers.below(NAMESPACES as usize));
+                    let (name, namespace) = (rng.below(1_000_000), rng.below(NAMESPACES as usize));
                     let _ = writeln!(text, "nothing-{name}.namespace-{namespace}.galactic.svc.{APEX} A");
                     continue;
                 }
             };
-            let _ = writeln!(text, "{}.{APEX} {record_type}", names[numbers.below(names.len())]);
+            let _ = writeln!(text, "{}.{APEX} {record_type}", names[rng.below(names.len())]);
         }
         text
     }
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_service_has_seven_names_and_the_tenth_part_climbs() {
+    fn each_service_has_seven_names_and_every_tenth_falls_back() {
         let zone = services(20).master_file;
         let owners: BTreeSet<&str> = zone.lines().skip(7).filter_map(|line| line.split(' ').next()).collect();
         assert_eq!(owners.len(), 20 * 7);
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn the_mix_of_questions_is_as_described_and_the_same_each_time() {
+    fn the_query_mix_is_deterministic_and_has_the_documented_shares() {
         let questions = services(50).questions;
         assert_eq!(questions, services(50).questions);
         assert_eq!(questions.lines().count(), QUESTIONS);
@@ -158,12 +158,12 @@ mod tests {
         assert!((45..55).contains(&share(" AAAA")), "{}", share(" AAAA"));
         for line in questions.lines().take(1000) {
             let name = line.split(' ').next().unwrap_or_default();
-            OwnerName::parse(name).expect("every question is about a name");
+            OwnerName::parse(name).expect("a valid name");
         }
     }
 
     #[test]
-    fn without_services_there_is_a_zone_and_nothing_to_ask() {
+    fn a_zone_without_services_has_no_queries() {
         let empty = services(0);
         assert!(empty.questions.is_empty() && empty.master_file.contains("SOA"));
     }

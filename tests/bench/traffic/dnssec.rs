@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context, anyhow, ensure};
 use e2e::dnssec;
 use serde_json::json;
-use support::{random::Numbers, zone::APEX};
+use support::{random::Rng, zone::APEX};
 
 use super::{
     Federation,
@@ -96,7 +96,7 @@ fn measure_answers(setup: &Setup, federation: &Federation, records: u16, report:
 fn measure_denials(setup: &Setup, federation: &Federation, records: u16, report: &mut Report) -> anyhow::Result<()> {
     let mut contenders = start_signing(setup, federation, records)?;
     let rate = if setup.small { DENIAL_RATE / 10 } else { DENIAL_RATE };
-    let mut numbers = Numbers::from_seed(9824);
+    let mut numbers = Rng::from_seed(9824);
     for round in 1..=setup.rounds {
         // No name is asked twice, so each needs a new signature.
         let file = write_missing(federation.folder(), rate * (setup.seconds + 1), &mut numbers)?;
@@ -207,7 +207,7 @@ impl Flood {
 fn flood(server: SocketAddr, end: Instant, rate: Option<u32>) -> anyhow::Result<(u32, u32)> {
     const BATCH: u32 = 32;
     pin_this_thread(CORE_OF_LOAD)?;
-    let (socket, mut numbers) = (connect(server)?, Numbers::from_seed(4470));
+    let (socket, mut numbers) = (connect(server)?, Rng::from_seed(4470));
     let (mut query, mut buffer) = (dnssec::query(1, &missing(&mut numbers)), [0; 4096]);
     let label = HEADER + 1..=HEADER + usize::from(query[HEADER]);
     let (start, mut sent, mut responses) = (Instant::now(), 0, 0);
@@ -271,11 +271,11 @@ fn signed_load(server: SocketAddr, questions: Questions<'_>, sample: &str, addre
 }
 
 /// A random name that does not exist. All have the same length.
-fn missing(numbers: &mut Numbers) -> String {
+fn missing(numbers: &mut Rng) -> String {
     format!("{:06x}{:06x}.{APEX}", numbers.below(1 << 24), numbers.below(1 << 24))
 }
 
-fn write_missing(folder: &Path, count: u32, numbers: &mut Numbers) -> anyhow::Result<PathBuf> {
+fn write_missing(folder: &Path, count: u32, numbers: &mut Rng) -> anyhow::Result<PathBuf> {
     let file = folder.join("missing");
     fs::write(&file, (0..count).map(|_| missing(numbers) + " A\n").collect::<String>())?;
     Ok(file)

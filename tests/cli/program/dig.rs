@@ -41,7 +41,7 @@ impl Dig {
         if finished.stdout.contains("query response not set") {
             finished = finish(&mut dig);
         }
-        assert_eq!(finished.code, Some(0), "dig {question}\n{}", finished.told());
+        assert_eq!(finished.code, Some(0), "dig {question}\n{}", finished.summary());
         Self::read(&finished.stdout)
     }
 

@@ -111,7 +111,7 @@ impl Program {
         if finished.code == Some(0) {
             return "NOERROR".to_owned();
         }
-        let output = finished.told();
+        let output = finished.summary();
         let codes = ["BADSIG", "BADKEY", "REFUSED", "NOTAUTH", "NOTZONE", "SERVFAIL", "YXDOMAIN", "NXRRSET"];
         codes.into_iter().find(|code| output.contains(code)).map_or_else(|| output.clone(), str::to_owned)
     }

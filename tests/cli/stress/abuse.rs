@@ -74,7 +74,7 @@ fn serve(settings: &str) -> Served {
 /// A random number that depends on `number` and the seed of the test run.
 fn chance(number: u64) -> u64 {
     static SEED: std::sync::LazyLock<u64> = std::sync::LazyLock::new(support::random::seed);
-    support::random::Numbers::from_seed(SEED.rotate_left(32) ^ number).below(usize::MAX) as u64
+    support::random::Rng::from_seed(SEED.rotate_left(32) ^ number).below(usize::MAX) as u64
 }
 
 /// Waits until every query that was counted is counted as answered or dropped as well; says how many there were.
@@ -441,7 +441,7 @@ fn at_the_end_under_load_all_that_the_kernel_delivered_is_answered() {
     program.signal(Signal::CONT);
     let started = Instant::now();
     let finished = program.stop().expect_code(0);
-    assert!(started.elapsed() < END, "it took {:?}\n{}", started.elapsed(), finished.told());
+    assert!(started.elapsed() < END, "it took {:?}\n{}", started.elapsed(), finished.summary());
     read_framed(&mut idle).expect("an answer");
     let mut answered = 0;
     for socket in &held {

@@ -105,7 +105,7 @@ fn publish(kubeconfig: &Path, service: &Route53) -> Finished {
     command.args(["--crd-source-kind=DNSEndpoint", "--registry=txt", "--txt-owner-id=theirs"]);
     command.arg("--kubeconfig").arg(kubeconfig);
     external_dns::with_route53(&mut command, &service.endpoint());
-    external_dns::finish(&mut command).well()
+    external_dns::finish(&mut command).expect_success()
 }
 
 #[test]

@@ -51,7 +51,7 @@ fn a_member_whose_watches_are_gone_is_read_anew_and_stays_in_the_answers() {
     let asker = Asker::start(&[mcdns.server], &[(GLOBAL, &[&[ONE, TWO], &[ONE, MOVED[1]]])]);
     proxy.set(Fault::WatchesGone);
     world.api(2).balance(kinds::SERVICE, "test/nginx", &[MOVED[1]]);
-    proxy.until_met(3);
+    proxy.wait_for_hits(3);
     mcdns.until_data(SECOND, &[MOVED[1]]);
     asker.finish(0);
 }
@@ -64,11 +64,11 @@ fn a_member_that_is_asked_to_wait_is_not_asked_all_the_time() {
     proxy.set(Fault::Status(429));
     world.until_cluster("c2", "Ready", "False", "ClusterNotReady");
     mcdns.until_data(SECOND, &[ONE]);
-    let before = (std::time::Instant::now(), proxy.met());
+    let before = (std::time::Instant::now(), proxy.hits());
     // As long as five probes take, whatever the machine does.
-    proxy.until_met(5);
+    proxy.wait_for_hits(5);
     let seconds = before.0.elapsed().as_secs_f64();
-    let requests = f64::from(u32::try_from(proxy.met() - before.1).expect("a number"));
+    let requests = f64::from(u32::try_from(proxy.hits() - before.1).expect("a number"));
     // A probe a second, two tries for it at `/readyz` and `/healthz`, and five kinds that are tried again ever less often;
     // a connection and its request count as two.
     assert!(requests <= 5.0 + 20.0 * seconds.max(1.0), "{requests} requests in {seconds} s");

@@ -77,7 +77,7 @@ fn a_proxy_makes_the_faults_that_it_says() {
     proxy.set(Fault::Silence);
     let silent = std::thread::scope(|scope| {
         let asked = scope.spawn(|| code(&open));
-        proxy.until_met(0);
+        proxy.wait_for_hits(0);
         std::thread::sleep(std::time::Duration::from_secs(1));
         let answered = asked.is_finished();
         proxy.set(Fault::None);

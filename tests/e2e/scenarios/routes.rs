@@ -223,7 +223,7 @@ fn records_of_external_dns(world: &World, prefix: &str, sources: &[&str]) -> BTr
         .args(sources.iter().map(|source| format!("--source={source}")))
         .arg(format!("--annotation-prefix={prefix}"));
     command.arg("--kubeconfig").arg(world.kubeconfig("c1", ADMINISTRATOR));
-    let log = external_dns::finish(&mut command).well().log;
+    let log = external_dns::finish(&mut command).expect_success().log;
     let mut records = BTreeSet::new();
     for entry in log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()) {
         let words: Vec<&str> = entry["msg"].as_str().unwrap_or_default().split_whitespace().collect();

@@ -21,7 +21,7 @@ fn publish_endpoints(webhook: SocketAddr, endpoints: &[Endpoint]) {
     let mut command = Connector::start(endpoints).command();
     command.args(["--provider=webhook", "--registry=txt", "--txt-owner-id=theirs"]);
     command.arg(format!("--webhook-provider-url=http://{webhook}"));
-    external_dns::finish(&mut command).well();
+    external_dns::finish(&mut command).expect_success();
 }
 
 /// How many DNSEndpoints hold what came by the webhook.
@@ -70,8 +70,8 @@ fn routing_properties_reach_other_replicas_through_the_host() {
     let other = start(&world, free_address());
     for (blue, green, served) in [("100", "0", "192.0.2.1"), ("0", "100", "192.0.2.2")] {
         let sets = [
-            Endpoint::parse("www.example.net 60 A 192.0.2.1").one_of("blue", "webhook/aws-weight", blue),
-            Endpoint::parse("www.example.net 60 A 192.0.2.2").one_of("green", "webhook/aws-weight", green),
+            Endpoint::parse("www.example.net 60 A 192.0.2.1").routed("blue", "webhook/aws-weight", blue),
+            Endpoint::parse("www.example.net 60 A 192.0.2.2").routed("green", "webhook/aws-weight", green),
         ];
         publish_endpoints(address, &sets);
         other.until_data("www.example.net", &[served]);

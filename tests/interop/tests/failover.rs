@@ -148,7 +148,7 @@ async fn a_member_without_quorum_is_reported_and_then_passed_over() {
     cluster.kill(1);
     cluster.kill(2);
     clients.until(|state| matches!(state.standing, Standing::Stale { .. }) && state.keys == 1).await;
-    cluster.secede(2).await;
+    cluster.restart_as_new_cluster(2).await;
     for _ in 0..5 {
         clients.add_name().await;
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hickory_proto::rr::RecordType;
 use interop::{Answer, Asked, CoreDns, Served, ask, queries};
-use support::{etcd::Etcd, random::Numbers};
+use support::{etcd::Etcd, random::Rng};
 
 const ZONES: [&str; 3] = ["example.org", "sub.example.org", "in-addr.arpa"];
 /// Few, so that names meet.
@@ -26,7 +26,7 @@ const TYPES: [RecordType; 11] = [
 const PER_STORE: usize = 50;
 
 /// A name in one of the zones, or such a zone itself.
-fn name(numbers: &mut Numbers) -> String {
+fn name(numbers: &mut Rng) -> String {
     let zone = *numbers.choose(&ZONES[..2]);
     let depth = numbers.below(4);
     let labels: Vec<&str> = (0..depth).map(|_| *numbers.choose(&LABELS)).collect();
@@ -39,7 +39,7 @@ fn key_of(name: &str) -> String {
 }
 
 /// A value of any sort that CoreDNS reads.
-fn value(numbers: &mut Numbers) -> String {
+fn value(numbers: &mut Rng) -> String {
     let mut members = Vec::new();
     let host = match numbers.below(10) {
         0..4 => format!("192.0.2.{}", numbers.below(6)),
@@ -51,7 +51,7 @@ fn value(numbers: &mut Numbers) -> String {
     if !host.is_empty() {
         members.push(format!(r#""host":"{host}""#));
     }
-    let mut sometimes = |one_in: usize, numbers: &mut Numbers, member: &dyn Fn(&mut Numbers) -> String| {
+    let mut sometimes = |one_in: usize, numbers: &mut Rng, member: &dyn Fn(&mut Rng) -> String| {
         if numbers.below(one_in) == 0 {
             members.push(member(numbers));
         }
@@ -73,7 +73,7 @@ fn value(numbers: &mut Numbers) -> String {
 }
 
 /// Keys as people, and as external-dns, write them.
-fn random_store(numbers: &mut Numbers) -> BTreeMap<String, String> {
+fn random_store(numbers: &mut Rng) -> BTreeMap<String, String> {
     let mut store = BTreeMap::new();
     for _ in 0..5 + numbers.below(25) {
         let name = name(numbers);
@@ -107,7 +107,7 @@ fn random_store(numbers: &mut Numbers) -> BTreeMap<String, String> {
 }
 
 /// What to ask of a store: names of its keys, names above, and others.
-fn question(numbers: &mut Numbers, store: &BTreeMap<String, String>) -> Asked {
+fn question(numbers: &mut Rng, store: &BTreeMap<String, String>) -> Asked {
     let record_type = *numbers.choose(&TYPES);
     let keys: Vec<&String> = store.keys().collect();
     let name = if numbers.below(4) == 0 {
@@ -132,7 +132,7 @@ async fn random_questions_to_random_keys_are_answered_as_coredns_answers_them() 
     let coredns = CoreDns::start(&etcd, &ZONES);
     let mcdns = Served::start(&etcd, &ZONES);
     let total = queries(300);
-    let mut numbers = Numbers::from_env();
+    let mut numbers = Rng::from_env();
     let mut outcomes: BTreeMap<String, usize> = BTreeMap::new();
     let mut asked = 0;
     while asked < total {

@@ -1,4 +1,4 @@
-//! Handles HTTP requests.
+//! Handles the HTTP requests of the fake API server.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -31,7 +31,7 @@ pub(super) fn router(inner: Arc<Inner>) -> Router {
     Router::new().fallback(handle).with_state(inner)
 }
 
-/// What a request is about.
+/// The collection or object that a request addresses.
 struct Target {
     /// Path of the collection without a namespace.
     path: String,
@@ -71,7 +71,7 @@ async fn handle(State(inner): State<Arc<Inner>>, request: Request) -> Response {
     inner.activity.send_replace(());
     match fault {
         Some(Fault::Hang | Fault::HangAfter) => std::future::pending().await,
-        Some(fault @ (Fault::Cut | Fault::Half)) => half(response, fault == Fault::Cut).await,
+        Some(fault @ (Fault::Cut | Fault::Half)) => truncate(response, fault == Fault::Cut).await,
         Some(Fault::DeleteAfter) => {
             tokio::time::sleep(Duration::from_millis(100)).await;
             super::ApiServer { inner }.delete_at(parts.uri.path());
@@ -109,12 +109,12 @@ pub(super) fn locate(inner: &Inner, path: &str) -> (String, Name) {
     (target.path, (target.namespace, target.name.expect("the path of an object")))
 }
 
-/// The first half of an answer, then an error or nothing.
-async fn half(response: Response, breaks: bool) -> Response {
+/// Sends the first half of a response, then resets the connection or ends the body.
+async fn truncate(response: Response, reset: bool) -> Response {
     let (parts, body) = response.into_parts();
-    let whole = to_bytes(body, MAX_BODY).await.unwrap_or_default();
-    let first = whole.slice(..whole.len() / 2);
-    let broken = breaks.then(|| Err(io::Error::new(io::ErrorKind::ConnectionReset, "the connection is cut")));
+    let complete = to_bytes(body, MAX_BODY).await.unwrap_or_default();
+    let first = complete.slice(..complete.len() / 2);
+    let broken = reset.then(|| Err(io::Error::new(io::ErrorKind::ConnectionReset, "the connection is cut")));
     let mut response = Response::new(Body::from_stream(futures::stream::iter([Ok(first)].into_iter().chain(broken))));
     *response.status_mut() = parts.status;
     response
@@ -172,7 +172,7 @@ fn read(inner: &Arc<Inner>, target: &Target, query: &Query, metadata_only: bool)
     if let (Some((namespace, name)), true) = (last, selected.next().is_some()) {
         metadata["continue"] = json!(format!("{version}:{namespace}:{name}"));
     }
-    let items: Vec<Value> = page.into_iter().map(|(_, stored)| selection.show(stored)).collect();
+    let items: Vec<Value> = page.into_iter().map(|(_, stored)| selection.project(stored)).collect();
     let (kind, api_version) = (collection.resource.kind, collection.resource.api_version);
     json_response(
         200,
@@ -186,12 +186,12 @@ fn parse_token(token: &str) -> Option<(u64, Name)> {
     Some((version, (parts.next()?.to_owned(), parts.next()?.to_owned())))
 }
 
-/// A watch that runs.
+/// An open watch.
 struct Watch {
     inner: Arc<Inner>,
     path: String,
     selection: Selection,
-    /// Seen up to here.
+    /// The last resource version that this watch has processed.
     version: u64,
     waiting: VecDeque<Bytes>,
     changed: watch::Receiver<u64>,
@@ -211,7 +211,7 @@ fn watch(inner: &Arc<Inner>, collection: &Collection, selection: Selection, quer
     if initial || wanted == 0 {
         version = now;
         let selected = collection.objects.values().filter(|stored| selection.matches(stored));
-        waiting.extend(selected.map(|stored| event("ADDED", &selection.show(stored))));
+        waiting.extend(selected.map(|stored| event("ADDED", &selection.project(stored))));
         if initial {
             waiting.push_back(bookmark(collection, now, true));
         }
@@ -232,17 +232,17 @@ fn watch(inner: &Arc<Inner>, collection: &Collection, selection: Selection, quer
         bookmarks: inner.bookmarks.subscribe(),
         ends: tokio::time::Instant::now() + Duration::from_secs(seconds),
     };
-    stream(futures::stream::unfold(Some(running), step))
+    stream(futures::stream::unfold(Some(running), next_chunk))
 }
 
-/// The next piece of a running watch.
-async fn step(running: Option<Watch>) -> Option<(io::Result<Bytes>, Option<Watch>)> {
+/// Waits for the next chunk of a watch's response.
+async fn next_chunk(running: Option<Watch>) -> Option<(io::Result<Bytes>, Option<Watch>)> {
     let mut running = running?;
     loop {
-        // What waits goes out together, as a real server's buffers would have it.
+        // Pending events are sent in one chunk, as a real server would buffer them.
         if !running.waiting.is_empty() {
-            let piece: Vec<u8> = running.waiting.drain(..).flatten().collect();
-            return Some((Ok(piece.into()), Some(running)));
+            let chunk: Vec<u8> = running.waiting.drain(..).flatten().collect();
+            return Some((Ok(chunk.into()), Some(running)));
         }
         running.changed.borrow_and_update();
         if running.catch_up() {
@@ -265,7 +265,7 @@ async fn step(running: Option<Watch>) -> Option<(io::Result<Bytes>, Option<Watch
 }
 
 impl Watch {
-    /// Takes what happened since; true if that is something.
+    /// Queues the events after `version`. Returns whether any event is pending.
     fn catch_up(&mut self) -> bool {
         let store = self.inner.store();
         let Some(collection) = store.collections.get(&self.path) else { return false };
@@ -277,7 +277,7 @@ impl Watch {
     }
 }
 
-/// Which objects are asked for, and how much of them.
+/// The selectors of a request, and whether it wants only metadata.
 struct Selection {
     namespace: String,
     labels: Vec<String>,
@@ -290,8 +290,8 @@ impl Selection {
         let field = |name: &str| query.get(name).cloned().unwrap_or_default();
         Self {
             namespace: target.namespace.clone(),
-            labels: split(&field("labelSelector")),
-            fields: split(&field("fieldSelector")),
+            labels: split_selector(&field("labelSelector")),
+            fields: split_selector(&field("fieldSelector")),
             metadata_only,
         }
     }
@@ -299,28 +299,28 @@ impl Selection {
     fn matches(&self, object: &Value) -> bool {
         let namespace = object["metadata"]["namespace"].as_str().unwrap_or_default();
         (self.namespace.is_empty() || namespace == self.namespace)
-            && self.labels.iter().all(|one| holds(one, |key| object["metadata"]["labels"][key].as_str()))
+            && self.labels.iter().all(|one| satisfies(one, |key| object["metadata"]["labels"][key].as_str()))
             && self.fields.iter().all(|one| {
-                holds(one, |key| key.split('.').try_fold(object, |at, part| at.get(part)).and_then(Value::as_str))
+                satisfies(one, |key| key.split('.').try_fold(object, |at, part| at.get(part)).and_then(Value::as_str))
             })
     }
 
-    fn show(&self, object: &Value) -> Value {
+    fn project(&self, object: &Value) -> Value {
         if !self.metadata_only {
             return object.clone();
         }
         json!({"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": object["metadata"]})
     }
 
-    /// What a watch is told: an object that is selected no more is deleted to it.
+    /// The watch event for a change. An object that stops matching is reported as deleted.
     fn event(&self, change: &Change) -> Option<Bytes> {
         let before = change.before.as_ref().filter(|stored| self.matches(stored));
         let after = change.after.as_ref().filter(|stored| self.matches(stored));
         match (before, after) {
-            (None, Some(after)) => Some(event("ADDED", &self.show(after))),
-            (Some(_), Some(after)) => Some(event("MODIFIED", &self.show(after))),
+            (None, Some(after)) => Some(event("ADDED", &self.project(after))),
+            (Some(_), Some(after)) => Some(event("MODIFIED", &self.project(after))),
             (Some(before), None) => {
-                let mut last = self.show(before);
+                let mut last = self.project(before);
                 last["metadata"]["resourceVersion"] = json!(change.version.to_string());
                 Some(event("DELETED", &last))
             }
@@ -329,8 +329,8 @@ impl Selection {
     }
 }
 
-/// Requirements of a selector; commas in parentheses separate values.
-fn split(selector: &str) -> Vec<String> {
+/// Splits a selector into its requirements. Commas in parentheses separate values instead.
+fn split_selector(selector: &str) -> Vec<String> {
     let (mut parts, mut depth) = (vec![String::new()], 0);
     for each in selector.chars() {
         match each {
@@ -345,7 +345,7 @@ fn split(selector: &str) -> Vec<String> {
     parts
 }
 
-fn holds<'a>(requirement: &str, value: impl Fn(&str) -> Option<&'a str>) -> bool {
+fn satisfies<'a>(requirement: &str, value: impl Fn(&str) -> Option<&'a str>) -> bool {
     let listed = |values: &str, found: Option<&str>| {
         let mut values = values.trim_matches(['(', ')']).split(',');
         values.any(|one| Some(one.trim()) == found)
@@ -399,7 +399,7 @@ fn write(
         }
         _ => return status(405, "method not allowed", None),
     };
-    match result.map(|object| Selection::new(target, query, metadata_only).show(&object)) {
+    match result.map(|object| Selection::new(target, query, metadata_only).project(&object)) {
         Ok(object) => json_response(if *method == Method::POST { 201 } else { 200 }, &object),
         Err(WriteError::NotFound) => match (store.collections.get(&target.path), &target.name) {
             (Some(collection), Some(name)) => missing(collection, name),
@@ -429,8 +429,8 @@ fn bookmark(collection: &Collection, version: u64, ends: bool) -> Bytes {
     event("BOOKMARK", &json!({"kind": kind, "apiVersion": api_version, "metadata": metadata}))
 }
 
-fn stream(pieces: impl futures::Stream<Item = io::Result<Bytes>> + Send + 'static) -> Response {
-    let mut response = Response::new(Body::from_stream(pieces.boxed()));
+fn stream(chunks: impl futures::Stream<Item = io::Result<Bytes>> + Send + 'static) -> Response {
+    let mut response = Response::new(Body::from_stream(chunks.boxed()));
     response.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static("application/json"));
     response
 }
@@ -455,7 +455,7 @@ fn status(code: u16, message: &str, retry_after: Option<u32>) -> Response {
     json_response(code, &body)
 }
 
-/// There is no such object. That it is the object which is missing, and not its kind, is told by the details.
+/// The 404 response for a missing object. Its `details` distinguish it from that for an unknown kind.
 fn missing(collection: &Collection, name: &str) -> Response {
     let Resource { api_version, plural, .. } = collection.resource;
     let group = api_version.split_once('/').map_or("", |(group, _)| group);
@@ -492,7 +492,7 @@ fn query(text: &str) -> Query {
         .collect()
 }
 
-/// Percent-encoded text (RFC 3986 section 2.1), with `+` as a space as forms have it.
+/// Decodes percent-encoding (RFC 3986 section 2.1). As in HTML forms, `+` is a space.
 fn unescape(text: &str) -> String {
     let mut octets = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();

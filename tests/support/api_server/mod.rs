@@ -1,4 +1,4 @@
-//! An API server in the same process: no socket, no TLS, no etcd, and every fault on demand.
+//! A fake, in-process Kubernetes API server with fault injection. It needs no socket, TLS or etcd.
 //!
 //! ```text
 //!   kube::Client ──► axum Router ──► Store: collections of objects, each with its history
@@ -11,7 +11,7 @@
 //! preconditions, and the `status` and `token` subresources. A write that changes nothing gets no new resource version.
 //! There is no validation, admission, finalization or authorization.
 
-#![allow(clippy::missing_panics_doc, reason = "a test fails by a panic")]
+#![allow(clippy::missing_panics_doc, reason = "tests fail by panicking")]
 
 mod discovery;
 mod handler;
@@ -32,10 +32,10 @@ use tokio::sync::watch;
 use self::store::Store;
 pub use self::store::{Resource, account_resources, host_resources, member_resources};
 
-/// What goes wrong with a request.
+/// A fault to inject into a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
-    /// No answer, ever.
+    /// The request has no effect and never gets a response.
     Hang,
     /// The request takes effect, but gets no response.
     HangAfter,
@@ -49,13 +49,13 @@ pub enum Fault {
     Status(u16),
     /// 429 with these seconds in the `Status` object.
     Busy(u32),
-    /// 200 with something that is no JSON.
+    /// 200 with a body that is not JSON.
     Garbage,
-    /// Half of the answer, then the connection breaks.
+    /// The connection is reset after half of the response.
     Cut,
-    /// 200, and an event that tells of this status: what a stream of an API server with an old etcd says.
+    /// 200 with an `ERROR` event of this status, which is how a streaming list fails on an old etcd.
     Event(u16),
-    /// A list that ends in the middle, as if that were all.
+    /// The body ends after its first half, without a transport error.
     Half,
 }
 
@@ -74,7 +74,7 @@ pub struct LoggedRequest {
     line: String,
 }
 
-/// An API server; clones are the same one.
+/// A fake API server. Clones share their state.
 #[derive(Clone)]
 pub struct ApiServer {
     inner: Arc<Inner>,
@@ -83,9 +83,9 @@ pub struct ApiServer {
 struct Inner {
     store: Mutex<Store>,
     control: Mutex<Control>,
-    /// Moves when running watches are to end.
+    /// Incremented to disconnect all open watches.
     cut: watch::Sender<u64>,
-    /// Moves when running watches get a bookmark.
+    /// Incremented to send a bookmark on all open watches.
     bookmarks: watch::Sender<u64>,
     activity: watch::Sender<()>,
 }
@@ -135,12 +135,12 @@ impl ApiServer {
         Self::new(host_resources())
     }
 
-    /// A member of today.
+    /// A member cluster with the resources of a current Kubernetes version.
     pub fn member() -> Self {
         Self::new(member_resources())
     }
 
-    /// A client of it.
+    /// A client that is connected to this server.
     pub fn client(&self) -> Client {
         Client::new(self.router(), "default")
     }
@@ -150,13 +150,13 @@ impl ApiServer {
         handler::router(Arc::clone(&self.inner))
     }
 
-    /// Creates or replaces objects, each told to watches. Name, namespace and version come from the object.
+    /// Creates or replaces an object, and notifies watches. The object supplies its kind, namespace and name.
     ///
     /// # Panics
     ///
     /// If the server does not have that kind, or the object has no name.
     pub fn put(&self, object: Value) {
-        self.store().put(object).expect("a test puts what the server has");
+        self.store().put(object).expect("a named object of a served kind");
         self.inner.activity.send_replace(());
     }
 
@@ -166,7 +166,7 @@ impl ApiServer {
     ///
     /// Also if the text is not YAML.
     pub fn put_yaml(&self, text: &str) {
-        self.put(serde_saphyr::from_str(text).expect("a test writes YAML"));
+        self.put(serde_saphyr::from_str(text).expect("valid YAML"));
     }
 
     /// Deletes an object; false if it was not there. `resource` is the plural.
@@ -176,7 +176,7 @@ impl ApiServer {
         existed
     }
 
-    /// An object as it stands.
+    /// Returns a stored object. `resource` is the plural.
     pub fn object(&self, resource: &str, namespace: &str, name: &str) -> Option<Value> {
         self.store().object(resource, namespace, name)
     }
@@ -249,21 +249,23 @@ impl ApiServer {
 
     /// Stops serving a resource, like a CRD that vanishes. Its watches end without reporting any deletion.
     pub fn remove_resource(&self, resource: &Resource) {
-        let is_it = |other: &Resource| (other.api_version, other.plural) == (resource.api_version, resource.plural);
-        self.store().collections.retain(|_, collection| !is_it(&collection.resource));
+        let is_removed =
+            |other: &Resource| (other.api_version, other.plural) == (resource.api_version, resource.plural);
+        self.store().collections.retain(|_, collection| !is_removed(&collection.resource));
     }
 
-    /// Forgets what happened: who goes on from before gets 410.
+    /// Discards the history. A watch that resumes from an earlier version gets 410.
     pub fn compact(&self) {
         self.store().compact();
     }
 
-    /// Counts versions from the beginning again, as after a restore from a backup: who goes on from before hears nothing.
+    /// Restarts resource versions at 1, like a restore from backup. A watch that resumes from an old version gets no
+    /// events.
     pub fn reset_versions(&self) {
         self.store().reset_versions();
     }
 
-    /// From now on, requests whose path and query hold `part` go wrong, those that match an earlier call so.
+    /// Injects a fault into all requests whose method, path and query contain `part`. Earlier faults take precedence.
     pub fn fail(&self, part: &str, fault: Fault) {
         self.fail_times(part, fault, usize::MAX);
     }
@@ -273,8 +275,8 @@ impl ApiServer {
         self.control().faults.push((part.to_owned(), fault, times));
     }
 
-    /// Nothing goes wrong any more.
-    pub fn mend(&self) {
+    /// Removes all injected faults.
+    pub fn clear_faults(&self) {
         self.control().faults.clear();
     }
 
@@ -288,30 +290,30 @@ impl ApiServer {
         self.inner.bookmarks.send_modify(|bookmarks| *bookmarks += 1);
     }
 
-    /// How many watches run, as far as the server knows.
+    /// The number of open watches.
     pub fn running_watches(&self) -> usize {
-        // Each has one receiver for as long as its connection is there.
+        // Each watch holds one receiver until its connection closes.
         self.inner.cut.receiver_count()
     }
 
-    /// Whether it streams lists; without, it refuses `sendInitialEvents` like a real one.
+    /// Enables streaming lists. When they are off, the server rejects `sendInitialEvents`, as Kubernetes does.
     pub fn set_streaming(&self, streaming: bool) {
         self.control().streaming = streaming;
     }
 
-    /// What `/readyz` answers; none for a server that has only `/healthz`.
+    /// Sets the response of `/readyz`. With `None`, the server has only `/healthz`.
     pub fn set_readyz(&self, answer: Option<(u16, &str)>) {
         self.control().readyz = answer.map(|(code, text)| (code, text.to_owned()));
     }
 
-    /// How many requests there were whose method, path and query hold `part`.
+    /// Counts the requests whose method, path and query contain `part`.
     pub fn requests(&self, part: &str) -> u64 {
         // The timeout of a watch is random, so the comparison ends there.
         let matches = |line: &str| line.split("&timeoutSeconds=").next().is_some_and(|line| line.contains(part));
         self.control().log.iter().filter(|one| matches(&one.line)).count() as u64
     }
 
-    /// Method, path and query of the requests that changed something or tried, in their order.
+    /// The method, path and query of each attempted write, in order.
     pub fn writes(&self) -> Vec<String> {
         self.control().log.iter().filter(|one| one.method != Method::GET).map(|one| one.line.clone()).collect()
     }

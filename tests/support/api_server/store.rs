@@ -1,4 +1,4 @@
-//! Objects, their versions, and what happened to them.
+//! The storage of the fake API server: objects, resource versions and the history for watches.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -37,7 +37,7 @@ const fn resource(api_version: &'static str, kind: &'static str, plural: &'stati
     Resource { api_version, kind, plural }
 }
 
-/// What a host with mcdns and KubeFed has.
+/// The resources of a host cluster with mcdns and KubeFed.
 pub fn host_resources() -> Vec<Resource> {
     const DNS: &str = "multiclusterdns.kubefed.io/v1alpha1";
     vec![
@@ -61,7 +61,7 @@ pub fn host_resources() -> Vec<Resource> {
     ]
 }
 
-/// What a member of today has.
+/// The resources of a member cluster on a current Kubernetes version.
 pub fn member_resources() -> Vec<Resource> {
     vec![
         resource("v1", "Service", "services"),
@@ -93,7 +93,7 @@ pub(super) type Name = (String, String);
 pub(super) struct Change {
     pub(super) before: Option<Arc<Value>>,
     pub(super) after: Option<Arc<Value>>,
-    /// The version that it got; of a deletion its own.
+    /// The resource version of the write. A deletion also gets a new version.
     pub(super) version: u64,
 }
 
@@ -190,7 +190,7 @@ impl Store {
     }
 
     pub(super) fn compact(&mut self) {
-        // Even who has seen everything so far is behind from now on.
+        // The new version also expires watches that were up to date.
         self.version += 1;
         let version = self.version;
         for collection in self.collections.values_mut() {
@@ -207,7 +207,7 @@ impl Store {
         }
     }
 
-    /// Creates or replaces, whatever version the object has.
+    /// Creates or replaces an object, ignoring its resource version.
     pub(super) fn put(&mut self, object: Value) -> Result<Value, WriteError> {
         let path = self.path_of(&object).ok_or(WriteError::NotFound)?;
         let name = name_of(&object).ok_or(WriteError::Invalid("no name"))?;

@@ -22,7 +22,7 @@ impl EtcdCluster {
         let mut cluster = Self { members: (0..size).map(|_| Etcd::on_disk(program.clone(), 200)).collect() };
         let key = cluster.members[0].folder.file("jwt");
         fs::write(&key, "0123456789abcdef0123456789abcdef").expect("a key");
-        // As PowerShell writes it.
+        // UTF-16 with a byte order mark and CRLF, as PowerShell writes files.
         let text = format!("\u{feff}{}\r\n", Self::PASSWORD);
         let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
         fs::write(cluster.password_file(), utf16).expect("a password");
@@ -85,7 +85,7 @@ impl EtcdCluster {
     }
 
     /// Restarts a member as a cluster of its own, which the others cannot reach.
-    pub async fn secede(&mut self, index: usize) {
+    pub async fn restart_as_new_cluster(&mut self, index: usize) {
         self.members[index].peer = free_address();
         self.members[index].launch(&["--force-new-cluster"]);
         self.root(index).await;

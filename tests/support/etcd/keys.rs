@@ -46,7 +46,7 @@ impl Etcd {
         })
     }
 
-    /// Puts keys in, and gives the revision of the last.
+    /// Writes keys, and returns the revision of the last write.
     pub async fn put(&self, pairs: &[(&str, &str)]) -> i64 {
         let mut client = self.client().await;
         let mut revision = 0;
@@ -56,7 +56,7 @@ impl Etcd {
         revision
     }
 
-    /// All keys below, with their values, and the revision that they are of.
+    /// Returns the keys and values under a prefix, and the revision of the read.
     pub async fn below(&self, prefix: &str) -> (Vec<(String, String)>, i64) {
         let found = self.client().await.get(prefix, Some(GetOptions::new().with_prefix())).await.expect("a get");
         let text = |octets: &[u8]| String::from_utf8_lossy(octets).into_owned();
@@ -64,7 +64,7 @@ impl Etcd {
         (pairs, revision_of(found.header()))
     }
 
-    /// Puts a key in that goes with a lease of so many seconds.
+    /// Writes a key with a lease that expires after `seconds`.
     pub async fn put_leased(&self, key: &str, value: &str, seconds: i64) -> i64 {
         let mut client = self.client().await;
         let lease = client.lease_grant(seconds, None).await.expect("a lease").id();
@@ -72,24 +72,25 @@ impl Etcd {
         revision_of(put.expect("a put").header())
     }
 
-    /// Deletes everything below.
+    /// Deletes all keys under a prefix.
     pub async fn delete_below(&self, prefix: &str) -> i64 {
         let deleted = self.client().await.delete(prefix, Some(DeleteOptions::new().with_prefix())).await;
         revision_of(deleted.expect("a delete").header())
     }
 
-    /// Deletes everything below except for one key, which it adds: the loss of all keys of a zone would be held.
-    pub async fn delete_others(&self, prefix: &str, stays: &str) {
-        self.put(&[(stays, r#"{"host":"192.0.2.200"}"#)]).await;
+    /// Writes the key `keep` and deletes all others under a prefix. The deletion guard would hold the loss of every key
+    /// of a zone.
+    pub async fn delete_others(&self, prefix: &str, keep: &str) {
+        self.put(&[(keep, r#"{"host":"192.0.2.200"}"#)]).await;
         let mut client = self.client().await;
         for (key, _) in self.below(prefix).await.0 {
-            if key != stays {
+            if key != keep {
                 client.delete(key, None).await.expect("a delete");
             }
         }
     }
 
-    /// Forgets all changes in front of this revision.
+    /// Compacts the history before this revision.
     pub async fn compact(&self, revision: i64) {
         self.client().await.compact(revision, None).await.expect("a compaction");
     }

@@ -1,6 +1,6 @@
 //! A real etcd on loopback, alone or in a cluster.
 
-#![allow(clippy::missing_panics_doc, reason = "a test fails by a panic")]
+#![allow(clippy::missing_panics_doc, reason = "tests fail by panicking")]
 
 mod cluster;
 mod keys;
@@ -33,14 +33,14 @@ pub struct Etcd {
     peer: SocketAddr,
     /// Milliseconds. The election timeout is ten times as long.
     heartbeat: u32,
-    security: Option<Security>,
+    security: Option<TlsFiles>,
     /// These override the default flags.
     flags: Vec<String>,
 }
 
 /// The PEM files for mutual TLS.
 #[derive(Debug, Clone)]
-pub struct Security {
+pub struct TlsFiles {
     /// The CA of both sides.
     pub ca: PathBuf,
     server: (PathBuf, PathBuf),
@@ -58,7 +58,7 @@ impl Etcd {
     pub async fn start_with(secure: bool) -> Self {
         // A single member cannot lose an election, but waits for one at every start.
         let mut etcd = Self::on_disk(installed("etcd"), 30);
-        etcd.security = secure.then(|| Security::make(&etcd.folder));
+        etcd.security = secure.then(|| TlsFiles::generate(&etcd.folder));
         etcd.run().await;
         etcd
     }
@@ -101,7 +101,7 @@ impl Etcd {
     }
 
     /// The certificates of a secure server.
-    pub fn security(&self) -> Option<&Security> {
+    pub fn security(&self) -> Option<&TlsFiles> {
         self.security.as_ref()
     }
 
@@ -186,7 +186,7 @@ impl Etcd {
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         command.args(["--heartbeat-interval", &heartbeat, "--election-timeout", &election]);
         command.args(["--logger", "zap", "--log-level", "warn", "--bcrypt-cost", "4"]).args(&self.flags).args(flags);
-        if let Some(Security { ca, server: (certificate, key), .. }) = &self.security {
+        if let Some(TlsFiles { ca, server: (certificate, key), .. }) = &self.security {
             command.arg("--trusted-ca-file").arg(ca).arg("--client-cert-auth");
             command.arg("--cert-file").arg(certificate).arg("--key-file").arg(key);
         }
@@ -195,7 +195,7 @@ impl Etcd {
 
     async fn connect(&self, options: ConnectOptions) -> Client {
         let (end, mut options) = (Instant::now() + TIMEOUT, options.with_timeout(Duration::from_secs(30)));
-        if let Some(Security { ca, client: (certificate, key), .. }) = &self.security {
+        if let Some(TlsFiles { ca, client: (certificate, key), .. }) = &self.security {
             let read = |path| fs::read(path).expect("a certificate");
             let ca = Certificate::from_pem(read(ca));
             let identity = Identity::from_pem(read(certificate), read(key));
@@ -216,8 +216,8 @@ impl Etcd {
     }
 }
 
-impl Security {
-    fn make(folder: &Scratch) -> Self {
+impl TlsFiles {
+    fn generate(folder: &Scratch) -> Self {
         let mut params = CertificateParams::new(Vec::new()).expect("parameters");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let authority =

@@ -1,4 +1,4 @@
-//! The federation as a directory, in the words of Kubernetes.
+//! Writes a generated federation as a directory of Kubernetes manifests.
 
 use std::{
     fmt::Write as _,
@@ -12,18 +12,18 @@ use super::{APEX, CREATED_TEXT, Cluster, DOMAIN, Federation, SYSTEM_NAMESPACE, S
 
 /// Records in one file.
 const RECORDS_PER_FILE: usize = 1000;
-/// Slices in one file, so that a change of one is not a change of a large file.
+/// EndpointSlices per file. Small files keep a change of one slice cheap.
 const SLICES_PER_FILE: usize = 50;
 /// The label of objects that belong to a record.
 const MANAGED: &str = "kubefed.io/managed";
 
 impl Federation {
-    /// Writes it as a federation directory into `folder`, which is made, and gives the octets written. Nothing is
-    /// removed that is there already.
+    /// Writes the federation into `folder`, creating it if necessary, and returns the number of bytes written. Other
+    /// files are left alone.
     ///
     /// # Errors
     ///
-    /// Those of making folders and writing files.
+    /// If a directory or file cannot be written.
     pub fn write(&self, folder: &Path) -> io::Result<u64> {
         self.write_with(folder, MANAGED)
     }
@@ -57,13 +57,13 @@ impl Federation {
             let objects = chunk.iter().map(|record| self.record_object(*record));
             octets += write_list(&host.join(format!("records-{number:03}.json")), objects)?;
         }
-        let mut of_cluster: Vec<Vec<Shard<'_>>> = vec![Vec::new(); self.clusters.len()];
+        let mut by_cluster: Vec<Vec<Shard<'_>>> = vec![Vec::new(); self.clusters.len()];
         for record in records {
             for shard in self.shards(record) {
-                of_cluster[shard.position].push(shard);
+                by_cluster[shard.position].push(shard);
             }
         }
-        for (cluster, shards) in self.clusters.iter().zip(of_cluster) {
+        for (cluster, shards) in self.clusters.iter().zip(by_cluster) {
             let member = folder.join("members").join(&*cluster.name);
             fs::create_dir_all(&member)?;
             octets += write_list(&member.join("services.json"), shards.iter().map(|shard| service(shard, label)))?;
@@ -84,7 +84,7 @@ impl Federation {
 }
 
 impl Shard<'_> {
-    /// Name of its slice, as the controller of Kubernetes makes it: the service and five characters.
+    /// The name of the EndpointSlice, in Kubernetes' style: the Service name and a five-character suffix.
     pub(super) fn slice_name(&self) -> String {
         format!("{}-abc12", self.service)
     }
@@ -137,14 +137,14 @@ fn slice(shard: &Shard<'_>, label: &str) -> String {
     text
 }
 
-/// `metadata` with whatever follows; nothing in it needs escapes.
+/// The JSON of `metadata`, with the fields in `more` appended. Nothing is escaped.
 fn metadata(namespace: &str, name: &str, more: &str) -> String {
     format!(
         r#"{{"name":"{name}","namespace":"{namespace}","creationTimestamp":"{CREATED_TEXT}","generation":1{more}}}"#
     )
 }
 
-/// One file with a List, one object a line.
+/// Writes a `List` with one object per line.
 fn write_list(path: &Path, objects: impl IntoIterator<Item = String>) -> io::Result<u64> {
     let mut file = BufWriter::new(File::create(path)?);
     let mut octets = 0;

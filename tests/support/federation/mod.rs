@@ -1,7 +1,7 @@
-//! A federation of any size, as a directory and as observations.
+//! Generates a federation of any size, as a directory or as observations.
 //!
 //! ```text
-//!   Shape ─► Federation ─┬─► write(folder): host/*.json, members/CLUSTER/*.json     what a user would hand over
+//!   Shape ─► Federation ─┬─► write(folder): host/*.json, members/CLUSTER/*.json     input for the directory source
 //!                        └─► observations(): the same objects as a source reads them
 //! ```
 //!
@@ -10,8 +10,8 @@
 //! regions and 4 for availability zones. Every load balancer has an address of its own (in 100.64.0.0/10), and so has
 //! every endpoint (in 10.0.0.0/8).
 
-mod facts;
 mod files;
+mod observations;
 
 use std::{net::Ipv4Addr, ops::Range, sync::Arc};
 
@@ -25,25 +25,25 @@ pub const DOMAIN: &str = "galactic";
 
 /// Namespace of the federation's own objects.
 const SYSTEM_NAMESPACE: &str = "kube-federation-system";
-/// When everything was made.
+/// The creation time of all objects.
 const CREATED: Timestamp = Timestamp(1_704_067_200_000);
-/// The same as Kubernetes writes it.
+/// [`CREATED`] in RFC 3339 format.
 const CREATED_TEXT: &str = "2024-01-01T00:00:00Z";
 /// Namespaces that the records are spread over.
 const NAMESPACES: u32 = 200;
-/// Endpoints that have distinct addresses: those of 10.0.0.0/8.
-const MOST_ENDPOINTS: u32 = 1 << 24;
-/// Load balancers that have distinct addresses: those of 100.64.0.0/10.
-const MOST_LOAD_BALANCERS: u32 = 1 << 22;
-/// Availability zones of a region are told apart by a letter.
-const MOST_AVAILABILITY_ZONES: u32 = 26;
+/// The number of addresses in 10.0.0.0/8.
+const MAX_ENDPOINTS: u32 = 1 << 24;
+/// The number of addresses in 100.64.0.0/10.
+const MAX_LOAD_BALANCERS: u32 = 1 << 22;
+/// Each availability zone of a region is named by one letter.
+const MAX_AVAILABILITY_ZONES: u32 = 26;
 
 /// How large a federation is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Shape {
     /// Member clusters.
     pub clusters: u32,
-    /// Regions that these are spread over evenly.
+    /// Regions, over which the clusters are spread evenly.
     pub regions: u32,
     /// Availability zones in each region.
     pub availability_zones: u32,
@@ -55,25 +55,25 @@ pub struct Shape {
     pub endpoints: u32,
 }
 
-/// Why there is no federation of a shape.
+/// An invalid [`Shape`].
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ShapeError {
-    /// A number is 0 that must not be.
+    /// A required count is 0.
     #[error("`{0}` is 0; a federation has at least one")]
     Zero(&'static str),
     /// A number is too large.
-    #[error("`{field}` is {value}; at most {most} can be told apart")]
+    #[error("`{field}` is {value}; the maximum is {max}")]
     TooMany {
-        /// Which.
+        /// The name of the field.
         field: &'static str,
-        /// As given.
+        /// Its value.
         value: u64,
-        /// What is possible.
-        most: u32,
+        /// Its maximum.
+        max: u32,
     },
 }
 
-/// A federation of some shape.
+/// A generated federation.
 #[derive(Debug, Clone)]
 pub struct Federation {
     shape: Shape,
@@ -105,7 +105,8 @@ struct Shard<'a> {
 
 impl Shape {
     /// A large federation: 200 clusters in 20 regions of 3 availability zones, 15,000 records with targets in 4
-    /// clusters each, 1,000,000 endpoints. It has 135,000 names with addresses, and 1.2 million with those that climb.
+    /// clusters each, 1,000,000 endpoints. It has 135,000 names with addresses, and 1.2 million including fallback
+    /// CNAMEs.
     pub const LARGE: Self = Self {
         clusters: 200,
         regions: 20,
@@ -115,7 +116,7 @@ impl Shape {
         endpoints: 1_000_000,
     };
 
-    /// The same with one record and one endpoint in ten.
+    /// This shape with a tenth of the records and endpoints.
     #[must_use]
     pub const fn tenth(self) -> Self {
         Self { records: self.records / 10, endpoints: self.endpoints / 10, ..self }
@@ -152,11 +153,11 @@ impl Federation {
         self.shape
     }
 
-    /// Global name of a record (from 0), without a last dot.
+    /// The global name of the record object with this index, without a trailing dot.
     ///
     /// # Panics
     ///
-    /// Where there is no such record; so do the other functions that take one.
+    /// If the index is out of range, as in all functions that take a record index.
     pub fn global_name(&self, record: u32) -> String {
         format!("{}.{}.{DOMAIN}.svc.{APEX}", self.service(record), self.namespace(record))
     }
@@ -176,16 +177,16 @@ impl Federation {
         &self.namespaces[(record % NAMESPACES) as usize]
     }
 
-    /// What a record has in each of its clusters.
+    /// The Service of a record object in each of its clusters.
     fn shards(&self, record: u32) -> impl Iterator<Item = Shard<'_>> {
-        (0..self.shape.clusters_per_record).map(move |place| self.shard(record, place))
+        (0..self.shape.clusters_per_record).map(move |nth| self.shard(record, nth))
     }
 
-    fn shard(&self, record: u32, place: u32) -> Shard<'_> {
-        let number = record * self.shape.clusters_per_record + place;
-        // Neighbours are in different regions; the step spreads the records over all clusters.
+    fn shard(&self, record: u32, nth: u32) -> Shard<'_> {
+        let number = record * self.shape.clusters_per_record + nth;
+        // Adjacent clusters are in different regions. The stride spreads the records over all clusters.
         let first = u64::from(record) * 37 % u64::from(self.shape.clusters);
-        let position = (first + u64::from(place)) % u64::from(self.shape.clusters);
+        let position = (first + u64::from(nth)) % u64::from(self.shape.clusters);
         let position = usize::try_from(position).unwrap_or_default();
         let all = u64::from(self.shape.records) * u64::from(self.shape.clusters_per_record);
         let endpoint = |number: u32| {
@@ -217,14 +218,14 @@ impl Shape {
             }
         }
         let load_balancers = u64::from(self.records) * u64::from(self.clusters_per_record);
-        for (field, value, most) in [
-            ("availability_zones", self.availability_zones.into(), MOST_AVAILABILITY_ZONES),
+        for (field, value, max) in [
+            ("availability_zones", self.availability_zones.into(), MAX_AVAILABILITY_ZONES),
             ("clusters_per_record", self.clusters_per_record.into(), self.clusters),
-            ("records times clusters_per_record", load_balancers, MOST_LOAD_BALANCERS),
-            ("endpoints", self.endpoints.into(), MOST_ENDPOINTS),
+            ("records times clusters_per_record", load_balancers, MAX_LOAD_BALANCERS),
+            ("endpoints", self.endpoints.into(), MAX_ENDPOINTS),
         ] {
-            if value > u64::from(most) {
-                return Err(ShapeError::TooMany { field, value, most });
+            if value > u64::from(max) {
+                return Err(ShapeError::TooMany { field, value, max });
             }
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! The federation holds what its shape says, in both forms.
+//! Tests that a generated federation matches its shape, both as files and as observations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,23 +10,23 @@ use serde_json::Value;
 
 use super::*;
 
-/// Small, but with every part: more records than a file holds, and clusters that are in several availability zones.
+/// A small shape that still has several files of records, and several availability zones per region.
 const SMALL: Shape =
     Shape { clusters: 12, regions: 4, availability_zones: 3, records: 1200, clusters_per_record: 3, endpoints: 7777 };
 
 fn small() -> Federation {
-    Federation::new(SMALL).expect("the shape is possible")
+    Federation::new(SMALL).expect("a valid shape")
 }
 
 #[test]
-fn the_objects_are_as_many_as_the_shape_says() {
+fn object_counts_match_the_shape() {
     let mut count: BTreeMap<Kind, usize> = BTreeMap::new();
     let mut addresses = BTreeSet::new();
     let mut keys = BTreeSet::new();
     for observation in small().observations() {
         *count.entry(observation.key.kind).or_default() += 1;
         assert!(keys.insert(observation.key.clone()), "{:?} is there twice", observation.key);
-        let object = observation.object.expect("everything is there");
+        let object = observation.object.expect("not a deletion");
         assert!(object.fact.fits(observation.key.kind));
         if let Fact::Endpoints(fact) = &object.fact {
             addresses.extend(fact.endpoints.iter().filter(|endpoint| endpoint.ready).filter_map(|one| one.address));
@@ -62,7 +62,7 @@ fn a_record_has_a_name_for_each_of_its_regions_and_availability_zones() {
 }
 
 #[test]
-fn the_last_endpoint_that_goes_is_a_change_that_answers_show() {
+fn only_losing_the_last_ready_endpoint_changes_answers() {
     let federation = small();
     let mut engine = Engine::new(Options::default());
     let observations: Vec<_> = federation.observations().collect();
@@ -74,7 +74,7 @@ fn the_last_endpoint_that_goes_is_a_change_that_answers_show() {
 }
 
 #[test]
-fn files_hold_the_objects_that_are_observed() {
+fn files_and_observations_have_the_same_objects() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let federation = small();
     let octets = federation.write(folder.path()).expect("it is written");
@@ -93,14 +93,14 @@ fn files_hold_the_objects_that_are_observed() {
             let list: Value = serde_json::from_str(&text).expect("JSON");
             for item in list["items"].as_array().expect("a List") {
                 let relative = path.strip_prefix(folder.path()).expect("it is inside");
-                let place = if relative.starts_with("host") {
+                let scope_name = if relative.starts_with("host") {
                     String::new()
                 } else {
                     relative.iter().nth(1).expect("a member").to_string_lossy().into_owned()
                 };
-                let of = |field: &str| item["metadata"][field].as_str().unwrap_or_default().to_owned();
+                let metadata = |field: &str| item["metadata"][field].as_str().unwrap_or_default().to_owned();
                 let kind = item["kind"].as_str().unwrap_or_default().to_owned();
-                found.insert((place, kind, of("namespace"), of("name")));
+                found.insert((scope_name, kind, metadata("namespace"), metadata("name")));
             }
         }
     }
@@ -109,29 +109,29 @@ fn files_hold_the_objects_that_are_observed() {
         .observations()
         .filter(|observation| observation.key.kind != Kind::Member)
         .map(|observation| {
-            let place = match &observation.key.scope {
+            let scope_name = match &observation.key.scope {
                 mcdns_core::model::Scope::Member(cluster) => cluster.to_string(),
                 _ => String::new(),
             };
             let key = &observation.key;
-            (place, key.kind.as_str().to_owned(), key.namespace.to_string(), key.name.to_string())
+            (scope_name, key.kind.as_str().to_owned(), key.namespace.to_string(), key.name.to_string())
         })
         .collect();
     assert_eq!(found, observed);
 }
 
 #[test]
-fn a_shape_that_is_impossible_is_refused_with_the_number() {
+fn an_invalid_shape_reports_the_field_and_value() {
     let error = Federation::new(Shape { clusters_per_record: 13, ..SMALL }).expect_err("there are 12 clusters");
-    assert_eq!(error.to_string(), "`clusters_per_record` is 13; at most 12 can be told apart");
+    assert_eq!(error.to_string(), "`clusters_per_record` is 13; the maximum is 12");
     let error = Federation::new(Shape { regions: 0, ..SMALL }).expect_err("there must be a region");
     assert_eq!(error.to_string(), "`regions` is 0; a federation has at least one");
 }
 
 #[test]
-fn the_large_shape_is_possible_and_its_tenth_too() {
+fn large_shapes_spread_each_record_over_four_regions() {
     for shape in [Shape::LARGE, Shape::LARGE.tenth()] {
-        let federation = Federation::new(shape).expect("the shape is possible");
+        let federation = Federation::new(shape).expect("a valid shape");
         let regions: BTreeSet<_> = federation.shards(1234).map(|shard| shard.cluster.region.clone()).collect();
         assert_eq!(regions.len(), 4, "the clusters of a record are in different regions");
     }

@@ -1,4 +1,4 @@
-//! DNS over TCP, with one exchange on each connection.
+//! Proxies DNS over TCP, with one exchange on each connection.
 
 use std::{io, net::SocketAddr, sync::Arc};
 

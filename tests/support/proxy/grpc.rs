@@ -1,4 +1,4 @@
-//! gRPC without TLS. A call and its response each begin with a HEADERS frame (RFC 9113 section 4.1).
+//! Proxies gRPC without TLS. A call and its response each begin with a HEADERS frame (RFC 9113 section 4.1).
 
 use std::{
     collections::BTreeMap,
@@ -19,7 +19,7 @@ const RST_STREAM: u8 = 3;
 const CANCEL: [u8; 4] = [0, 0, 0, 8];
 /// `END_STREAM` and `END_HEADERS`.
 const LAST_HEADERS: u8 = 5;
-/// What a client says first (RFC 9113 section 3.4).
+/// The length of the client connection preface (RFC 9113 section 3.4).
 const PREFACE: usize = 24;
 
 impl Proxy {
@@ -50,7 +50,11 @@ async fn relay(mut client: TcpStream, server: SocketAddr, state: Arc<State>) -> 
                 Some(CallFault::Throttle) if kind == HEADERS => {
                     // The server must see the header fields to keep its HPACK table in step.
                     to_server.write_all(&[bytes, frame(RST_STREAM, 0, stream, &CANCEL)].concat()).await?;
-                    to_client.lock().await.write_all(&frame(HEADERS, LAST_HEADERS, stream, &refusal())).await?;
+                    to_client
+                        .lock()
+                        .await
+                        .write_all(&frame(HEADERS, LAST_HEADERS, stream, &throttled_headers()))
+                        .await?;
                 }
                 Some(CallFault::Throttle) => {}
                 _ => to_server.write_all(&bytes).await?,
@@ -83,8 +87,8 @@ fn frame(kind: u8, flags: u8, stream: u32, body: &[u8]) -> Vec<u8> {
     [&length[1..], &[kind, flags], &stream.to_be_bytes(), body].concat()
 }
 
-/// Header fields of an answer without content (RFC 7541: `:status: 200` from the static table, the others as they are).
-fn refusal() -> Vec<u8> {
+/// The HPACK block (RFC 7541) of a throttled response: `:status: 200` from the static table, then literal fields.
+fn throttled_headers() -> Vec<u8> {
     let mut block = vec![0x88];
     for (name, value) in
         [("content-type", "application/grpc"), ("grpc-status", "8"), ("grpc-message", "etcdserver: too many requests")]

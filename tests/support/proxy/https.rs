@@ -1,4 +1,4 @@
-//! HTTPS to a Kubernetes API server. The proxy terminates TLS only during a fault.
+//! Proxies HTTPS to a Kubernetes API server. The proxy terminates TLS only during a fault.
 
 use std::{
     io,
@@ -43,9 +43,9 @@ async fn relay(
         }
         let is_watch = head.lines().next().is_some_and(|line| line.contains("watch=true") || line.contains("watch=1"));
         let (code, kind, body) = match fault {
-            Fault::Status(code) => (code, "application/json", refusal(code)),
+            Fault::Status(code) => (code, "application/json", status_body(code)),
             Fault::Nonsense => (200, "text/html", "<html><title>Sign in to the network</title></html>".to_owned()),
-            Fault::WatchesGone if is_watch => (410, "application/json", refusal(410)),
+            Fault::WatchesGone if is_watch => (410, "application/json", status_body(410)),
             _ => {
                 let mut server = connector.connect(server.ip().into(), connect(server).await?).await?;
                 server.write_all(head.replacen("\r\n", "\r\nconnection: close\r\n", 1).as_bytes()).await?;
@@ -53,15 +53,15 @@ async fn relay(
                 return client.shutdown().await;
             }
         };
-        state.met.fetch_add(1, Ordering::Relaxed);
+        state.hits.fetch_add(1, Ordering::Relaxed);
         let status = StatusCode::from_u16(code).expect("a status code");
         let headers = format!("content-type: {kind}\r\nretry-after: 1\r\ncontent-length: {}", body.len());
         client.write_all(format!("HTTP/1.1 {status}\r\n{headers}\r\n\r\n{body}").as_bytes()).await?;
     }
 }
 
-/// A refusal as API servers word it.
-fn refusal(code: u16) -> String {
+/// The `Status` object that an API server returns with this code.
+fn status_body(code: u16) -> String {
     let (reason, message) = match code {
         429 => ("TooManyRequests", "too many requests, please try again later"),
         410 => ("Expired", "too old resource version"),

@@ -2,7 +2,7 @@
 //!
 //! Every proxy can cut, silence or garble connections. Its constructor selects the protocol for further faults.
 
-#![allow(clippy::missing_panics_doc, reason = "a test fails by a panic")]
+#![allow(clippy::missing_panics_doc, reason = "tests fail by panicking")]
 
 mod dns;
 mod grpc;
@@ -81,7 +81,7 @@ pub struct Proxy {
 struct State {
     fault: watch::Sender<Fault>,
     hold: watch::Sender<Hold>,
-    met: AtomicUsize,
+    hits: AtomicUsize,
     calls: AtomicUsize,
     /// By the number of the call.
     scheduled: Mutex<BTreeMap<usize, CallFault>>,
@@ -113,18 +113,18 @@ impl Proxy {
         lock(&self.state.scheduled).clear();
     }
 
-    /// The number of connections and requests that have met a [`Fault`].
-    pub fn met(&self) -> usize {
-        self.state.met.load(Ordering::Relaxed)
+    /// The number of connections and requests that have hit a [`Fault`].
+    pub fn hits(&self) -> usize {
+        self.state.hits.load(Ordering::Relaxed)
     }
 
-    /// Waits until the fault that is set has been met so many times.
+    /// Waits until the current fault has been hit `times` more times.
     #[track_caller]
-    pub fn until_met(&self, times: usize) {
-        let before = self.met();
-        wait_for(&format!("{:?} is met", *self.state.fault.borrow()), || {
-            let met = self.met() - before;
-            if met >= times { Ok(()) } else { Err(format!("{met} of {times} times")) }
+    pub fn wait_for_hits(&self, times: usize) {
+        let before = self.hits();
+        wait_for(&format!("{:?} is hit", *self.state.fault.borrow()), || {
+            let hits = self.hits() - before;
+            if hits >= times { Ok(()) } else { Err(format!("{hits} of {times} times")) }
         });
     }
 
@@ -164,7 +164,7 @@ async fn serve<F: Future<Output = io::Result<()>>>(
     client.set_nodelay(true)?;
     let mut faults = state.fault.subscribe();
     let fault = *faults.borrow_and_update();
-    state.met.fetch_add((fault != Fault::None).into(), Ordering::Relaxed);
+    state.hits.fetch_add((fault != Fault::None).into(), Ordering::Relaxed);
     let mut work = pin!(async {
         match fault {
             Fault::Cut => Ok(()),

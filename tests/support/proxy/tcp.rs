@@ -1,4 +1,4 @@
-//! Plain TCP, with requests that a test can delay.
+//! Proxies plain TCP, with requests that a test can delay.
 
 use std::{io, net::SocketAddr, sync::Arc};
 

@@ -1,11 +1,11 @@
-//! Targets of aliases: which zone has which names of Amazon's.
+//! The canonical hosted zones of AWS services, for validating alias targets.
 //!
-//! The zones are those of "Service endpoints" in the AWS General Reference. Any name below a suffix counts as there: what
-//! load balancers an account has is nothing that this fake knows.
+//! The IDs come from "Service endpoints" in the AWS General Reference. The fake does not model load balancers, so any
+//! name with the right suffix exists.
 
 use super::name::Name;
 
-/// `CloudFront`, whose health nobody may ask for.
+/// `CloudFront`, which does not support `EvaluateTargetHealth`.
 pub(super) const CLOUDFRONT: &str = "Z2FDTNDATAQYW2";
 /// AWS Global Accelerator.
 const ACCELERATOR: &str = "Z2BJ6XQ5FK7U4H";
@@ -54,9 +54,9 @@ const ZONES: &[(&str, [&str; 4])] = &[
     ("us-west-2", ["Z1H1FL5HABSF5", "Z18D5FSROUN65G", "Z1YSA3EXCYUU9Z", "Z2OJLYMUO9EFXC"]),
 ];
 
-/// Whether that zone has that name; none if the zone is not one of Amazon's.
-pub(super) fn holds(zone_id: &str, name: &Name) -> Option<bool> {
-    let below = |suffix: &str| Name::parse(suffix).is_ok_and(|suffix| name != &suffix && name.lies_in(&suffix));
+/// Whether a canonical hosted zone contains the name. `None` if the ID is not that of an AWS service.
+pub(super) fn zone_contains(zone_id: &str, name: &Name) -> Option<bool> {
+    let below = |suffix: &str| Name::parse(suffix).is_ok_and(|suffix| name != &suffix && name.is_at_or_below(&suffix));
     match zone_id {
         CLOUDFRONT => Some(below("cloudfront.net")),
         ACCELERATOR => Some(below("awsglobalaccelerator.com")),
@@ -92,15 +92,15 @@ mod tests {
     fn a_load_balancer_is_in_the_zone_of_its_kind_and_region_only() {
         let classic = Name::parse("dualstack.web-1.eu-central-1.elb.amazonaws.com").expect("a name");
         let network = Name::parse("web-1.elb.eu-central-1.amazonaws.com").expect("a name");
-        assert_eq!(holds("Z215JYRZR1TBD5", &classic), Some(true));
-        assert_eq!(holds("Z3F0SRJ5LGBH90", &network), Some(true));
-        assert_eq!(holds("Z3F0SRJ5LGBH90", &classic), Some(false));
-        assert_eq!(holds("Z35SXDOTRQ7X7K", &classic), Some(false));
+        assert_eq!(zone_contains("Z215JYRZR1TBD5", &classic), Some(true));
+        assert_eq!(zone_contains("Z3F0SRJ5LGBH90", &network), Some(true));
+        assert_eq!(zone_contains("Z3F0SRJ5LGBH90", &classic), Some(false));
+        assert_eq!(zone_contains("Z35SXDOTRQ7X7K", &classic), Some(false));
         assert_eq!(
-            holds("Z1GDH35T77C1KE", &Name::parse("a.cn-north-1.elb.amazonaws.com.cn").expect("a name")),
+            zone_contains("Z1GDH35T77C1KE", &Name::parse("a.cn-north-1.elb.amazonaws.com.cn").expect("a name")),
             Some(true)
         );
-        assert_eq!(holds("Z00000000000000000001", &classic), None);
-        assert_eq!(holds("", &classic), None);
+        assert_eq!(zone_contains("Z00000000000000000001", &classic), None);
+        assert_eq!(zone_contains("", &classic), None);
     }
 }

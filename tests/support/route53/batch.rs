@@ -1,41 +1,41 @@
-//! Change batches as they come in, and what is wrong with them whatever stands in the zone.
+//! Parses change batches, and does the validation that does not depend on the zone's contents.
 
 use super::{
     alias,
+    error::ApiError,
     name::Name,
     rdata::TYPES,
     record::{AliasTarget, RecordSet, Routing},
-    refusal::Refusal,
     xml::{Element, NAMESPACE},
 };
 
-/// Most elements `ResourceRecord` in a request; an alias is one, and UPSERT counts twice (Route 53 Developer Guide,
-/// "Quotas": "including alias records").
+/// Maximum `ResourceRecord` elements per request. An alias counts as one, and UPSERT counts twice (Route 53 Developer
+/// Guide, "Quotas": "including alias records").
 const MAX_ELEMENTS: usize = 1_000;
-/// Most characters in all elements `Value` of a request; UPSERT counts twice (the same place).
+/// Maximum characters in all `Value` elements of a request. UPSERT counts twice ("Quotas").
 const MAX_CHARACTERS: usize = 32_000;
-/// Most records in a set (the same place).
+/// Maximum records per set ("Quotas").
 const MAX_VALUES: usize = 400;
 /// The longest set identifier (`ResourceRecordSet`, "`SetIdentifier`").
 const MAX_SET_IDENTIFIER: usize = 128;
 
-/// What is to happen.
+/// The action of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
-    /// It must not be there.
+    /// Creates a set that must not exist.
     Create,
-    /// It must be there, just so.
+    /// Deletes a set that must exist with exactly these values.
     Delete,
-    /// It may be there.
+    /// Creates or replaces a set.
     Upsert,
 }
 
 /// One change of a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    /// What is to happen.
+    /// The action of a change.
     pub action: Action,
-    /// To what.
+    /// The record set.
     pub set: RecordSet,
 }
 
@@ -43,16 +43,16 @@ pub struct Change {
 ///
 /// # Errors
 ///
-/// What is wrong with the request; what is wrong with names and values is for the zone to say.
-pub(super) fn parse(body: &str) -> Result<Vec<Change>, Refusal> {
+/// If the request is malformed or too large. The zone validates names and values later.
+pub(super) fn parse(body: &str) -> Result<Vec<Change>, ApiError> {
     let malformed =
-        || Refusal::new(400, "MalformedInput", "ChangeBatch is not valid, expected ChangeResourceRecordSetsRequest");
+        || ApiError::new(400, "MalformedInput", "ChangeBatch is not valid, expected ChangeResourceRecordSetsRequest");
     let root =
         Element::parse(body).filter(|root| root.name == "ChangeResourceRecordSetsRequest").ok_or_else(malformed)?;
-    let batch = root.child("ChangeBatch").ok_or_else(|| incomplete(&root.name, "ChangeBatch"))?;
-    let changes = batch.child("Changes").ok_or_else(|| incomplete("ChangeBatch", "Changes"))?;
+    let batch = root.child("ChangeBatch").ok_or_else(|| missing_element(&root.name, "ChangeBatch"))?;
+    let changes = batch.child("Changes").ok_or_else(|| missing_element("ChangeBatch", "Changes"))?;
     if changes.children.is_empty() {
-        return Err(incomplete("Changes", "Change"));
+        return Err(missing_element("Changes", "Change"));
     }
     let changes: Vec<Change> = changes
         .children
@@ -60,19 +60,19 @@ pub(super) fn parse(body: &str) -> Result<Vec<Change>, Refusal> {
         .enumerate()
         .map(|(index, change)| parse_change(index, change))
         .collect::<Result<_, _>>()?;
-    limits(&changes)?;
+    check_limits(&changes)?;
     Ok(changes)
 }
 
-/// The schema of the API is checked by a validating parser, whose words these are.
-fn incomplete(element: &str, expected: &str) -> Refusal {
-    Refusal::invalid_input(format!(
+/// The error of Route 53's XML schema validator for a missing element.
+fn missing_element(element: &str, expected: &str) -> ApiError {
+    ApiError::invalid_input(format!(
         "Invalid XML ; cvc-complex-type.2.4.b: The content of element '{element}' is not complete. \
          One of '{{\"{NAMESPACE}\":{expected}}}' is expected."
     ))
 }
 
-fn limits(changes: &[Change]) -> Result<(), Refusal> {
+fn check_limits(changes: &[Change]) -> Result<(), ApiError> {
     let (mut elements, mut characters) = (0, 0);
     for change in changes {
         let times = if change.action == Action::Upsert { 2 } else { 1 };
@@ -80,38 +80,38 @@ fn limits(changes: &[Change]) -> Result<(), Refusal> {
         characters += times * change.set.values.iter().map(|value| value.chars().count()).sum::<usize>();
     }
     if elements > MAX_ELEMENTS {
-        return Err(Refusal::invalid_batch(&[format!("Number of records limit of {MAX_ELEMENTS} exceeded.")]));
+        return Err(ApiError::invalid_batch(&[format!("Number of records limit of {MAX_ELEMENTS} exceeded.")]));
     }
     if characters > MAX_CHARACTERS {
-        return Err(Refusal::invalid_batch(&[format!("RDATA character limit of {MAX_CHARACTERS} exceeded.")]));
+        return Err(ApiError::invalid_batch(&[format!("RDATA character limit of {MAX_CHARACTERS} exceeded.")]));
     }
     Ok(())
 }
 
-fn parse_change(index: usize, change: &Element) -> Result<Change, Refusal> {
+fn parse_change(index: usize, change: &Element) -> Result<Change, ApiError> {
     let field = |name: &str| format!("changeBatch.changes.{}.member.{name}", index + 1);
     if change.name != "Change" {
-        return Err(incomplete("Changes", "Change"));
+        return Err(missing_element("Changes", "Change"));
     }
-    let word = change.text_of("Action").ok_or_else(|| incomplete("Change", "Action"))?;
-    let action = match word {
+    let verb = change.text_of("Action").ok_or_else(|| missing_element("Change", "Action"))?;
+    let action = match verb {
         "CREATE" => Action::Create,
         "DELETE" => Action::Delete,
         "UPSERT" => Action::Upsert,
         other => {
-            return Err(Refusal::validation(
+            return Err(ApiError::validation(
                 other,
                 &field("action"),
                 "satisfy enum value set: [CREATE, DELETE, UPSERT]",
             ));
         }
     };
-    let set = change.child("ResourceRecordSet").ok_or_else(|| incomplete("Change", "ResourceRecordSet"))?;
-    let name = set.text_of("Name").ok_or_else(|| incomplete("ResourceRecordSet", "Name"))?;
-    let kind = set.text_of("Type").ok_or_else(|| incomplete("ResourceRecordSet", "Type"))?;
+    let set = change.child("ResourceRecordSet").ok_or_else(|| missing_element("Change", "ResourceRecordSet"))?;
+    let name = set.text_of("Name").ok_or_else(|| missing_element("ResourceRecordSet", "Name"))?;
+    let kind = set.text_of("Type").ok_or_else(|| missing_element("ResourceRecordSet", "Type"))?;
     if !TYPES.contains(&kind) {
         let constraint = format!("satisfy enum value set: [{}]", TYPES.join(", "));
-        return Err(Refusal::validation(kind, &field("resourceRecordSet.type"), &constraint));
+        return Err(ApiError::validation(kind, &field("resourceRecordSet.type"), &constraint));
     }
     let set_identifier = set.text_of("SetIdentifier");
     if let Some(identifier) = set_identifier.filter(|text| text.is_empty() || text.len() > MAX_SET_IDENTIFIER) {
@@ -120,26 +120,27 @@ fn parse_change(index: usize, change: &Element) -> Result<Change, Refusal> {
         } else {
             format!("have length less than or equal to {MAX_SET_IDENTIFIER}")
         };
-        return Err(Refusal::validation(identifier, &field("resourceRecordSet.setIdentifier"), &constraint));
+        return Err(ApiError::validation(identifier, &field("resourceRecordSet.setIdentifier"), &constraint));
     }
-    let with = format!("[Action={word}, Name={name}, Type={kind}, SetIdentifier={}]", set_identifier.unwrap_or("null"));
+    let context =
+        format!("[Action={verb}, Name={name}, Type={kind}, SetIdentifier={}]", set_identifier.unwrap_or("null"));
 
     let ttl = set.text_of("TTL").map(|text| {
         text.parse::<i64>()
             .map_err(|_| {
-                Refusal::invalid_input(format!(
+                ApiError::invalid_input(format!(
                     "Invalid XML ; cvc-datatype-valid.1.2.1: '{text}' is not a valid value for 'integer'."
                 ))
             })
             .and_then(|ttl| match ttl {
                 // RFC 2181 section 8.
                 0..=2_147_483_647 => Ok(u32::try_from(ttl).unwrap_or_default()),
-                ..0 => Err(Refusal::validation(
+                ..0 => Err(ApiError::validation(
                     text,
                     &field("resourceRecordSet.tTL"),
                     "have value greater than or equal to 0",
                 )),
-                _ => Err(Refusal::validation(
+                _ => Err(ApiError::validation(
                     text,
                     &field("resourceRecordSet.tTL"),
                     "have value less than or equal to 2147483647",
@@ -157,30 +158,30 @@ fn parse_change(index: usize, change: &Element) -> Result<Change, Refusal> {
         (None, _, _) => Some("none"),
     };
     if let Some(found) = found {
-        return Err(Refusal::invalid_input(format!(
+        return Err(ApiError::invalid_input(format!(
             "Invalid request: Expected exactly one of [AliasTarget, all of [TTL, and ResourceRecords], or \
-             TrafficPolicyInstanceId], but found {found} in Change with {with}"
+             TrafficPolicyInstanceId], but found {found} in Change with {context}"
         )));
     }
     if values.len() > MAX_VALUES {
-        return Err(Refusal::invalid_batch(&[format!("Cannot have more than {MAX_VALUES} records in a RRSet.")]));
+        return Err(ApiError::invalid_batch(&[format!("Cannot have more than {MAX_VALUES} records in a RRSet.")]));
     }
-    let routing = parse_routing(set, &field("resourceRecordSet"), &with)?;
+    let routing = parse_routing(set, &field("resourceRecordSet"), &context)?;
     match (&routing, set_identifier) {
         (Some(_), None) => {
-            return Err(Refusal::invalid_input(format!(
-                "Invalid request: Missing field 'SetIdentifier' in Change with {with}"
+            return Err(ApiError::invalid_input(format!(
+                "Invalid request: Missing field 'SetIdentifier' in Change with {context}"
             )));
         }
         (Some(Routing::MultiValue), Some(_)) if alias.is_some() => {
-            return Err(Refusal::invalid_input(format!(
-                "Invalid request: Unexpected field 'AliasTarget' beside 'MultiValueAnswer' in Change with {with}"
+            return Err(ApiError::invalid_input(format!(
+                "Invalid request: Unexpected field 'AliasTarget' beside 'MultiValueAnswer' in Change with {context}"
             )));
         }
         _ => {}
     }
     let set = RecordSet {
-        // What is wrong with a name is said of the batch.
+        // An invalid name is reported later, as `InvalidChangeBatch`.
         name: Name::parse(name).map_or_else(|_| name.to_owned(), |name| name.escaped()),
         kind: kind.to_owned(),
         set_identifier: set_identifier.map(str::to_owned),
@@ -193,12 +194,12 @@ fn parse_change(index: usize, change: &Element) -> Result<Change, Refusal> {
     Ok(Change { action, set })
 }
 
-fn parse_alias(target: &Element) -> Result<AliasTarget, Refusal> {
-    // In any order: the SDK for Go sorts them by name, that for Rust does not, and the service takes both.
+fn parse_alias(target: &Element) -> Result<AliasTarget, ApiError> {
+    // Route 53 accepts the elements in any order: the Go SDK sorts them by name, and the Rust SDK does not.
     let known = ["HostedZoneId", "DNSName", "EvaluateTargetHealth"];
     let missing: Vec<&str> = known.into_iter().filter(|name| target.child(name).is_none()).collect();
     if let Some(child) = target.children.iter().find(|child| !known.contains(&&*child.name)) {
-        return Err(Refusal::invalid_input(format!(
+        return Err(ApiError::invalid_input(format!(
             "Invalid XML ; cvc-complex-type.2.4.a: Invalid content was found starting with element '{}'. \
              One of '{{\"{NAMESPACE}\":{}}}' is expected.",
             child.name,
@@ -206,24 +207,24 @@ fn parse_alias(target: &Element) -> Result<AliasTarget, Refusal> {
         )));
     }
     if let Some(missing) = missing.first() {
-        return Err(incomplete("AliasTarget", missing));
+        return Err(missing_element("AliasTarget", missing));
     }
     let text = |name| target.text_of(name).unwrap_or_default();
     let zone_id = text("HostedZoneId").trim_start_matches("/hostedzone/").to_owned();
     let evaluate_target_health = text("EvaluateTargetHealth") == "true";
-    let name = Name::parse(text("DNSName")).map_err(|problem| Refusal::invalid_batch(&[problem]))?.escaped();
+    let name = Name::parse(text("DNSName")).map_err(|problem| ApiError::invalid_batch(&[problem]))?.escaped();
     if evaluate_target_health && zone_id == alias::CLOUDFRONT {
-        return Err(Refusal::invalid_batch(&[format!(
+        return Err(ApiError::invalid_batch(&[format!(
             "EvaluateTargetHealth is not supported for an alias that targets {name} in zone {zone_id}"
         )]));
     }
     Ok(AliasTarget { zone_id, name, evaluate_target_health })
 }
 
-fn parse_routing(set: &Element, field: &str, with: &str) -> Result<Option<Routing>, Refusal> {
+fn parse_routing(set: &Element, field: &str, context: &str) -> Result<Option<Routing>, ApiError> {
     let mut found = Vec::new();
     if let Some(text) = set.text_of("Weight") {
-        let refuse = |constraint: &str| Refusal::validation(text, &format!("{field}.weight"), constraint);
+        let refuse = |constraint: &str| ApiError::validation(text, &format!("{field}.weight"), constraint);
         found.push(Routing::Weight(match text.parse::<i64>() {
             Ok(weight @ 0..=255) => u8::try_from(weight).unwrap_or_default(),
             Ok(256..) => return Err(refuse("have value less than or equal to 255")),
@@ -233,7 +234,7 @@ fn parse_routing(set: &Element, field: &str, with: &str) -> Result<Option<Routin
     if let Some(region) = set.text_of("Region") {
         let known = region.split('-').count() >= 3 && region.ends_with(|last: char| last.is_ascii_digit());
         if !known {
-            return Err(Refusal::validation(
+            return Err(ApiError::validation(
                 region,
                 &format!("{field}.region"),
                 "satisfy enum value set: [us-east-1, …]",
@@ -241,37 +242,39 @@ fn parse_routing(set: &Element, field: &str, with: &str) -> Result<Option<Routin
         }
         found.push(Routing::Region(region.to_owned()));
     }
-    if let Some(place) = set.child("GeoLocation") {
-        let part = |name| place.text_of(name).map(str::to_owned);
+    if let Some(location) = set.child("GeoLocation") {
+        let part = |name| location.text_of(name).map(str::to_owned);
         let (continent, country, subdivision) = (part("ContinentCode"), part("CountryCode"), part("SubdivisionCode"));
-        let sound = match (&continent, &country, &subdivision) {
+        let is_valid = match (&continent, &country, &subdivision) {
             (Some(continent), None, None) => CONTINENTS.iter().any(|(code, _)| code == continent),
             (None, Some(country), None) => country == "*" || country.len() == 2,
             (None, Some(country), Some(_)) => country.len() == 2,
             _ => false,
         };
-        if !sound {
-            return Err(Refusal::invalid_input(format!("Invalid request: Invalid GeoLocation in Change with {with}")));
+        if !is_valid {
+            return Err(ApiError::invalid_input(format!(
+                "Invalid request: Invalid GeoLocation in Change with {context}"
+            )));
         }
         found.push(Routing::GeoLocation { continent, country, subdivision });
     }
     if let Some(role) = set.text_of("Failover") {
         if !["PRIMARY", "SECONDARY"].contains(&role) {
             let constraint = "satisfy enum value set: [PRIMARY, SECONDARY]";
-            return Err(Refusal::validation(role, &format!("{field}.failover"), constraint));
+            return Err(ApiError::validation(role, &format!("{field}.failover"), constraint));
         }
         found.push(Routing::Failover(role.to_owned()));
     }
     if set.text_of("MultiValueAnswer") == Some("true") {
         found.push(Routing::MultiValue);
     }
-    if let Some(place) = set.child("GeoProximityLocation") {
-        let bias = place.text_of("Bias").unwrap_or("0");
+    if let Some(location) = set.child("GeoProximityLocation") {
+        let bias = location.text_of("Bias").unwrap_or("0");
         let bias = bias.parse::<i8>().ok().filter(|bias| (-99..=99).contains(bias)).ok_or_else(|| {
-            Refusal::validation(bias, &format!("{field}.geoProximityLocation.bias"), "have value between -99 and 99")
+            ApiError::validation(bias, &format!("{field}.geoProximityLocation.bias"), "have value between -99 and 99")
         })?;
-        let part = |name| place.text_of(name).map(str::to_owned);
-        let coordinates = place.child("Coordinates").map(|point| {
+        let part = |name| location.text_of(name).map(str::to_owned);
+        let coordinates = location.child("Coordinates").map(|point| {
             (
                 point.text_of("Latitude").unwrap_or_default().to_owned(),
                 point.text_of("Longitude").unwrap_or_default().to_owned(),
@@ -288,14 +291,14 @@ fn parse_routing(set: &Element, field: &str, with: &str) -> Result<Option<Routin
         let part = |name| config.text_of(name).unwrap_or_default().to_owned();
         found.push(Routing::Cidr { collection: part("CollectionId"), location: part("LocationName") });
     }
-    let told = match (found.len(), set.child("SetIdentifier")) {
+    let quantity = match (found.len(), set.child("SetIdentifier")) {
         (0, Some(_)) => "none",
         (2.., _) => "more than one",
         _ => return Ok(found.pop()),
     };
-    Err(Refusal::invalid_input(format!(
+    Err(ApiError::invalid_input(format!(
         "Invalid request: Expected exactly one of [Weight, Region, Failover, GeoLocation, MultiValueAnswer, \
-         GeoProximityLocation, or CidrRoutingConfig], but found {told} in Change with {with}"
+         GeoProximityLocation, or CidrRoutingConfig], but found {quantity} in Change with {context}"
     )))
 }
 

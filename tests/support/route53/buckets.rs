@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Instant};
 pub(super) const AWS: [(&str, u32, f64); 4] =
     [("requests", 50, 10.0), ("changes", 1500, 100.0), ("CreateHealthCheck", 50, 0.5), ("DeleteHealthCheck", 15, 3.0)];
 
-/// Buckets by name. What has no bucket is not limited.
+/// Buckets by name. An action without a bucket is not limited.
 #[derive(Default)]
 pub(super) struct Buckets(BTreeMap<&'static str, Bucket>);
 

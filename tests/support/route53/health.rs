@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    refusal::Refusal,
+    error::ApiError,
     xml::{Element, NAMESPACE, Writer},
 };
 
@@ -56,11 +56,11 @@ impl HealthChecks {
         Self { by_id: BTreeMap::new(), quota: QUOTA, used_up: BTreeSet::new() }
     }
 
-    pub(super) fn create(&mut self, number: u64, body: &str) -> Result<String, Refusal> {
+    pub(super) fn create(&mut self, number: u64, body: &str) -> Result<String, ApiError> {
         let root = Element::parse(body).unwrap_or_default();
         let reference = root.text_of("CallerReference").unwrap_or_default().to_owned();
         if !(1..=64).contains(&reference.len()) {
-            return Err(Refusal::validation(&reference, "callerReference", "have length between 1 and 64"));
+            return Err(ApiError::validation(&reference, "callerReference", "have length between 1 and 64"));
         }
         let elements = root.child("HealthCheckConfig").into_iter().flat_map(|config| &config.children);
         let mut config: BTreeMap<_, _> = elements.map(|one| (one.name.clone(), one.text.clone())).collect();
@@ -75,16 +75,16 @@ impl HealthChecks {
             config.entry(name.to_owned()).or_insert_with(|| default.to_owned());
         }
         if let Some(problem) = problem(&config) {
-            return Err(Refusal::invalid_input(problem));
+            return Err(ApiError::invalid_input(problem));
         }
         let same = self.by_id.iter().find(|(_, check)| check.reference == reference);
         if self.used_up.contains(&reference) || same.is_some_and(|(_, check)| check.config != config) {
-            return Err(Refusal::new(409, "HealthCheckAlreadyExists", "The caller reference has been used before."));
+            return Err(ApiError::new(409, "HealthCheckAlreadyExists", "The caller reference has been used before."));
         }
         let id = match same {
             Some((id, _)) => id.clone(),
             None if self.by_id.len() >= self.quota => {
-                return Err(Refusal::new(400, "TooManyHealthChecks", "The limit of active health checks is reached."));
+                return Err(ApiError::new(400, "TooManyHealthChecks", "The limit of active health checks is reached."));
             }
             None => format!("00000000-0000-4000-8000-{number:012}"),
         };
@@ -95,7 +95,7 @@ impl HealthChecks {
     }
 
     /// Like the service, this deletes a check that is in use.
-    pub(super) fn delete(&mut self, id: &str) -> Result<String, Refusal> {
+    pub(super) fn delete(&mut self, id: &str) -> Result<String, ApiError> {
         self.used_up.insert(self.by_id.remove(id).ok_or_else(|| missing(id))?.reference);
         Ok(Writer::new("DeleteHealthCheckResponse", NAMESPACE).finish())
     }
@@ -111,7 +111,7 @@ impl HealthChecks {
         writer.finish()
     }
 
-    pub(super) fn tag(&mut self, id: &str, body: &str) -> Result<String, Refusal> {
+    pub(super) fn tag(&mut self, id: &str, body: &str) -> Result<String, ApiError> {
         let root = Element::parse(body).unwrap_or_default();
         let check = self.by_id.get_mut(id).ok_or_else(|| missing(id))?;
         for tag in root.child("AddTags").into_iter().flat_map(|tags| &tags.children) {
@@ -119,20 +119,20 @@ impl HealthChecks {
             let is_allowed = |one: char| one.is_alphanumeric() || " +-=._:/@".contains(one);
             if !(1..=128).contains(&key.len()) || value.len() > 256 || !key.chars().chain(value.chars()).all(is_allowed)
             {
-                return Err(Refusal::invalid_input(format!("Invalid tag {key}")));
+                return Err(ApiError::invalid_input(format!("Invalid tag {key}")));
             }
             check.tags.insert(key.to_owned(), value.to_owned());
         }
         Ok(Writer::new("ChangeTagsForResourceResponse", NAMESPACE).finish())
     }
 
-    pub(super) fn tags(&self, id: &str) -> Result<Vec<(String, String)>, Refusal> {
+    pub(super) fn tags(&self, id: &str) -> Result<Vec<(String, String)>, ApiError> {
         Ok(self.by_id.get(id).ok_or_else(|| missing(id))?.tags.clone().into_iter().collect())
     }
 }
 
-fn missing(id: &str) -> Refusal {
-    Refusal::new(404, "NoSuchHealthCheck", format!("A health check with id {id} does not exist."))
+fn missing(id: &str) -> ApiError {
+    ApiError::new(404, "NoSuchHealthCheck", format!("A health check with id {id} does not exist."))
 }
 
 fn problem(config: &BTreeMap<String, String>) -> Option<&'static str> {

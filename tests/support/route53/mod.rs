@@ -1,43 +1,43 @@
-//! Route 53 in the same process: the REST API of 2013-04-01 on a socket, as strict as the real one, and every fault on
-//! demand.
+//! A fake, in-process Route 53: the 2013-04-01 REST API on a loopback socket, with strict validation and fault
+//! injection.
 //!
 //! ```text
-//!   an SDK ──HTTP──► answer: who asks, how often, which call ──► zone: what stands, what changes
+//!   an SDK ──HTTP──► handler: credentials, throttle, action ───► zone: record sets, validation
 //!                      ▲ Fault                                     ▲
 //!                      └── tests ──────────────────────────────────┘ create_zone, put_foreign, records
 //! ```
 //!
-//! What it holds everybody to, because lenient fakes do not:
+//! Unlike more lenient mocks, it enforces these rules:
 //!
-//! * A batch is taken as a whole or not at all, one change after the other; every problem is told. Limits count as the
-//!   service counts: 1,000 records and 32,000 characters, twice for UPSERT; [quota](Route53::set_quota) of a zone.
-//! * CREATE of what is there, DELETE of what is not or says something else, the same set twice in a batch, names outside
-//!   the zone, CNAME beside others or at the apex, policies mixed in one name and type, different TTLs of weighted sets,
-//!   aliases to nowhere, values that are none, TXT without quotation marks: refused, in the words of the service.
-//! * Names come back in lower case with octal codes (`\052`), lists sorted by reversed labels, in pages of at most 300. An
-//!   UPSERT that says the same in other words (`2001:0db8::1`) leaves the old words.
+//! * A batch is atomic, its changes apply in order, and every problem is reported. The limits are 1,000 records and
+//!   32,000 characters, with UPSERT counted twice, and the zone's [quota](Route53::set_quota).
+//! * These are rejected with Route 53's messages: CREATE of an existing set, DELETE of a missing or different set, the
+//!   same set twice in a batch, names outside the zone, a CNAME with other data or at the apex, mixed routing policies,
+//!   weighted sets with different TTLs, dangling aliases, invalid values, and unquoted TXT values.
+//! * Names are returned in lower case with octal escapes (`\052`), sorted by reversed labels, in pages of at most 300.
+//!   An UPSERT of equivalent data (`2001:0db8::1`) keeps the old spelling.
 //! * Changes are [PENDING](Route53::set_pending) for a while, a zone is [busy](Route53::set_busy) for a while, an account
 //!   has [token buckets](Route53::set_throttling) for requests, changes and health checks.
 //! * Health checks have a quota, need public addresses, and use up their caller reference. [`Query`] gives the answers that
 //!   routed sets, aliases and health checks lead to.
-//! * Requests are signed for `route53` in its region, `us-east-1` as a rule; that the signature itself is right is not checked.
+//! * Requests must be signed for `route53` in its region, usually `us-east-1`. The signature itself is not verified.
 //!
-//! The same socket is an STS, so that assumed roles and web identities can be tried: see [`Route53::allow_role`].
+//! The same socket serves STS, for assumed roles and web identities: see [`Route53::allow_role`].
 //!
-//! Errors look as they do on the wire today: `ErrorResponse`, with all problems of a batch in one message in brackets. The
-//! words are those that users report; where nobody does (a CNAME with two values, `EvaluateTargetHealth` for `CloudFront`, too
-//! many sets of one name) they are made in the same way, so tests should not rest on them.
+//! Errors have Route 53's format: `ErrorResponse`, with all problems of a batch in one bracketed message. The messages
+//! come from user reports. Those without a report (a CNAME with two values, `EvaluateTargetHealth` for `CloudFront`,
+//! too many sets of one name) are invented, so tests should not depend on them.
 
 mod alias;
-mod answer;
 mod batch;
 mod buckets;
+mod error;
+mod handler;
 mod health;
+mod iam;
 mod name;
-mod policy;
 mod rdata;
 mod record;
-mod refusal;
 mod resolve;
 mod sts;
 mod xml;
@@ -59,12 +59,12 @@ pub use self::{
     record::{AliasTarget, RecordSet, Routing},
     resolve::Query,
 };
-use self::{buckets::Buckets, health::HealthChecks, name::Name, policy::Policy, zone::Zone};
+use self::{buckets::Buckets, health::HealthChecks, iam::Policy, name::Name, zone::Zone};
 
-/// Sets that a zone may have unless Amazon raises it (Route 53 Developer Guide, "Quotas").
+/// The default quota of record sets per zone (Route 53 Developer Guide, "Quotas").
 const QUOTA: usize = 10_000;
 
-/// What goes wrong with a request. What is not said to have an effect has none.
+/// A fault to inject into a request. The request has no effect unless the variant says so.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
     /// 400 `Throttling`.
@@ -85,32 +85,32 @@ pub enum Fault {
     ServiceUnavailable,
     /// 400 `InvalidChangeBatch` with this problem.
     InvalidChangeBatch(String),
-    /// 200 with something that is no XML.
+    /// 200 with a body that is not XML.
     Garbage,
-    /// 200 with half of the right answer, as if that were all; with its effect.
+    /// The request takes effect, and gets 200 with only the first half of the body.
     Half,
-    /// No answer, ever.
+    /// The request never gets a response.
     Hang,
-    /// No answer, ever; with its effect.
+    /// The request takes effect, but never gets a response.
     HangAfter,
     /// The connection breaks.
     Cut,
-    /// The connection breaks instead of the answer; with its effect.
+    /// The request takes effect, and the connection breaks before the response.
     CutAfter,
 }
 
-/// A request that came in.
+/// A logged request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
-    /// As in `ListHostedZones`.
+    /// The API action, such as `ListHostedZones`.
     pub action: String,
-    /// The access key that signed it; of an assumed role, the role's ARN.
+    /// The access key that signed the request, or the ARN of an assumed role.
     pub identity: String,
-    /// The zone that it was about, without `/hostedzone/`.
+    /// The hosted zone ID in the path, without `/hostedzone/`.
     pub zone_id: Option<String>,
-    /// The change that it asked about.
+    /// The change ID in the path.
     pub change_id: Option<String>,
-    /// The code of the refusal.
+    /// The error code, if the request failed.
     pub refused: Option<String>,
 }
 
@@ -122,44 +122,44 @@ pub struct Route53 {
     thread: Option<JoinHandle<()>>,
 }
 
-/// What the account has.
+/// The state of the account.
 struct Inner {
     /// By ID without `/hostedzone/`.
     zones: BTreeMap<String, Zone>,
     /// When each change is INSYNC; none for never. By ID without `/change/`.
     changes: BTreeMap<String, Option<Instant>>,
-    /// Until when a zone takes no changes.
+    /// The time until which each zone rejects changes.
     busy: BTreeMap<String, Instant>,
     batches: BTreeMap<String, Vec<Vec<Change>>>,
     health_checks: HealthChecks,
     /// IDs of health checks that were deleted while a set used them.
     deleted_in_use: Vec<String>,
-    /// Problems of names, by name as the API returns it.
+    /// The injected error message for each name, keyed by its escaped form.
     refused: BTreeMap<String, String>,
     /// External IDs of roles by ARN.
     roles: BTreeMap<String, Option<String>>,
     /// ARNs of roles by access key.
     sessions: BTreeMap<String, String>,
-    /// What everybody may do; none for everything.
+    /// The IAM policy of all callers. `None` allows everything.
     policy: Option<Policy>,
     pending: Duration,
     busy_for: Duration,
     rate: Option<u32>,
     buckets: Buckets,
     quota: usize,
-    /// When the requests of the last second came.
+    /// The arrival times of the requests in the last second.
     recent: VecDeque<Instant>,
-    faults: Vec<Planned>,
+    faults: Vec<ScheduledFault>,
     log: Vec<Call>,
-    numbered: u64,
+    last_number: u64,
 }
 
-/// A fault that is to come.
-struct Planned {
-    /// `*` for all.
+/// A scheduled fault.
+struct ScheduledFault {
+    /// The API action, or `*` for all.
     action: String,
     fault: Fault,
-    /// Requests that go well before.
+    /// The number of requests that succeed first.
     after: u32,
     times: u32,
 }
@@ -182,7 +182,7 @@ impl Route53 {
             runtime.block_on(async {
                 let listener = TcpListener::from_std(listener).expect("a listener");
                 tokio::select! {
-                    () = answer::serve(&listener, &shared) => {}
+                    () = handler::serve(&listener, &shared) => {}
                     _ = stopped => {}
                 }
             });
@@ -190,18 +190,18 @@ impl Route53 {
         Self { inner, address, stop: Some(stop), thread: Some(thread) }
     }
 
-    /// Where it listens, as in `http://127.0.0.1:41234`.
+    /// The URL, such as `http://127.0.0.1:41234`.
     pub fn endpoint(&self) -> String {
         format!("http://{}", self.address)
     }
 
-    /// Makes a zone with SOA and NS; its ID, without `/hostedzone/`.
+    /// Creates a zone with SOA and NS records. Returns its ID, without `/hostedzone/`.
     ///
     /// # Panics
     ///
-    /// If the apex is no name.
+    /// If the apex is not a valid name.
     pub fn create_zone(&self, apex: &str, private: bool, tags: &[(&str, &str)]) -> String {
-        let apex = Name::parse(apex).expect("a test names what can be named");
+        let apex = Name::parse(apex).expect("a valid name");
         let tags = tags.iter().map(|&(key, value)| (key.to_owned(), value.to_owned())).collect();
         let mut inner = self.lock();
         let id = format!("Z{:020}", inner.number());
@@ -218,12 +218,12 @@ impl Route53 {
         self.lock().zones.get_mut(id).expect("a zone").region = region;
     }
 
-    /// Deletes a zone with all that is in it.
+    /// Deletes a zone and its records.
     pub fn delete_zone(&self, id: &str) {
         self.lock().zones.remove(id);
     }
 
-    /// All sets of a zone, SOA and NS too, in the order of lists.
+    /// All record sets of a zone, including SOA and NS, in listing order.
     ///
     /// # Panics
     ///
@@ -232,7 +232,7 @@ impl Route53 {
         self.lock().zones[id].sets().cloned().collect()
     }
 
-    /// What somebody else writes: not counted, not checked, in place of what is there.
+    /// Creates or replaces a set as another writer, without logging or validation.
     ///
     /// # Panics
     ///
@@ -241,22 +241,22 @@ impl Route53 {
         self.lock().zones.get_mut(id).expect("a zone").put(set);
     }
 
-    /// What somebody else deletes; true if it was there.
+    /// Deletes a set as another writer. Returns whether it existed.
     ///
     /// # Panics
     ///
-    /// If there is no such zone, or the name is none.
+    /// If there is no such zone, or the name is invalid.
     pub fn remove_foreign(&self, id: &str, name: &str, kind: &str, set_identifier: Option<&str>) -> bool {
-        let name = Name::parse(name).expect("a test names what can be named");
+        let name = Name::parse(name).expect("a valid name");
         self.lock().zones.get_mut(id).expect("a zone").remove(&name, kind, set_identifier)
     }
 
-    /// The batches that a zone has taken, in their order.
+    /// The batches that were applied to a zone, in order.
     pub fn batches(&self, id: &str) -> Vec<Vec<Change>> {
         self.lock().batches.get(id).cloned().unwrap_or_default()
     }
 
-    /// Makes a health check that sets may name.
+    /// Creates a health check that record sets can refer to.
     pub fn add_health_check(&self, id: &str) {
         let config = [("Type".to_owned(), "TCP".to_owned())].into();
         let check = HealthCheck { reference: id.to_owned(), config, ..HealthCheck::default() };
@@ -274,7 +274,7 @@ impl Route53 {
         self.health_checks().into_iter().filter(|(_, check)| fails(check)).map(|(id, _)| id).collect()
     }
 
-    /// Changes health checks as somebody else would: not counted and not checked.
+    /// Edits health checks as another writer, without logging or validation.
     pub fn edit_health_checks(&self, edit: impl FnOnce(&mut BTreeMap<String, HealthCheck>)) {
         edit(&mut self.lock().health_checks.by_id);
     }
@@ -289,21 +289,21 @@ impl Route53 {
         self.lock().deleted_in_use.clone()
     }
 
-    /// Has STS hand out sessions of a role; with an external ID, to those who know it.
+    /// Lets callers assume a role. If it has an external ID, they must supply it.
     pub fn allow_role(&self, arn: &str, external_id: Option<&str>) {
         self.lock().roles.insert(arn.to_owned(), external_id.map(str::to_owned));
     }
 
-    /// Allows what this IAM policy allows, and nothing else: everything unless set.
+    /// Enforces this IAM policy. By default, everything is allowed.
     ///
     /// # Panics
     ///
-    /// If the policy says something that is not looked at.
+    /// If the policy uses an unsupported element.
     pub fn set_policy(&self, policy: &serde_json::Value) {
         self.lock().policy = Some(Policy::read(policy));
     }
 
-    /// Requests by action, refused ones too. Those of STS are `AssumeRole` and `AssumeRoleWithWebIdentity`.
+    /// The number of requests per action, including failures and STS's `AssumeRole` and `AssumeRoleWithWebIdentity`.
     pub fn calls(&self) -> BTreeMap<String, u64> {
         let mut calls = BTreeMap::new();
         for call in &self.lock().log {
@@ -322,18 +322,18 @@ impl Route53 {
         self.lock().log.iter().filter(|call| call.refused.as_deref() == Some("Throttling")).count()
     }
 
-    /// How long changes are PENDING: not at all unless set; [`Duration::MAX`] for ever.
+    /// Sets how long changes stay PENDING. The default is zero, and [`Duration::MAX`] means forever.
     pub fn set_pending(&self, pending: Duration) {
         self.lock().pending = pending;
     }
 
-    /// Makes everything INSYNC that is PENDING.
+    /// Marks all changes as INSYNC.
     pub fn settle(&self) {
         let now = Instant::now();
         self.lock().changes.values_mut().for_each(|change| *change = Some(now));
     }
 
-    /// How long a zone refuses changes with `PriorRequestNotComplete` after it took one: not at all unless set.
+    /// Sets how long a zone returns `PriorRequestNotComplete` after each batch. The default is zero.
     pub fn set_busy(&self, busy: Duration) {
         self.lock().busy_for = busy;
     }
@@ -351,7 +351,7 @@ impl Route53 {
         self.lock().buckets.set(name, capacity, per_second);
     }
 
-    /// How many requests are answered in any second, whatever the buckets hold: all unless set.
+    /// Limits the requests per second, in addition to the token buckets. By default there is no limit.
     pub fn set_rate(&self, rate: Option<u32>) {
         self.lock().rate = rate;
     }
@@ -361,23 +361,23 @@ impl Route53 {
         self.lock().quota = quota;
     }
 
-    /// The next so many requests of an action (`*`: of any) go wrong, after those of earlier calls of this.
+    /// Injects a fault into the next `times` requests of an action (`*` for any), after faults scheduled earlier.
     pub fn fail(&self, action: &str, fault: Fault, times: u32) {
-        self.lock().faults.push(Planned { action: action.to_owned(), fault, after: 0, times });
+        self.lock().faults.push(ScheduledFault { action: action.to_owned(), fault, after: 0, times });
     }
 
-    /// One request of an action (`*`: of any) goes wrong, after so many that go well.
+    /// Injects a fault into one request of an action (`*` for any), following `after` successful requests.
     pub fn fail_after(&self, action: &str, after: u32, fault: Fault) {
-        self.lock().faults.push(Planned { action: action.to_owned(), fault, after, times: 1 });
+        self.lock().faults.push(ScheduledFault { action: action.to_owned(), fault, after, times: 1 });
     }
 
-    /// Batches that touch this name are refused with this problem; none ends it.
+    /// Rejects batches that change this name with the message `problem`. `None` accepts them again.
     ///
     /// # Panics
     ///
-    /// If the name is none.
+    /// If the name is invalid.
     pub fn refuse(&self, name: &str, problem: Option<&str>) {
-        let name = Name::parse(name).expect("a test names what can be named").escaped();
+        let name = Name::parse(name).expect("a valid name").escaped();
         let mut inner = self.lock();
         match problem {
             Some(problem) => inner.refused.insert(name, problem.to_owned()),
@@ -385,8 +385,8 @@ impl Route53 {
         };
     }
 
-    /// Nothing more goes wrong.
-    pub fn mend(&self) {
+    /// Removes all scheduled faults.
+    pub fn clear_faults(&self) {
         self.lock().faults.clear();
     }
 
@@ -399,7 +399,7 @@ impl Drop for Route53 {
     fn drop(&mut self) {
         drop(self.stop.take());
         if let Some(thread) = self.thread.take() {
-            // Its panic is told already.
+            // A panic of the thread has already been printed.
             let _ = thread.join();
         }
     }
@@ -426,31 +426,32 @@ impl Inner {
             recent: VecDeque::new(),
             faults: Vec::new(),
             log: Vec::new(),
-            numbered: 0,
+            last_number: 0,
         }
     }
 
-    /// A number that nothing else has.
+    /// Returns a unique number for an ID.
     fn number(&mut self) -> u64 {
-        self.numbered += 1;
-        self.numbered
+        self.last_number += 1;
+        self.last_number
     }
 
-    /// The fault that this request has.
+    /// Takes the fault that is scheduled for this request, if any.
     fn fault(&mut self, action: &str) -> Option<Fault> {
-        let planned = self.faults.iter_mut().find(|planned| planned.action == "*" || planned.action == action)?;
-        if planned.after > 0 {
-            planned.after -= 1;
+        let scheduled =
+            self.faults.iter_mut().find(|scheduled| scheduled.action == "*" || scheduled.action == action)?;
+        if scheduled.after > 0 {
+            scheduled.after -= 1;
             return None;
         }
-        planned.times = planned.times.saturating_sub(1);
-        let fault = planned.fault.clone();
-        self.faults.retain(|planned| planned.times > 0);
+        scheduled.times = scheduled.times.saturating_sub(1);
+        let fault = scheduled.fault.clone();
+        self.faults.retain(|scheduled| scheduled.times > 0);
         Some(fault)
     }
 
     /// True if this request finds a bucket empty, or is one too many in the last second.
-    fn too_many(&mut self, action: &str) -> bool {
+    fn is_throttled(&mut self, action: &str) -> bool {
         let now = Instant::now();
         if !(self.buckets.take("requests", 1, now) && self.buckets.take(action, 1, now)) {
             return true;
@@ -469,8 +470,8 @@ impl Inner {
 
 /// The provider's setting `quotas` for a service that does not throttle.
 pub fn unlimited_quotas() -> serde_json::Value {
-    let most = serde_json::json!({"burst": 1_000_000, "perSecond": 1_000_000});
-    serde_json::json!({"changes": most, "createHealthCheck": most, "deleteHealthCheck": most})
+    let unlimited = serde_json::json!({"burst": 1_000_000, "perSecond": 1_000_000});
+    serde_json::json!({"changes": unlimited, "createHealthCheck": unlimited, "deleteHealthCheck": unlimited})
 }
 
 fn lock(inner: &Mutex<Inner>) -> MutexGuard<'_, Inner> {

@@ -1,7 +1,7 @@
-//! Names as Route 53 keeps them: in lower case, and with octal codes for all but letters, digits, `-`, `_`.
+//! Domain names as Route 53 stores them: lower case, with octal escapes for all but letters, digits, `-` and `_`.
 
-/// Characters beside letters, digits and dots that may stand in a name as they are (Route 53 Developer Guide, "DNS
-/// domain name format"). A backslash only begins a code.
+/// The punctuation that a name may contain unescaped (Route 53 Developer Guide, "DNS domain name format"). A backslash
+/// always starts an escape.
 const ALLOWED: &[u8] = b"!\"#$%&'()*+,-/:;<=>?@[]^_`{|}~";
 
 /// An absolute name.
@@ -12,13 +12,14 @@ pub(super) struct Name {
 }
 
 impl Name {
-    /// A name with or without its final dot.
+    /// Parses a name with or without its trailing dot.
     ///
     /// # Errors
     ///
-    /// What the service says is wrong with it.
+    /// Route 53's error message for an invalid name.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let problem = |code: &str, words: &str| format!("FATAL problem: {code} ({words}) encountered with '{text}'");
+        let problem =
+            |code: &str, message: &str| format!("FATAL problem: {code} ({message}) encountered with '{text}'");
         if text.is_empty() {
             return Err(problem("DomainNameEmpty", "Domain name is empty"));
         }
@@ -43,7 +44,7 @@ impl Name {
         if labels.iter().any(Vec::is_empty) {
             return Err(problem("DomainLabelEmpty", "Domain label is empty"));
         }
-        // RFC 1035 section 2.3.4, which the service holds everybody to.
+        // Route 53 enforces the size limits of RFC 1035 section 2.3.4.
         if labels.iter().any(|label| label.len() > 63) {
             return Err(problem("DomainLabelTooLong", "Domain label is too long"));
         }
@@ -68,14 +69,14 @@ impl Name {
         text
     }
 
-    /// What lists are sorted by: labels in reverse, each with a dot behind it, so that characters that come before the
-    /// dot in ASCII (`*`, `-`) put a longer label before a shorter one (`ListResourceRecordSets`, "Sort order").
+    /// The sort key for listings: the labels in reverse, each followed by a dot. Characters below the dot in ASCII
+    /// (`*`, `-`) therefore sort a longer label before its prefix (`ListResourceRecordSets`, "Sort order").
     pub(super) fn order(&self) -> Vec<u8> {
         self.labels.iter().rev().flat_map(|label| label.iter().copied().chain([b'.'])).collect()
     }
 
     /// True for the zone's apex and everything below.
-    pub(super) fn lies_in(&self, apex: &Self) -> bool {
+    pub(super) fn is_at_or_below(&self, apex: &Self) -> bool {
         self.labels.ends_with(&apex.labels)
     }
 }
@@ -86,7 +87,7 @@ fn push(labels: &mut [Vec<u8>], octet: u8) {
     }
 }
 
-/// Three octal digits, and what follows.
+/// Parses three octal digits. Returns their value and the remaining input.
 pub(super) fn octal(text: &[u8]) -> Option<(u8, &[u8])> {
     let (digits, rest) = text.split_at_checked(3)?;
     let digits =
@@ -99,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_come_back_in_lower_case_with_codes() {
+    fn names_are_lowercased_and_escaped() {
         for (sent, kept) in [
             ("*.Example.COM", "\\052.example.com."),
             ("\\052.example.com.", "\\052.example.com."),
@@ -112,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_names_are_refused_in_the_words_of_the_service() {
+    fn invalid_names_get_the_messages_of_route53() {
         let long = "a".repeat(64);
         for (sent, code) in [
             ("", "DomainNameEmpty (Domain name is empty) encountered with ''"),
@@ -125,8 +126,8 @@ mod tests {
             (&long, "DomainLabelTooLong"),
             (&[&long[..50]; 6].join("."), "DomainNameTooLong"),
         ] {
-            let told = Name::parse(sent).expect_err(sent);
-            assert!(told.starts_with("FATAL problem: ") && told.contains(code), "{sent}: {told}");
+            let error = Name::parse(sent).expect_err(sent);
+            assert!(error.starts_with("FATAL problem: ") && error.contains(code), "{sent}: {error}");
         }
     }
 

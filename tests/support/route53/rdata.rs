@@ -1,7 +1,7 @@
-//! Values of records: what the service takes for each type, and what it says about the rest.
+//! Validates and normalizes record values as Route 53 does.
 //!
-//! Codes and words are those that users of the service report (`ARRDATAIllegalIPv4Address`, `CharacterStringTooLong`,
-//! `MXRRDATANotTwoFields`, …); for what nobody reports, the code is made in the same way.
+//! Error codes and messages come from user reports (`ARRDATAIllegalIPv4Address`, `CharacterStringTooLong`,
+//! `MXRRDATANotTwoFields`, …). Those without a report are invented in the same style.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -18,19 +18,19 @@ const MAX_STRING: usize = 255;
 /// The longest value of a TXT record, in characters (Route 53 Developer Guide, "TXT record type").
 const MAX_TXT: usize = 4000;
 
-/// The value in a form that is equal for equal data.
+/// Normalizes a value, so that equivalent spellings compare equal.
 ///
 /// # Errors
 ///
-/// What the service says is wrong with it.
+/// Route 53's error message for an invalid value.
 pub(super) fn canonical(kind: &str, value: &str) -> Result<String, String> {
-    let problem = |code: &str, words: &str| {
-        Err(format!("Invalid Resource Record: 'FATAL problem: {code} ({words}) encountered with '{value}''"))
+    let problem = |code: &str, description: &str| {
+        Err(format!("Invalid Resource Record: 'FATAL problem: {code} ({description}) encountered with '{value}''"))
     };
     let fields: Vec<&str> = value.split_whitespace().collect();
     let name = |text: &str| {
-        Name::parse(text).map(|name| name.escaped()).map_err(|told| {
-            format!("Invalid Resource Record: '{}'", told.replace(&format!("'{text}'"), &format!("'{value}'")))
+        Name::parse(text).map(|name| name.escaped()).map_err(|message| {
+            format!("Invalid Resource Record: '{}'", message.replace(&format!("'{text}'"), &format!("'{value}'")))
         })
     };
     let number = |text: &str| text.parse::<u16>().ok();
@@ -69,7 +69,7 @@ pub(super) fn canonical(kind: &str, value: &str) -> Result<String, String> {
                 problem("CharacterStringTooLong", "Value is too long")
             }
             Ok(strings) => Ok(format!("{strings:?}")),
-            Err((code, words)) => problem(code, words),
+            Err((code, description)) => problem(code, description),
         },
         "CAA" => match fields[..] {
             [flags, tag, ..]
@@ -96,8 +96,8 @@ pub(super) fn canonical(kind: &str, value: &str) -> Result<String, String> {
     }
 }
 
-/// Quoted strings with spaces between them; a quotation mark and a backslash in them have a backslash in front, and
-/// what is not printable ASCII stands as an octal code.
+/// Parses quoted strings separated by spaces. Quotation marks and backslashes are escaped with a backslash, and bytes
+/// outside printable ASCII need octal escapes.
 fn strings(value: &str) -> Result<Vec<Vec<u8>>, (&'static str, &'static str)> {
     const QUOTES: (&str, &str) = ("InvalidCharacterString", "Value should be enclosed in quotation marks");
     const CHARACTERS: (&str, &str) = ("UnsupportedCharacter", "Value contains unsupported characters");
@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_data_is_equal() {
+    fn equivalent_spellings_compare_equal() {
         for (kind, one, other) in [
             ("AAAA", "2001:0db8::A", "2001:db8:0:0::a"),
             ("CNAME", "Example.COM", "example.com."),
@@ -152,10 +152,10 @@ mod tests {
     }
 
     #[test]
-    fn bad_values_are_refused_in_the_words_of_the_service() {
+    fn invalid_values_get_the_messages_of_route53() {
         let long = format!("\"{}\"", "x".repeat(256));
         let many = vec!["\"0123456789\""; 310].join(" ");
-        for (kind, value, told) in [
+        for (kind, value, message) in [
             (
                 "A",
                 "a8766bd0.elb.ap-southeast-1.amazonaws.com",
@@ -181,7 +181,10 @@ mod tests {
             ("CAA", "0 issue ca.example.net", "InvalidCharacterString"),
         ] {
             let error = canonical(kind, value).expect_err(value);
-            assert!(error.starts_with("Invalid Resource Record: 'FATAL problem: ") && error.contains(told), "{error}");
+            assert!(
+                error.starts_with("Invalid Resource Record: 'FATAL problem: ") && error.contains(message),
+                "{error}"
+            );
         }
     }
 }

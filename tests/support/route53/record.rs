@@ -1,4 +1,4 @@
-//! Record sets in the words of the API.
+//! Route 53's resource record sets, and their XML form.
 
 use super::{name::Name, xml::Writer};
 
@@ -9,7 +9,7 @@ pub struct RecordSet {
     pub name: String,
     /// The type, as in `AAAA`.
     pub kind: String,
-    /// What tells sets of one name and type apart.
+    /// Distinguishes sets with the same name and type.
     pub set_identifier: Option<String>,
     /// None for the simple policy.
     pub routing: Option<Routing>,
@@ -17,55 +17,55 @@ pub struct RecordSet {
     pub ttl: Option<u32>,
     /// The text of each record; none for an alias.
     pub values: Vec<String>,
-    /// What stands in the place of values.
+    /// The alias target, which replaces the values.
     pub alias: Option<AliasTarget>,
-    /// Of which health check it depends.
+    /// The ID of the associated health check.
     pub health_check: Option<String>,
 }
 
-/// A target of Amazon's own.
+/// The target of an alias record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AliasTarget {
-    /// Of the service that has the target, or of this zone.
+    /// The hosted zone of the target: that of an AWS service, or the record's own zone.
     pub zone_id: String,
     /// In lower case, with the final dot.
     pub name: String,
-    /// Whether the target's health decides.
+    /// Whether the record inherits the health of its target.
     pub evaluate_target_health: bool,
 }
 
-/// How one of several sets is chosen.
+/// A routing policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Routing {
-    /// 0 to 255.
+    /// Weighted routing, with a weight from 0 to 255.
     Weight(u8),
-    /// By latency, as in `eu-central-1`.
+    /// Latency routing, with a region such as `eu-central-1`.
     Region(String),
     /// `PRIMARY` or `SECONDARY`.
     Failover(String),
     /// Several healthy values at once.
     MultiValue,
-    /// By where the asker is.
+    /// Routing by the client's location.
     GeoLocation {
-        /// As in `EU`.
+        /// For example `EU`.
         continent: Option<String>,
-        /// As in `DE`, or `*` for the default.
+        /// For example `DE`, or `*` for the default.
         country: Option<String>,
-        /// As in `CA` of `US`.
+        /// For example `CA` of `US`.
         subdivision: Option<String>,
     },
-    /// By how near the asker is.
+    /// Routing by the distance to the client.
     GeoProximity {
-        /// As in `eu-central-1`.
+        /// For example `eu-central-1`.
         region: Option<String>,
-        /// As in `us-west-2-lax-1`.
+        /// For example `us-west-2-lax-1`.
         local_zone_group: Option<String>,
         /// Latitude and longitude.
         coordinates: Option<(String, String)>,
         /// -99 to 99.
         bias: i8,
     },
-    /// By blocks of addresses.
+    /// Routing by the client's CIDR block.
     Cidr {
         /// The collection's UUID.
         collection: String,
@@ -79,10 +79,10 @@ impl RecordSet {
     ///
     /// # Panics
     ///
-    /// If the name is none.
+    /// If the name is invalid.
     pub fn new(name: &str, kind: &str, ttl: u32, values: &[&str]) -> Self {
         Self {
-            name: Name::parse(name).expect("a test names what can be named").escaped(),
+            name: Name::parse(name).expect("a valid name").escaped(),
             kind: kind.to_owned(),
             set_identifier: None,
             routing: None,
@@ -97,14 +97,14 @@ impl RecordSet {
     ///
     /// # Panics
     ///
-    /// If a name is none.
+    /// If a name is invalid.
     pub fn alias(name: &str, kind: &str, zone_id: &str, target: &str) -> Self {
-        let target = Name::parse(target).expect("a test names what can be named").escaped();
+        let target = Name::parse(target).expect("a valid name").escaped();
         let alias = AliasTarget { zone_id: zone_id.to_owned(), name: target, evaluate_target_health: false };
         Self { ttl: None, alias: Some(alias), ..Self::new(name, kind, 0, &[]) }
     }
 
-    /// The same as one of several.
+    /// Adds a set identifier and a routing policy.
     #[must_use]
     pub fn routed(self, set_identifier: &str, routing: Routing) -> Self {
         Self { set_identifier: Some(set_identifier.to_owned()), routing: Some(routing), ..self }
@@ -150,22 +150,22 @@ impl Routing {
             Self::Region(region) => set.leaf("Region", region),
             Self::Failover(role) => set.leaf("Failover", role),
             Self::MultiValue => set.leaf("MultiValueAnswer", "true"),
-            Self::GeoLocation { continent, country, subdivision } => set.element("GeoLocation", |place| {
-                place.optional("ContinentCode", continent.as_deref());
-                place.optional("CountryCode", country.as_deref());
-                place.optional("SubdivisionCode", subdivision.as_deref());
+            Self::GeoLocation { continent, country, subdivision } => set.element("GeoLocation", |element| {
+                element.optional("ContinentCode", continent.as_deref());
+                element.optional("CountryCode", country.as_deref());
+                element.optional("SubdivisionCode", subdivision.as_deref());
             }),
             Self::GeoProximity { region, local_zone_group, coordinates, bias } => {
-                set.element("GeoProximityLocation", |place| {
-                    place.optional("AWSRegion", region.as_deref());
-                    place.optional("LocalZoneGroup", local_zone_group.as_deref());
+                set.element("GeoProximityLocation", |element| {
+                    element.optional("AWSRegion", region.as_deref());
+                    element.optional("LocalZoneGroup", local_zone_group.as_deref());
                     if let Some((latitude, longitude)) = coordinates {
-                        place.element("Coordinates", |point| {
+                        element.element("Coordinates", |point| {
                             point.leaf("Latitude", latitude);
                             point.leaf("Longitude", longitude);
                         });
                     }
-                    place.leaf("Bias", &bias.to_string());
+                    element.leaf("Bias", &bias.to_string());
                 });
             }
             Self::Cidr { collection, location } => set.element("CidrRoutingConfig", |config| {

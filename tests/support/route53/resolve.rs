@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::record::{RecordSet, Routing};
 
-/// A query, with the state of the world that its answer depends on.
+/// A query, with the latency and health data that its answer depends on.
 #[derive(Clone, Copy)]
 pub struct Query<'a> {
     /// The type, as in `AAAA`.

@@ -1,12 +1,12 @@
-//! As much of the Security Token Service (2011-06-15) as credentials need.
+//! A fake of the Security Token Service (2011-06-15) actions that assume a role.
 
 use std::collections::BTreeMap;
 
-use super::{Inner, refusal::Refusal, xml::Writer};
+use super::{Inner, error::ApiError, xml::Writer};
 
 const NAMESPACE: &str = "https://sts.amazonaws.com/doc/2011-06-15/";
 
-/// The action of a form.
+/// The API action that a form body requests.
 pub(super) fn action(form: &BTreeMap<String, String>) -> &'static str {
     match form.get("Action").map(String::as_str) {
         Some("AssumeRole") => "AssumeRole",
@@ -15,7 +15,7 @@ pub(super) fn action(form: &BTreeMap<String, String>) -> &'static str {
     }
 }
 
-/// A session of the role.
+/// Creates a session of the requested role, and returns the response document.
 ///
 /// # Errors
 ///
@@ -25,11 +25,11 @@ pub(super) fn assume(
     action: &'static str,
     identity: &str,
     form: &BTreeMap<String, String>,
-) -> Result<String, Refusal> {
+) -> Result<String, ApiError> {
     let text = |key: &str| form.get(key).map_or("", String::as_str);
     let (arn, web) = (text("RoleArn"), action == "AssumeRoleWithWebIdentity");
     if action == "Unknown" {
-        return Err(Refusal::new(400, "InvalidAction", format!("Could not find operation {}", text("Action"))));
+        return Err(ApiError::new(400, "InvalidAction", format!("Could not find operation {}", text("Action"))));
     }
     let allowed = inner.roles.get(arn).is_some_and(|external_id| match external_id {
         Some(external_id) => text("ExternalId") == external_id,
@@ -41,10 +41,10 @@ pub(super) fn assume(
         } else {
             format!("User: {identity} is not authorized to perform: sts:AssumeRole on resource: {arn}")
         };
-        return Err(Refusal::new(403, "AccessDenied", message));
+        return Err(ApiError::new(403, "AccessDenied", message));
     }
     if web && text("WebIdentityToken").is_empty() {
-        return Err(Refusal::new(
+        return Err(ApiError::new(
             400,
             "InvalidIdentityToken",
             "The web identity token that was passed could not be validated",

@@ -1,11 +1,11 @@
-//! XML as the API speaks it: elements and text, no attributes that mean anything.
+//! A minimal XML reader and writer for the Route 53 API. Attributes are ignored.
 
 use xmlparser::{ElementEnd, Token, Tokenizer};
 
-/// What every document of the API says it is written in.
+/// The XML namespace of the API.
 pub(super) const NAMESPACE: &str = "https://route53.amazonaws.com/doc/2013-04-01/";
 
-/// An element with what is in it.
+/// A parsed element.
 #[derive(Debug, Default)]
 pub(super) struct Element {
     pub(super) name: String,
@@ -15,7 +15,7 @@ pub(super) struct Element {
 }
 
 impl Element {
-    /// The root of a document; none if it is none.
+    /// Parses a document and returns its root, or `None` if it is malformed.
     pub(super) fn parse(document: &str) -> Option<Self> {
         let mut open: Vec<Self> = vec![Self::default()];
         for token in Tokenizer::from(document) {
@@ -56,7 +56,7 @@ fn close(open: &mut Vec<Element>) -> Option<()> {
     Some(())
 }
 
-/// Text without references, as in `&quot;` and `&#xA;`.
+/// Resolves entity and character references, such as `&quot;` and `&#xA;`.
 fn unescape(text: &str) -> Option<String> {
     let mut plain = String::with_capacity(text.len());
     let mut rest = text;
@@ -94,7 +94,7 @@ impl Writer {
         Self { document, open: vec![root] }
     }
 
-    /// An element with text in it.
+    /// Writes an element with text content.
     pub(super) fn leaf(&mut self, name: &str, text: &str) {
         self.document.push('<');
         self.document.push_str(name);
@@ -113,14 +113,14 @@ impl Writer {
         self.document.push('>');
     }
 
-    /// The same where there is a text.
+    /// Writes a text element, unless `text` is `None`.
     pub(super) fn optional(&mut self, name: &str, text: Option<&str>) {
         if let Some(text) = text {
             self.leaf(name, text);
         }
     }
 
-    /// An element with elements in it.
+    /// Writes an element whose children `content` writes.
     pub(super) fn element(&mut self, name: &'static str, content: impl FnOnce(&mut Self)) {
         self.document.push('<');
         self.document.push_str(name);
@@ -130,7 +130,7 @@ impl Writer {
         self.close();
     }
 
-    /// The document.
+    /// Closes all open elements and returns the document.
     pub(super) fn finish(mut self) -> String {
         while !self.open.is_empty() {
             self.close();
@@ -152,14 +152,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_document_is_read_with_its_references() {
+    fn references_are_resolved() {
         let root =
             Element::parse("<?xml version='1.0'?>\n<a xmlns='x'><b>1 &lt; 2 &amp;&#x41;</b><c/></a>").expect("a root");
         assert_eq!((root.name.as_str(), root.text_of("b"), root.text_of("c")), ("a", Some("1 < 2 &A"), Some("")));
     }
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn documents_round_trip() {
         let mut writer = Writer::new("a", NAMESPACE);
         writer.element("b", |writer| writer.leaf("c", "\"x\" <&>"));
         let root = Element::parse(&writer.finish()).expect("a root");
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn broken_documents_are_none() {
+    fn malformed_documents_are_rejected() {
         for broken in ["", "<a>", "<a></b>", "<a/><b/>", "<a>&nothing;</a>", "text"] {
             assert!(Element::parse(broken).is_none(), "{broken}");
         }

@@ -1,7 +1,7 @@
-//! A hosted zone: what stands in it, in what order, and which changes it takes.
+//! A hosted zone of the fake Route 53: stores record sets, and validates and applies changes.
 //!
-//! A batch is taken as a whole or not at all, and its changes one after the other: what a later change needs, an earlier
-//! one must have made. Every problem is told, not only the first.
+//! A batch is atomic. Its changes apply in order, so a change can depend only on earlier changes. Every problem is
+//! reported, not only the first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,12 +13,12 @@ use super::{
     record::{RecordSet, Routing},
 };
 
-/// Most sets of one name and type (Route 53 Developer Guide, "Quotas").
+/// Maximum sets per name and type (Route 53 Developer Guide, "Quotas").
 const MAX_SETS: usize = 100;
 const MAX_GEOPROXIMITY_SETS: usize = 30;
 
-/// Where a set stands in lists: by name, type and set identifier.
-pub(super) type Place = (Vec<u8>, String, Option<String>);
+/// Identifies and orders record sets: the name's sort key, the type and the set identifier.
+pub(super) type SetKey = (Vec<u8>, String, Option<String>);
 
 /// A hosted zone.
 pub(super) struct Zone {
@@ -28,11 +28,11 @@ pub(super) struct Zone {
     /// A region of its partition.
     pub(super) region: &'static str,
     pub(super) tags: Vec<(String, String)>,
-    sets: BTreeMap<Place, RecordSet>,
+    sets: BTreeMap<SetKey, RecordSet>,
 }
 
 impl Zone {
-    /// A zone with the SOA and NS that the service makes.
+    /// A zone with Route 53's default SOA and NS records.
     pub(super) fn new(id: String, apex: Name, private: bool, tags: Vec<(String, String)>) -> Self {
         let name = apex.escaped();
         let soa = "ns-1.awsdns-00.com. awsdns-hostmaster.amazon.com. 1 7200 900 1209600 86400";
@@ -44,7 +44,7 @@ impl Zone {
         zone
     }
 
-    /// All sets, in the order of lists.
+    /// All sets, in listing order.
     pub(super) fn sets(&self) -> impl Iterator<Item = &RecordSet> {
         self.sets.values()
     }
@@ -54,80 +54,80 @@ impl Zone {
         self.sets.len()
     }
 
-    /// The sets from a place on.
-    pub(super) fn from(&self, start: &Place) -> impl Iterator<Item = &RecordSet> {
+    /// The sets at and after a key.
+    pub(super) fn sets_from(&self, start: &SetKey) -> impl Iterator<Item = &RecordSet> {
         self.sets.range(start..).map(|(_, set)| set)
     }
 
-    /// Puts a set in without asking.
+    /// Creates or replaces a set without validation.
     pub(super) fn put(&mut self, set: RecordSet) {
-        self.sets.insert(place(&set), set);
+        self.sets.insert(key_of(&set), set);
     }
 
-    /// Takes a set out without asking; true if it was there.
+    /// Removes a set without validation. Returns whether it existed.
     pub(super) fn remove(&mut self, name: &Name, kind: &str, set_identifier: Option<&str>) -> bool {
         self.sets.remove(&(name.order(), kind.to_owned(), set_identifier.map(str::to_owned))).is_some()
     }
 
-    /// Makes the changes.
+    /// Applies a batch.
     ///
     /// # Errors
     ///
-    /// Everything that is wrong; then nothing has changed.
+    /// The message of each problem. The zone is then unchanged.
     pub(super) fn apply(
         &mut self,
         changes: &[Change],
         quota: usize,
         checks: &BTreeSet<String>,
     ) -> Result<(), Vec<String>> {
-        let mut problems: Vec<String> = changes.iter().flat_map(|change| self.unsound(change)).collect();
+        let mut problems: Vec<String> = changes.iter().flat_map(|change| self.validate_set(change)).collect();
         if !problems.is_empty() {
             return Err(problems);
         }
-        problems = repeated(changes);
+        problems = validate_repeats(changes);
         if !problems.is_empty() {
             return Err(problems);
         }
-        let mut before: Vec<(Place, Option<RecordSet>)> = Vec::new();
+        let mut before: Vec<(SetKey, Option<RecordSet>)> = Vec::new();
         for change in changes {
-            let found = self.refused(change, checks);
+            let found = self.validate_against_zone(change, checks);
             if !found.is_empty() {
                 problems.extend(found);
                 continue;
             }
-            let place = place(&change.set);
+            let key = key_of(&change.set);
             let old = match change.action {
-                Action::Delete => self.sets.remove(&place),
-                // A set that says the same in other words stays as it is written.
-                Action::Upsert if self.sets.get(&place).is_some_and(|old| same(old, &change.set)) => continue,
-                Action::Create | Action::Upsert => self.sets.insert(place.clone(), change.set.clone()),
+                Action::Delete => self.sets.remove(&key),
+                // An UPSERT of equivalent data keeps the stored spelling.
+                Action::Upsert if self.sets.get(&key).is_some_and(|old| is_equivalent(old, &change.set)) => continue,
+                Action::Create | Action::Upsert => self.sets.insert(key.clone(), change.set.clone()),
             };
-            before.push((place, old));
+            before.push((key, old));
         }
         if problems.is_empty() {
-            problems = self.incomplete(quota);
+            problems = self.validate_result(quota);
         }
         if problems.is_empty() {
             return Ok(());
         }
-        for (place, old) in before.into_iter().rev() {
+        for (key, old) in before.into_iter().rev() {
             match old {
-                Some(old) => self.sets.insert(place, old),
-                None => self.sets.remove(&place),
+                Some(old) => self.sets.insert(key, old),
+                None => self.sets.remove(&key),
             };
         }
         Err(problems)
     }
 
-    /// What is wrong with a change in this zone whatever else stands in it.
-    fn unsound(&self, change: &Change) -> Vec<String> {
+    /// Validates the name and values of a change, regardless of the existing sets.
+    fn validate_set(&self, change: &Change) -> Vec<String> {
         let set = &change.set;
         let name = match Name::parse(&set.name) {
             Ok(name) => name,
             Err(problem) => return vec![problem],
         };
         let mut problems = Vec::new();
-        if !name.lies_in(&self.apex) {
+        if !name.is_at_or_below(&self.apex) {
             problems.push(format!("RRSet with DNS name {} is not permitted in zone {}", set.name, self.apex.escaped()));
         }
         if change.action == Action::Delete {
@@ -155,37 +155,37 @@ impl Zone {
         problems
     }
 
-    /// What is wrong with a change as the zone stands.
-    fn refused(&self, change: &Change, checks: &BTreeSet<String>) -> Vec<String> {
+    /// Validates a change against the existing sets and health checks.
+    fn validate_against_zone(&self, change: &Change, checks: &BTreeSet<String>) -> Vec<String> {
         let set = &change.set;
-        let standing = self.sets.get(&place(set));
-        match (change.action, standing) {
+        let existing = self.sets.get(&key_of(set));
+        match (change.action, existing) {
             (Action::Delete, None) => {
-                return vec![format!("Tried to delete resource record set {} but it was not found", told(set))];
+                return vec![format!("Tried to delete resource record set {} but it was not found", describe(set))];
             }
-            (Action::Delete, Some(old)) if !same(old, set) => {
+            (Action::Delete, Some(old)) if !is_equivalent(old, set) => {
                 return vec![format!(
                     "Tried to delete resource record set {} but the values provided do not match the current values",
-                    told(set)
+                    describe(set)
                 )];
             }
             (Action::Delete, Some(_)) => return Vec::new(),
             (Action::Create, Some(_)) => {
-                return vec![format!("Tried to create resource record set {} but it already exists", told(set))];
+                return vec![format!("Tried to create resource record set {} but it already exists", describe(set))];
             }
             (Action::Create, None) | (Action::Upsert, _) => {}
         }
         let mut problems = Vec::new();
-        let name = place(set).0;
-        let beside = || self.sets.range((name.clone(), String::new(), None)..).take_while(|(place, _)| place.0 == name);
-        if set.kind == "CNAME" && beside().any(|(_, other)| other.kind != "CNAME") {
+        let name = key_of(set).0;
+        let same_name = || self.sets.range((name.clone(), String::new(), None)..).take_while(|(key, _)| key.0 == name);
+        if set.kind == "CNAME" && same_name().any(|(_, other)| other.kind != "CNAME") {
             problems.push(format!(
                 "RRSet of type CNAME with DNS name {} is not permitted as it conflicts with other records with the same \
                  DNS name in zone {}",
                 set.name,
                 self.apex.escaped()
             ));
-        } else if set.kind != "CNAME" && beside().any(|(_, other)| other.kind == "CNAME") {
+        } else if set.kind != "CNAME" && same_name().any(|(_, other)| other.kind == "CNAME") {
             problems.push(format!(
                 "RRSet of type {} with DNS name {} is not permitted because a conflicting RRSet of type  CNAME with the \
                  same DNS name already exists in zone {}",
@@ -194,47 +194,49 @@ impl Zone {
                 self.apex.escaped()
             ));
         }
-        let group: Vec<&RecordSet> = beside().map(|(_, other)| other).filter(|other| other.kind == set.kind).collect();
-        problems.extend(mixed(set, &group));
-        problems.extend(self.unreachable(set));
+        let group: Vec<&RecordSet> =
+            same_name().map(|(_, other)| other).filter(|other| other.kind == set.kind).collect();
+        problems.extend(validate_routing(set, &group));
+        problems.extend(self.validate_alias(set));
         if let Some(check) = set.health_check.as_ref().filter(|&check| !checks.contains(check)) {
             problems.push(format!("The health check {check} does not exist."));
         }
         problems
     }
 
-    /// What is wrong with the target of an alias.
-    fn unreachable(&self, set: &RecordSet) -> Vec<String> {
+    /// Validates the target of an alias.
+    fn validate_alias(&self, set: &RecordSet) -> Vec<String> {
         let Some(alias) = &set.alias else { return Vec::new() };
-        let told = format!(
+        let prefix = format!(
             "Tried to create an alias that targets {}, type {} in zone {}",
             alias.name, set.kind, alias.zone_id
         );
-        let outside = format!("{told}, but the alias target name does not lie within the target zone");
-        let missing = format!("{told}, but that target was not found");
+        let outside = format!("{prefix}, but the alias target name does not lie within the target zone");
+        let missing = format!("{prefix}, but that target was not found");
         let Ok(target) = Name::parse(&alias.name) else { return vec![outside] };
         if alias.zone_id != self.id {
             let is_reachable = alias::is_reachable(&alias.zone_id, self.region);
-            return if is_reachable && alias::holds(&alias.zone_id, &target) == Some(true) {
+            return if is_reachable && alias::zone_contains(&alias.zone_id, &target) == Some(true) {
                 Vec::new()
             } else {
                 vec![outside, missing]
             };
         }
         let order = target.order();
-        let found =
-            self.sets.range((order.clone(), set.kind.clone(), None)..).next().is_some_and(|(place, _)| {
-                place.0 == order && place.1 == set.kind && !["NS", "SOA"].contains(&&*set.kind)
-            });
-        match (target.lies_in(&self.apex), found) {
+        let found = self
+            .sets
+            .range((order.clone(), set.kind.clone(), None)..)
+            .next()
+            .is_some_and(|(key, _)| key.0 == order && key.1 == set.kind && !["NS", "SOA"].contains(&&*set.kind));
+        match (target.is_at_or_below(&self.apex), found) {
             (false, _) => vec![outside, missing],
             (true, false) => vec![missing],
             (true, true) => Vec::new(),
         }
     }
 
-    /// What is wrong with the zone after all changes.
-    fn incomplete(&self, quota: usize) -> Vec<String> {
+    /// Checks the SOA, the apex NS and the quota after all changes.
+    fn validate_result(&self, quota: usize) -> Vec<String> {
         let mut problems = Vec::new();
         let apex = self.apex.order();
         if !self.sets.contains_key(&(apex.clone(), "NS".to_owned(), None)) {
@@ -250,20 +252,20 @@ impl Zone {
     }
 }
 
-/// Where a set stands.
-fn place(set: &RecordSet) -> Place {
+/// The key of a set.
+fn key_of(set: &RecordSet) -> SetKey {
     let order = Name::parse(&set.name).map_or_else(|_| set.name.clone().into_bytes(), |name| name.order());
     (order, set.kind.clone(), set.set_identifier.clone())
 }
 
-/// How messages call a set.
-fn told(set: &RecordSet) -> String {
+/// Formats a set for an error message.
+fn describe(set: &RecordSet) -> String {
     let identifier = set.set_identifier.as_ref().map(|identifier| format!(", set-identifier='{identifier}'"));
     format!("[name='{}', type='{}'{}]", set.name, set.kind, identifier.unwrap_or_default())
 }
 
-/// True if both say the same, in whatever words and order.
-fn same(one: &RecordSet, other: &RecordSet) -> bool {
+/// Whether two sets are equal, ignoring the spelling and order of their values.
+fn is_equivalent(one: &RecordSet, other: &RecordSet) -> bool {
     let values = |set: &RecordSet| -> BTreeSet<String> {
         set.values.iter().map(|value| rdata::canonical(&set.kind, value).unwrap_or_else(|_| value.clone())).collect()
     };
@@ -272,16 +274,16 @@ fn same(one: &RecordSet, other: &RecordSet) -> bool {
 }
 
 /// A set may be changed once, or deleted and then created.
-fn repeated(changes: &[Change]) -> Vec<String> {
-    let mut actions: BTreeMap<Place, Vec<&Change>> = BTreeMap::new();
+fn validate_repeats(changes: &[Change]) -> Vec<String> {
+    let mut actions: BTreeMap<SetKey, Vec<&Change>> = BTreeMap::new();
     for change in changes {
-        actions.entry(place(&change.set)).or_default().push(change);
+        actions.entry(key_of(&change.set)).or_default().push(change);
     }
-    let sound = |changes: &[&Change]| {
+    let is_allowed = |changes: &[&Change]| {
         let actions: Vec<Action> = changes.iter().map(|change| change.action).collect();
         matches!(actions[..], [_] | [Action::Delete, Action::Create])
     };
-    let bad = actions.into_values().filter(|changes| !sound(changes));
+    let bad = actions.into_values().filter(|changes| !is_allowed(changes));
     bad.map(|changes| {
         let RecordSet { kind, name, .. } = &changes[0].set;
         format!("The request contains an invalid set of changes for a resource record set '{kind} {name}'")
@@ -289,8 +291,8 @@ fn repeated(changes: &[Change]) -> Vec<String> {
     .collect()
 }
 
-/// What is wrong with a set among those of its name and type.
-fn mixed(set: &RecordSet, group: &[&RecordSet]) -> Vec<String> {
+/// Validates a set's routing policy against the other sets of its name and type.
+fn validate_routing(set: &RecordSet, group: &[&RecordSet]) -> Vec<String> {
     let RecordSet { name, kind, .. } = set;
     let others = || group.iter().filter(|other| other.set_identifier != set.set_identifier);
     let (Some(routing), Some(identifier)) = (&set.routing, &set.set_identifier) else {
@@ -320,7 +322,7 @@ fn mixed(set: &RecordSet, group: &[&RecordSet]) -> Vec<String> {
             Routing::GeoLocation { .. } => format!(
                 "{subject}, and routing to [{}] cannot be created because a non-GEO RRSet with the same name and type \
                  already exists.",
-                place_of(routing)
+                describe_location(routing)
             ),
             Routing::Failover(role) => format!(
                 "{subject}, and Failover={role} cannot be created because a non-failover RRSet with the same name and type \
@@ -352,7 +354,7 @@ fn mixed(set: &RecordSet, group: &[&RecordSet]) -> Vec<String> {
             problems.push(format!(
                 "{subject}, and routing to [{}] cannot be created because a GEO RRSet with the same name, type and \
                  location already exists.",
-                place_of(routing)
+                describe_location(routing)
             ));
         }
         Routing::Failover(role) => {
@@ -379,8 +381,8 @@ fn mixed(set: &RecordSet, group: &[&RecordSet]) -> Vec<String> {
     problems
 }
 
-/// How messages call a place on earth.
-fn place_of(routing: &Routing) -> String {
+/// Formats a geolocation for an error message.
+fn describe_location(routing: &Routing) -> String {
     let Routing::GeoLocation { continent, country, subdivision } = routing else { return String::new() };
     if let Some(code) = continent {
         let name = CONTINENTS.iter().find(|(known, _)| known == code).map_or("", |(_, name)| name);

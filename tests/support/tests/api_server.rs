@@ -1,6 +1,6 @@
-//! What the API server in the same process says where programs listen to its words.
+//! Tests the details of the fake API server that clients depend on.
 
-#![allow(clippy::panic, reason = "a test fails by a panic")]
+#![allow(clippy::panic, reason = "tests fail by panicking")]
 
 use k8s_openapi::api::{coordination::v1::Lease, core::v1::Secret};
 use kube::{
@@ -11,19 +11,19 @@ use kube::{
 use serde_json::json;
 use support::api_server::ApiServer;
 
-fn refusal<T>(result: Result<T, kube::Error>) -> Status {
+fn error_status<T>(result: Result<T, kube::Error>) -> Status {
     match result {
         Err(kube::Error::Api(status)) => *status,
         Err(error) => panic!("{error}"),
-        Ok(_) => panic!("it is there"),
+        Ok(_) => panic!("the request succeeded"),
     }
 }
 
 #[tokio::test]
-async fn an_object_that_is_missing_is_named_so_that_nobody_takes_its_kind_for_missing() {
+async fn not_found_names_the_missing_object() {
     let client = ApiServer::host().client();
     let leases: Api<Lease> = Api::namespaced(client.clone(), "fed");
-    let status = refusal(leases.get("mcdns").await);
+    let status = error_status(leases.get("mcdns").await);
     assert_eq!((status.code, status.reason.as_str()), (404, "NotFound"));
     assert_eq!(status.message, "leases.coordination.k8s.io \"mcdns\" not found");
     let details = status.details.expect("details");
@@ -32,8 +32,8 @@ async fn an_object_that_is_missing_is_named_so_that_nobody_takes_its_kind_for_mi
     let secrets: Api<Secret> = Api::namespaced(client, "fed");
     let patch = Patch::Merge(json!({"data": {}}));
     for status in [
-        refusal(secrets.patch("one", &PatchParams::default(), &patch).await),
-        refusal(secrets.delete("one", &DeleteParams::default()).await),
+        error_status(secrets.patch("one", &PatchParams::default(), &patch).await),
+        error_status(secrets.delete("one", &DeleteParams::default()).await),
     ] {
         assert_eq!((status.code, &*status.message), (404, "secrets \"one\" not found"));
         assert_eq!(status.details.map(|details| details.name), Some("one".into()));
@@ -41,7 +41,7 @@ async fn an_object_that_is_missing_is_named_so_that_nobody_takes_its_kind_for_mi
 }
 
 #[tokio::test]
-async fn a_plural_of_two_groups_stands_for_both() {
+async fn a_plural_covers_all_api_groups_that_have_it() {
     let server = ApiServer::host();
     for (group, names) in [("externaldns.k8s.io", &["a"][..]), ("multiclusterdns.kubefed.io", &["b", "c"])] {
         for name in names {

@@ -1,4 +1,4 @@
-//! Somebody else's Route 53.
+//! Tests that moto starts and serves the Route 53 API.
 
 #[allow(dead_code, reason = "shared with the integration tests")]
 #[path = "route53/client.rs"]

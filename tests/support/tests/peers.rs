@@ -8,7 +8,7 @@ use support::{
 };
 
 #[test]
-fn the_keeper_ends_what_it_was_told_of_when_the_pipe_closes() {
+fn the_watchdog_kills_registered_groups_when_the_pipe_closes() {
     let folder = tempfile::tempdir().expect("a temporary folder").keep();
     let [mut added, mut removed] = [(); 2].map(|()| Process::spawn(tool("sleep").arg("300").process_group(0)));
     let mut watchdog = Process::spawn(tool("sh").args(["-c", SCRIPT, "watchdog"]).arg(&folder).stdin(Stdio::piped()));

@@ -198,7 +198,7 @@ pub(super) const FAULTS: &[Row] = &[
     Row {
         fault: "Route 53 denies access",
         cause: |fleet| fleet.route53.fail("*", Fault::AccessDenied, u32::MAX),
-        repair: |fleet| fleet.route53.mend(),
+        repair: |fleet| fleet.route53.clear_faults(),
         alerts: &["both | operators | critical | McdnsPublisherFailing | example.com at aws | publisher-failing"],
     },
     Row {

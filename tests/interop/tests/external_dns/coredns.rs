@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hickory_proto::rr::RecordType;
 use interop::{Asked, CoreDns, Served, ask, queries};
-use support::random::Numbers;
+use support::random::Rng;
 use support::{
     etcd::Etcd,
     external_dns::{Connector, Endpoint, finish},
@@ -29,12 +29,12 @@ const TYPES: [RecordType; 10] = [
 const PER_RUN: usize = 100;
 
 /// Endpoints as Services, Ingresses and people ask for them; CNAMEs beside others too, which external-dns leaves out.
-fn endpoints(numbers: &mut Numbers) -> Vec<Endpoint> {
+fn endpoints(numbers: &mut Rng) -> Vec<Endpoint> {
     let mut endpoints = BTreeMap::new();
     for _ in 0..20 + numbers.below(20) {
         let name = name(numbers);
         let ttl = *numbers.choose(&[0, 0, 30, 60, 3600]);
-        let some = |numbers: &mut Numbers, one: &dyn Fn(&mut Numbers) -> String| {
+        let some = |numbers: &mut Rng, one: &dyn Fn(&mut Rng) -> String| {
             let count = 1 + numbers.below(3);
             (0..count).map(|_| one(numbers)).collect::<BTreeSet<String>>()
         };
@@ -55,7 +55,7 @@ fn endpoints(numbers: &mut Numbers) -> Vec<Endpoint> {
         };
         let targets: Vec<&str> = targets.iter().map(String::as_str).collect();
         // Every source but the one that is used here says where an endpoint comes from, and the provider relies on it.
-        let mut endpoint = Endpoint::new(&name, kind, ttl, &targets).of("ingress/default/web");
+        let mut endpoint = Endpoint::new(&name, kind, ttl, &targets).with_resource("ingress/default/web");
         if numbers.below(6) == 0 {
             let group = format!("g{}", numbers.below(2));
             endpoint.properties.push(("coredns/group".to_owned(), group));
@@ -66,7 +66,7 @@ fn endpoints(numbers: &mut Numbers) -> Vec<Endpoint> {
 }
 
 /// Most of them as they were, some gone, some others.
-fn changed(numbers: &mut Numbers, endpoints: &[Endpoint]) -> Vec<Endpoint> {
+fn changed(numbers: &mut Rng, endpoints: &[Endpoint]) -> Vec<Endpoint> {
     let place = |endpoint: &Endpoint| (endpoint.name.clone(), endpoint.kind.clone());
     let kept = endpoints.iter().filter(|_| numbers.below(5) > 0).cloned().collect::<Vec<_>>();
     let others = self::endpoints(numbers).into_iter().take(10);
@@ -75,14 +75,14 @@ fn changed(numbers: &mut Numbers, endpoints: &[Endpoint]) -> Vec<Endpoint> {
 }
 
 /// A name in the zone, or its apex; sometimes a wildcard.
-fn name(numbers: &mut Numbers) -> String {
+fn name(numbers: &mut Rng) -> String {
     let labels: Vec<&str> = (0..numbers.below(4)).map(|_| *numbers.choose(&LABELS)).collect();
     let wildcard = if numbers.below(8) == 0 { &["*"][..] } else { &[] };
     [wildcard, &labels, &[ZONES[0]]].concat().join(".")
 }
 
 /// What to ask: names of keys, with the label that external-dns made up or without; names above and below; others.
-fn question(numbers: &mut Numbers, keys: &[(String, String)]) -> Asked {
+fn question(numbers: &mut Rng, keys: &[(String, String)]) -> Asked {
     let record_type = *numbers.choose(&TYPES);
     let mut labels: Vec<&str> = match numbers.below(5) {
         0 => return Asked { name: name(numbers), record_type },
@@ -111,7 +111,7 @@ fn publish(etcd: &Etcd, endpoints: &[Endpoint], registry: &str) -> String {
     let mut command = Connector::start(endpoints).command();
     command.args(["--provider=coredns", "--txt-owner-id=theirs", &format!("--registry={registry}")]);
     command.args(["A", "AAAA", "CNAME", "TXT", "SRV", "NS"].map(|kind| format!("--managed-record-types={kind}")));
-    finish(command.env("ETCD_URLS", etcd.endpoint())).well().log
+    finish(command.env("ETCD_URLS", etcd.endpoint())).expect_success().log
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -120,7 +120,7 @@ async fn keys_of_external_dns_are_answered_as_coredns_answers_them() {
     let coredns = CoreDns::start(&etcd, &ZONES);
     let mcdns = Served::start(&etcd, &ZONES);
     let total = queries(400);
-    let mut numbers = Numbers::from_env();
+    let mut numbers = Rng::from_env();
     let mut outcomes: BTreeMap<String, usize> = BTreeMap::new();
     let (mut asked, mut run, mut wanted) = (0, 0, Vec::new());
     while asked < total {

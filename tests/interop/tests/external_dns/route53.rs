@@ -43,7 +43,7 @@ fn plain() -> Vec<Endpoint> {
 fn theirs() -> Vec<Endpoint> {
     let weighted = |cluster: &str, address: &str| {
         let endpoint = Endpoint::parse(&format!("weighted.example.com 60 A {address}"));
-        endpoint.one_of(cluster, "aws/weight", "10")
+        endpoint.routed(cluster, "aws/weight", "10")
     };
     [plain(), vec![weighted("c1", "192.0.2.6"), weighted("c2", "192.0.2.7")]].concat()
 }
@@ -105,7 +105,7 @@ impl Place {
     #[track_caller]
     fn leaves_alone(&self, endpoints: &[Endpoint], arguments: &[&str]) {
         let (before, batches) = (self.records(), self.service.batches(&self.zone).len());
-        let run = self.external_dns(endpoints, arguments).well();
+        let run = self.external_dns(endpoints, arguments).expect_success();
         assert_eq!(self.records(), before, "{}", run.log);
         assert_eq!(self.service.batches(&self.zone).len(), batches, "{}", run.log);
     }
@@ -218,11 +218,11 @@ async fn what_external_dns_made_is_adopted_and_neither_changes_the_others_record
             place.service.put_foreign(&place.zone, set);
         }
         let others = [Endpoint::parse("elsewhere.example.com 60 A 203.0.113.2")];
-        place.external_dns(&others, &[arguments, &["--txt-owner-id=another"]].concat()).well();
+        place.external_dns(&others, &[arguments, &["--txt-owner-id=another"]].concat()).expect_success();
         let untouched = place.records();
 
         let own: Vec<&str> = [arguments, &["--txt-owner-id=theirs"]].concat();
-        let run = place.external_dns(&theirs(), &own).well();
+        let run = place.external_dns(&theirs(), &own).expect_success();
         assert_eq!(place.data().len(), untouched.len() - 1 + 10, "{:#?}\n{}", place.records(), run.log);
         assert!(!place.marks("theirs").is_empty() && place.marks("prod").is_empty());
         place.leaves_alone(&theirs(), &own);
@@ -276,7 +276,7 @@ async fn what_external_dns_made_is_left_alone_by_a_mcdns_that_was_not_told_to_ta
     for Naming { arguments, mut ownership, .. } in namings() {
         let place = Place::new();
         let own: Vec<&str> = [arguments, &["--txt-owner-id=theirs"]].concat();
-        place.external_dns(&theirs(), &own).well();
+        place.external_dns(&theirs(), &own).expect_success();
         let before = place.records();
         ownership["formerOwners"] = json!([]);
         let mut mcdns = place.mcdns(&ownership, &[&OURS[..], &["fresh 60 A 198.51.100.9"]].concat(), false);

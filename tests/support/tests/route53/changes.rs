@@ -1,11 +1,11 @@
-//! Changes: which are taken, which are refused, and in which words.
+//! Tests which change batches the fake Route 53 accepts, and its error messages.
 
 use aws_sdk_route53::types::{ChangeAction, ResourceRecordSet};
 use support::route53::{Action, RecordSet, Route53, Routing};
 
 use ChangeAction::{Create, Delete, Upsert};
 
-use crate::route53::client::{alias, change, client, refused, set, standing, weighted};
+use crate::route53::client::{alias, change, client, refused, set, stored_records, weighted};
 
 #[tokio::test]
 async fn records_are_created_changed_and_deleted() {
@@ -14,17 +14,17 @@ async fn records_are_created_changed_and_deleted() {
     let client = client(&service.endpoint());
     let created = change(&client, &zone, [(Create, set("*.Example.com", "A", 60, &["192.0.2.1"]))]).await;
     assert!(created.expect("a change").starts_with("/change/C"));
-    assert_eq!(standing(&service, &zone), ["\\052.example.com. A 192.0.2.1"]);
+    assert_eq!(stored_records(&service, &zone), ["\\052.example.com. A 192.0.2.1"]);
     change(&client, &zone, [(Upsert, set("*.example.com.", "A", 60, &["192.0.2.2"]))]).await.expect("a change");
-    assert_eq!(standing(&service, &zone), ["\\052.example.com. A 192.0.2.2"]);
+    assert_eq!(stored_records(&service, &zone), ["\\052.example.com. A 192.0.2.2"]);
     change(&client, &zone, [(Delete, set("\\052.example.com", "A", 60, &["192.0.2.2"]))]).await.expect("a change");
-    assert_eq!(standing(&service, &zone), Vec::<String>::new());
+    assert_eq!(stored_records(&service, &zone), Vec::<String>::new());
     let actions: Vec<Action> = service.batches(&zone).iter().flatten().map(|change| change.action).collect();
     assert_eq!(actions, [Action::Create, Action::Upsert, Action::Delete]);
 }
 
 #[tokio::test]
-async fn create_and_delete_must_fit_what_is_there() {
+async fn create_and_delete_must_match_the_existing_sets() {
     let service = Route53::start();
     let zone = service.create_zone("example.com", false, &[]);
     let client = client(&service.endpoint());
@@ -55,7 +55,7 @@ async fn create_and_delete_must_fit_what_is_there() {
 }
 
 #[tokio::test]
-async fn a_batch_is_taken_whole_or_not_at_all_and_every_problem_is_told() {
+async fn a_batch_is_atomic_and_reports_every_problem() {
     let service = Route53::start();
     let zone = service.create_zone("example.com", false, &[]);
     let client = client(&service.endpoint());
@@ -71,11 +71,11 @@ async fn a_batch_is_taken_whole_or_not_at_all_and_every_problem_is_told() {
              Tried to delete resource record set [name='two.example.com.', type='TXT'] but it was not found"
         )
     );
-    assert_eq!(standing(&service, &zone), Vec::<String>::new());
+    assert_eq!(stored_records(&service, &zone), Vec::<String>::new());
 }
 
 #[tokio::test]
-async fn a_type_changes_in_one_batch_and_in_that_order() {
+async fn a_type_change_must_delete_before_it_creates() {
     let service = Route53::start();
     let zone = service.create_zone("example.com", false, &[]);
     let client = client(&service.endpoint());
@@ -97,7 +97,7 @@ async fn a_type_changes_in_one_batch_and_in_that_order() {
 }
 
 #[tokio::test]
-async fn what_no_zone_can_hold_is_refused() {
+async fn invalid_record_sets_are_rejected() {
     let service = Route53::start();
     let zone = service.create_zone("example.com", false, &[]);
     let client = client(&service.endpoint());
@@ -161,7 +161,7 @@ async fn a_set_is_changed_once_in_a_batch() {
     }
     change(&client, &zone, [(Create, one.clone())]).await.expect("a change");
     change(&client, &zone, [(Delete, one), (Create, other)]).await.expect("a change");
-    assert_eq!(standing(&service, &zone), ["www.example.com. A 192.0.2.2"]);
+    assert_eq!(stored_records(&service, &zone), ["www.example.com. A 192.0.2.2"]);
 }
 
 #[tokio::test]
@@ -253,7 +253,7 @@ async fn sets_of_one_name_and_type_share_one_policy() {
 }
 
 #[tokio::test]
-async fn requests_that_make_no_sense_are_invalid_input() {
+async fn malformed_requests_are_invalid_input() {
     let service = Route53::start();
     let zone = service.create_zone("example.com", false, &[]);
     let client = client(&service.endpoint());
@@ -291,7 +291,7 @@ async fn requests_that_make_no_sense_are_invalid_input() {
 }
 
 #[tokio::test]
-async fn aliases_lead_to_what_is_there_and_of_their_type() {
+async fn an_alias_needs_an_existing_target_of_its_type() {
     let service = Route53::start();
     let zone = service.create_zone("example.com", false, &[]);
     let client = client(&service.endpoint());
@@ -328,18 +328,18 @@ async fn aliases_lead_to_what_is_there_and_of_their_type() {
 }
 
 #[tokio::test]
-async fn an_update_in_other_words_leaves_the_old_ones() {
+async fn an_equivalent_upsert_keeps_the_stored_spelling() {
     let service = Route53::start();
     let zone = service.create_zone("example.com", false, &[]);
     let client = client(&service.endpoint());
     change(&client, &zone, [(Create, set("www.example.com", "AAAA", 60, &["2001:0db8::A"]))]).await.expect("a change");
     change(&client, &zone, [(Upsert, set("www.example.com", "AAAA", 60, &["2001:db8::a"]))]).await.expect("a change");
-    assert_eq!(standing(&service, &zone), ["www.example.com. AAAA 2001:0db8::A"]);
+    assert_eq!(stored_records(&service, &zone), ["www.example.com. AAAA 2001:0db8::A"]);
     change(&client, &zone, [(Delete, set("www.example.com", "AAAA", 60, &["2001:db8::a"]))]).await.expect("a change");
 }
 
 #[tokio::test]
-async fn health_checks_exist_before_they_are_named() {
+async fn a_referenced_health_check_must_exist() {
     let service = Route53::start();
     let zone = service.create_zone("example.com", false, &[]);
     let client = client(&service.endpoint());

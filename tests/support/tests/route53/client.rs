@@ -1,4 +1,4 @@
-//! An account as the SDK sees it.
+//! Helpers that call a fake Route 53 through the AWS SDK.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use aws_smithy_http_client::{
 };
 use support::route53::Route53;
 
-/// A client that does not try again.
+/// A client without retries.
 pub(crate) fn client(endpoint: &str) -> Client {
     let config = Config::builder()
         .behavior_version(BehaviorVersion::latest())
@@ -28,7 +28,7 @@ pub(crate) fn client(endpoint: &str) -> Client {
     Client::from_conf(config)
 }
 
-/// What speaks HTTP with ring alone.
+/// An HTTP client that uses ring for TLS.
 pub(crate) fn http_client() -> SharedHttpClient {
     Builder::new().tls_provider(Provider::Rustls(CryptoMode::Ring)).build_https()
 }
@@ -61,7 +61,7 @@ pub(crate) fn alias(name: &str, zone: &str, target: &str, evaluate: bool) -> Res
     ResourceRecordSet::builder().name(name).r#type(RrType::A).alias_target(target).build().expect("a set")
 }
 
-/// The change's ID, or code and message of the refusal.
+/// Submits a batch. Returns the change ID, or the error code and message.
 pub(crate) async fn change(
     client: &Client,
     zone: &str,
@@ -74,16 +74,16 @@ pub(crate) async fn change(
     let answer = client.change_resource_record_sets().hosted_zone_id(zone).change_batch(batch).send().await;
     match answer {
         Ok(answer) => Ok(answer.change_info.expect("a change").id),
-        Err(error) => Err(told(&error)),
+        Err(error) => Err(code_and_message(&error)),
     }
 }
 
-pub(crate) fn told(error: &impl ProvideErrorMetadata) -> (String, String) {
+pub(crate) fn code_and_message(error: &impl ProvideErrorMetadata) -> (String, String) {
     (error.code().unwrap_or_default().to_owned(), error.message().unwrap_or_default().to_owned())
 }
 
-/// Names and types of what is there beside SOA and NS.
-pub(crate) fn standing(service: &Route53, zone: &str) -> Vec<String> {
+/// The zone's sets except SOA and NS, as `name type values`.
+pub(crate) fn stored_records(service: &Route53, zone: &str) -> Vec<String> {
     let sets = service.records(zone).into_iter().filter(|set| !["SOA", "NS"].contains(&set.kind.as_str()));
     sets.map(|set| format!("{} {} {}", set.name, set.kind, set.values.join(" "))).collect()
 }

@@ -1,4 +1,4 @@
-//! The Route 53 of tests, as the SDK sees it.
+//! Tests of the fake Route 53 through the AWS SDK.
 
 mod changes;
 mod client;

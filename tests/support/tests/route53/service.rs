@@ -1,4 +1,4 @@
-//! Zones, lists, changes in progress, and what goes wrong.
+//! Tests the fake Route 53's listings, change status, throttling, fault injection and access control.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use support::route53::{Fault, RecordSet, Route53, Routing};
 
 use ChangeAction::Create;
 
-use crate::route53::client::{change, client, http_client, set, standing, told};
+use crate::route53::client::{change, client, code_and_message, http_client, set, stored_records};
 
 #[tokio::test]
-async fn lists_come_in_order_and_in_pages() {
+async fn lists_are_sorted_and_paginated() {
     let service = Route53::start();
     let zone = service.create_zone("example.com", false, &[]);
     for index in 0..700 {
@@ -57,13 +57,13 @@ async fn lists_come_in_order_and_in_pages() {
     assert_eq!(listed, kept);
     assert_eq!(listed[702], ("w.example.com.".to_owned(), RrType::A, Some("one".to_owned())));
 
-    let page = |name: Option<&str>, kind: Option<RrType>, most: i32| {
+    let page = |name: Option<&str>, kind: Option<RrType>, limit: i32| {
         client
             .list_resource_record_sets()
             .hosted_zone_id(&zone)
             .set_start_record_name(name.map(str::to_owned))
             .set_start_record_type(kind)
-            .max_items(most)
+            .max_items(limit)
             .send()
     };
     let second = client
@@ -77,8 +77,8 @@ async fn lists_come_in_order_and_in_pages() {
         .expect("a page");
     assert_eq!(second.resource_record_sets.len(), 1);
     assert_eq!(page(Some("zz.example.com"), None, 1).await.expect("a page").resource_record_sets.len(), 0);
-    assert_eq!(told(&page(None, Some(RrType::A), 1).await.expect_err("a type alone")).0, "InvalidInput");
-    assert_eq!(told(&page(None, None, 0).await.expect_err("no page")).0, "InvalidInput");
+    assert_eq!(code_and_message(&page(None, Some(RrType::A), 1).await.expect_err("a type alone")).0, "InvalidInput");
+    assert_eq!(code_and_message(&page(None, None, 0).await.expect_err("no page")).0, "InvalidInput");
 }
 
 #[tokio::test]
@@ -111,14 +111,14 @@ async fn zones_are_listed_with_their_kind_and_tags() {
     let sets = tags(10).await.expect("tags").resource_tag_sets;
     assert_eq!(sets.len(), 10);
     assert_eq!(sets[0].tags()[0].value(), Some("dns"));
-    assert_eq!(told(&tags(11).await.expect_err("too many")).0, "InvalidInput");
+    assert_eq!(code_and_message(&tags(11).await.expect_err("too many")).0, "InvalidInput");
 
     let public = client.get_hosted_zone().id(&ids[0]).send().await.expect("a zone");
     assert_eq!(public.delegation_set.expect("servers").name_servers.len(), 4);
     assert!(client.get_hosted_zone().id(&ids[1]).send().await.expect("a zone").vpcs.is_some());
     service.delete_zone(&ids[0]);
     assert_eq!(
-        told(&client.get_hosted_zone().id(&ids[0]).send().await.expect_err("no zone")),
+        code_and_message(&client.get_hosted_zone().id(&ids[0]).send().await.expect_err("no zone")),
         ("NoSuchHostedZone".to_owned(), format!("No hosted zone found with ID: {}", ids[0]))
     );
 }
@@ -136,7 +136,7 @@ async fn a_change_is_pending_until_it_is_in_sync() {
     assert_eq!(status().await, ChangeStatus::Pending);
     service.settle();
     assert_eq!(status().await, ChangeStatus::Insync);
-    assert_eq!(told(&client.get_change().id("C1").send().await.expect_err("no change")).0, "NoSuchChange");
+    assert_eq!(code_and_message(&client.get_change().id("C1").send().await.expect_err("no change")).0, "NoSuchChange");
     assert_eq!(service.calls()["GetChange"], 3);
 }
 
@@ -158,14 +158,14 @@ async fn a_busy_zone_and_a_busy_account_refuse() {
     change(&client, &other, [(Create, set("www.example.net", "A", 60, &["192.0.2.1"]))]).await.expect("another zone");
     service.set_rate(Some(0));
     assert_eq!(
-        told(&client.list_hosted_zones().send().await.expect_err("too many")),
+        code_and_message(&client.list_hosted_zones().send().await.expect_err("too many")),
         ("Throttling".to_owned(), "Rate exceeded".to_owned())
     );
     assert_eq!(service.throttled(), 1);
 }
 
 #[tokio::test]
-async fn faults_come_as_often_as_planned_and_with_or_without_effect() {
+async fn scheduled_faults_occur_before_or_after_the_write() {
     let service = Route53::start();
     let zone = service.create_zone("example.com", false, &[]);
     let client = client(&service.endpoint());
@@ -178,7 +178,7 @@ async fn faults_come_as_often_as_planned_and_with_or_without_effect() {
     ] {
         service.fail("GetHostedZone", fault, 1);
         client.list_hosted_zones().send().await.expect("another action");
-        assert_eq!(told(&client.get_hosted_zone().id(&zone).send().await.expect_err("a fault")).0, code);
+        assert_eq!(code_and_message(&client.get_hosted_zone().id(&zone).send().await.expect_err("a fault")).0, code);
         client.get_hosted_zone().id(&zone).send().await.expect("no fault");
     }
     let create = |name: &str| change(&client, &zone, [(Create, set(name, "A", 60, &["192.0.2.1"]))]);
@@ -192,22 +192,22 @@ async fn faults_come_as_often_as_planned_and_with_or_without_effect() {
     create("d.example.com").await.expect("not yet");
     create("e.example.com").await.expect_err("no answer");
     assert_eq!(
-        standing(&service, &zone),
+        stored_records(&service, &zone),
         ["b.example.com. A 192.0.2.1", "d.example.com. A 192.0.2.1", "e.example.com. A 192.0.2.1"]
     );
-    // The SDK takes what it has got for all there is: whoever uses it has to look.
+    // The SDK accepts a truncated document as complete, so its callers must detect truncation.
     service.fail("ListResourceRecordSets", Fault::Half, 1);
     let half = client.list_resource_record_sets().hosted_zone_id(&zone).send().await.expect("an answer");
     assert!(half.resource_record_sets.len() < service.records(&zone).len());
     service.fail("*", Fault::Hang, u32::MAX);
     let hung = tokio::time::timeout(Duration::from_millis(200), client.list_hosted_zones().send()).await;
     assert!(hung.is_err());
-    service.mend();
+    service.clear_faults();
     client.list_hosted_zones().send().await.expect("an answer");
 }
 
 #[tokio::test]
-async fn who_signs_for_elsewhere_is_refused_and_who_signs_is_noted() {
+async fn a_wrong_signing_region_is_rejected_and_callers_are_logged() {
     let service = Route53::start();
     service.create_zone("example.com", false, &[]);
     let elsewhere = client(&service.endpoint())
@@ -217,7 +217,7 @@ async fn who_signs_for_elsewhere_is_refused_and_who_signs_is_noted() {
         .endpoint_url(service.endpoint())
         .build();
     let error = Client::from_conf(elsewhere).list_hosted_zones().send().await.expect_err("another region");
-    assert_eq!(told(&error).0, "SignatureDoesNotMatch");
+    assert_eq!(code_and_message(&error).0, "SignatureDoesNotMatch");
     client(&service.endpoint()).list_hosted_zones().send().await.expect("zones");
     let log = service.log();
     assert_eq!(log.iter().map(|call| call.identity.as_str()).collect::<Vec<_>>(), ["AKIATEST", "AKIATEST"]);
@@ -236,7 +236,7 @@ async fn a_role_is_assumed_and_signs() {
         .http_client(http_client())
         .load()
         .await;
-    for (external_id, taken) in [("another", false), ("federation", true)] {
+    for (external_id, is_allowed) in [("another", false), ("federation", true)] {
         let provider = AssumeRoleProvider::builder(role)
             .external_id(external_id)
             .session_name("test")
@@ -249,7 +249,7 @@ async fn a_role_is_assumed_and_signs() {
             .credentials_provider(provider)
             .endpoint_url(service.endpoint());
         let answer = Client::from_conf(config.build()).list_hosted_zones().send().await;
-        assert_eq!(answer.is_ok(), taken, "{answer:?}");
+        assert_eq!(answer.is_ok(), is_allowed, "{answer:?}");
     }
     let log = service.log();
     let last = log.last().expect("a call");
@@ -258,7 +258,7 @@ async fn a_role_is_assumed_and_signs() {
 }
 
 #[tokio::test]
-async fn a_policy_allows_what_it_says_and_nothing_else() {
+async fn an_iam_policy_restricts_actions_zones_and_names() {
     let service = Route53::start();
     let (zone, other) =
         (service.create_zone("example.com", false, &[]), service.create_zone("example.net", false, &[]));
@@ -275,7 +275,7 @@ async fn a_policy_allows_what_it_says_and_nothing_else() {
     client.list_resource_record_sets().hosted_zone_id(&zone).send().await.expect("the zone is read");
     let denied = client.list_resource_record_sets().hosted_zone_id(&other).send().await.expect_err("another zone");
     assert_eq!(
-        told(&denied),
+        code_and_message(&denied),
         (
             "AccessDenied".to_owned(),
             format!(
@@ -285,10 +285,10 @@ async fn a_policy_allows_what_it_says_and_nothing_else() {
             )
         )
     );
-    assert_eq!(told(&client.list_hosted_zones().send().await.expect_err("no list")).0, "AccessDenied");
+    assert_eq!(code_and_message(&client.list_hosted_zones().send().await.expect_err("no list")).0, "AccessDenied");
     let set = |name: &str| set(name, "A", 60, &["192.0.2.1"]);
     change(&client, &zone, [(Create, set("*.fed.example.com"))]).await.expect("a name that is allowed");
     let both = [(Create, set("a.fed.example.com")), (Create, set("www.example.com"))];
     assert_eq!(change(&client, &zone, both).await.expect_err("a name that is not").0, "AccessDenied");
-    assert_eq!(standing(&service, &zone), ["\\052.fed.example.com. A 192.0.2.1"]);
+    assert_eq!(stored_records(&service, &zone), ["\\052.fed.example.com. A 192.0.2.1"]);
 }

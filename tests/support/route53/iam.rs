@@ -1,8 +1,8 @@
-//! As much of IAM as policies for Route 53 need: what is allowed, for which resources and which names.
+//! Evaluates the subset of IAM policies that Route 53 needs.
 //!
-//! A policy of a role has statements with `Effect`, `Action`, `Resource`, and a `Condition` with `ForAllValues:StringLike` or
-//! `ForAllValues:StringEquals` on what a batch changes. Anything else is refused when the policy is set, so that nothing is
-//! taken for granted that is not looked at.
+//! Statements may have `Effect`, `Action`, `Resource`, and a `Condition` with `ForAllValues:StringLike` or
+//! `ForAllValues:StringEquals` on the changes of a batch. Anything else panics when the policy is set, so that no
+//! element is silently ignored.
 
 use serde_json::Value;
 
@@ -16,7 +16,7 @@ const KEYS: [&str; 3] = [
     "route53:ChangeResourceRecordSetsActions",
 ];
 
-/// What a caller may do.
+/// An identity-based policy.
 #[derive(Debug, Clone)]
 pub(super) struct Policy {
     statements: Vec<Statement>,
@@ -26,45 +26,47 @@ pub(super) struct Policy {
 struct Statement {
     actions: Vec<String>,
     resources: Vec<String>,
-    /// Key with the patterns that every value has to fit.
+    /// Each condition key, with its patterns. Every value must match at least one pattern.
     conditions: Vec<(String, Vec<String>)>,
 }
 
 impl Policy {
-    /// The policy of a document.
+    /// Parses a policy document.
     ///
     /// # Panics
     ///
-    /// If it says something that is not looked at.
+    /// If it uses an unsupported element.
     pub(super) fn read(document: &Value) -> Self {
         let statements = document["Statement"].as_array().expect("statements");
         let statements = statements.iter().map(|statement| {
             let known = ["Sid", "Effect", "Action", "Resource", "Condition"];
-            let odd = statement.as_object().into_iter().flatten().find(|(key, _)| !known.contains(&key.as_str()));
-            assert!(odd.is_none(), "{odd:?} is nothing that this reads");
-            assert_eq!(statement["Effect"], "Allow", "only what is allowed is read");
+            let unknown = statement.as_object().into_iter().flatten().find(|(key, _)| !known.contains(&key.as_str()));
+            assert!(unknown.is_none(), "{unknown:?} is not supported");
+            assert_eq!(statement["Effect"], "Allow", "only `Allow` is supported");
             let mut conditions = Vec::new();
             for (operator, keys) in statement["Condition"].as_object().into_iter().flatten() {
                 let known = ["ForAllValues:StringLike", "ForAllValues:StringEquals"];
-                assert!(known.contains(&operator.as_str()), "{operator} is nothing that this reads");
+                assert!(known.contains(&operator.as_str()), "{operator} is not supported");
                 for (key, patterns) in keys.as_object().expect("keys of a condition") {
-                    assert!(KEYS.contains(&key.as_str()), "{key} is nothing that this reads");
-                    conditions.push((key.clone(), texts(patterns)));
+                    assert!(KEYS.contains(&key.as_str()), "{key} is not supported");
+                    conditions.push((key.clone(), strings(patterns)));
                 }
             }
-            Statement { actions: texts(&statement["Action"]), resources: texts(&statement["Resource"]), conditions }
+            Statement { actions: strings(&statement["Action"]), resources: strings(&statement["Resource"]), conditions }
         });
         Self { statements: statements.collect() }
     }
 
-    /// Whether a call may be made; of changes, whether with all of them.
+    /// Whether the policy allows an action on a resource, including every change of its batch.
     pub(super) fn allows(&self, action: &str, resource: &str, changes: &[Change]) -> bool {
         let action = format!("route53:{action}");
         self.statements.iter().any(|statement| {
-            statement.actions.iter().any(|pattern| fits(pattern, &action))
-                && statement.resources.iter().any(|pattern| fits(pattern, resource))
+            statement.actions.iter().any(|pattern| wildcard_matches(pattern, &action))
+                && statement.resources.iter().any(|pattern| wildcard_matches(pattern, resource))
                 && statement.conditions.iter().all(|(key, patterns)| {
-                    values(key, changes).iter().all(|value| patterns.iter().any(|pattern| fits(pattern, value)))
+                    values(key, changes)
+                        .iter()
+                        .all(|value| patterns.iter().any(|pattern| wildcard_matches(pattern, value)))
                 })
         })
     }
@@ -85,18 +87,18 @@ fn values(key: &str, changes: &[Change]) -> Vec<String> {
     changes.iter().map(value).collect()
 }
 
-/// One text or a list.
-fn texts(value: &Value) -> Vec<String> {
+/// Reads a string or a list of strings.
+fn strings(value: &Value) -> Vec<String> {
     let one = value.as_str().map(str::to_owned);
     let many = value.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned);
     one.into_iter().chain(many).collect()
 }
 
-/// True if the text is the pattern, in which `*` stands for any text.
-fn fits(pattern: &str, text: &str) -> bool {
+/// Whether the text matches a pattern with `*` wildcards.
+fn wildcard_matches(pattern: &str, text: &str) -> bool {
     let Some((first, rest)) = pattern.split_once('*') else { return pattern == text };
     let Some(text) = text.strip_prefix(first) else { return false };
-    (0..=text.len()).filter(|&at| text.is_char_boundary(at)).any(|at| fits(rest, &text[at..]))
+    (0..=text.len()).filter(|&at| text.is_char_boundary(at)).any(|at| wildcard_matches(rest, &text[at..]))
 }
 
 #[cfg(test)]
@@ -104,9 +106,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_star_stands_for_any_text() {
-        assert!(fits("arn:aws:route53:::change/*", "arn:aws:route53:::change/C1"));
-        assert!(fits("*.example.com", "\\052.a.example.com") && fits("*", ""));
-        assert!(!fits("*.example.com", "example.com") && !fits("route53:Get*", "route53:ListHostedZones"));
+    fn a_wildcard_matches_any_text() {
+        assert!(wildcard_matches("arn:aws:route53:::change/*", "arn:aws:route53:::change/C1"));
+        assert!(wildcard_matches("*.example.com", "\\052.a.example.com") && wildcard_matches("*", ""));
+        assert!(
+            !wildcard_matches("*.example.com", "example.com")
+                && !wildcard_matches("route53:Get*", "route53:ListHostedZones")
+        );
     }
 }

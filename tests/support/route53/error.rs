@@ -1,22 +1,22 @@
-//! Why a request is refused, and how that is written.
+//! The errors of the fake Route 53, and their XML form.
 
 use super::xml::{NAMESPACE, Writer};
 
-/// A refusal.
+/// An error response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Refusal {
-    /// Of HTTP.
+pub(super) struct ApiError {
+    /// The HTTP status code.
     pub(super) status: u16,
     pub(super) code: &'static str,
     pub(super) message: String,
 }
 
-impl Refusal {
+impl ApiError {
     pub(super) fn new(status: u16, code: &'static str, message: impl Into<String>) -> Self {
         Self { status, code, message: message.into() }
     }
 
-    /// A request that makes no sense whatever stands in the zone.
+    /// A request that is invalid regardless of the zone's contents.
     pub(super) fn invalid_input(message: impl Into<String>) -> Self {
         Self::new(400, "InvalidInput", message)
     }
@@ -28,7 +28,7 @@ impl Refusal {
         ))
     }
 
-    /// Changes that the zone cannot take. They stand in brackets, as clients show them.
+    /// A batch that cannot be applied. The problems are listed in brackets, as clients display them.
     pub(super) fn invalid_batch(problems: &[String]) -> Self {
         Self::new(400, "InvalidChangeBatch", format!("[{}]", problems.join(", ")))
     }

@@ -1,4 +1,4 @@
-//! The federation as observations.
+//! Converts a generated federation to the observations that a source would deliver.
 
 use std::{net::Ipv4Addr, sync::Arc};
 
@@ -10,7 +10,7 @@ use mcdns_core::model::{
 use super::{APEX, CREATED, Cluster, DOMAIN, Federation, SYSTEM_NAMESPACE, Shard};
 
 impl Federation {
-    /// Everything, host first; the same objects as [`Federation::write`] writes.
+    /// All objects that [`Federation::write`] writes, starting with those of the host cluster.
     pub fn observations(&self) -> impl Iterator<Item = Observation> {
         let records = || 0..self.shape.records;
         std::iter::once(domain())
@@ -21,14 +21,14 @@ impl Federation {
             .chain(records().flat_map(|record| self.shards(record).map(|shard| slice(&shard, usize::MAX))))
     }
 
-    /// The EndpointSlice of a record in its cluster of that place (from 0), with the first `ready` endpoints ready.
-    /// Between 0 and 1 lies the change that answers show: the last endpoint of a cluster goes or comes back.
+    /// The EndpointSlice of a record object in its `nth` cluster (from 0), with the first `ready` endpoints ready.
+    /// Answers change only when `ready` becomes or stops being 0.
     ///
     /// # Panics
     ///
-    /// Where there is no such record.
-    pub fn slice(&self, record: u32, place: u32, ready: usize) -> Observation {
-        slice(&self.shard(record, place % self.shape.clusters_per_record), ready)
+    /// If there is no such record object.
+    pub fn slice(&self, record: u32, nth: u32, ready: usize) -> Observation {
+        slice(&self.shard(record, nth % self.shape.clusters_per_record), ready)
     }
 
     fn record(&self, record: u32) -> Observation {
@@ -59,7 +59,7 @@ fn cluster(cluster: &Cluster) -> Observation {
     observation(Scope::Host, Kind::Cluster, &SYSTEM_NAMESPACE.into(), &cluster.name, Fact::Cluster(fact))
 }
 
-/// That a member is observed is no object of Kubernetes, so nothing made it.
+/// Marks a member as observed. This is not a Kubernetes object, so it has no creation time.
 fn member(cluster: &Cluster) -> Observation {
     Observation { key: ObjectKey::observed_member(&cluster.name), object: Some(Arc::new(Object::new(Fact::Member))) }
 }

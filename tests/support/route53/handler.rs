@@ -1,4 +1,4 @@
-//! Requests: who asks, for what, and what goes wrong on the way.
+//! Handles the HTTP requests of the fake Route 53: fault injection, authentication, authorization and API actions.
 
 use std::{
     collections::BTreeMap,
@@ -19,25 +19,25 @@ use hyper_util::rt::TokioIo;
 use tokio::{net::TcpListener, task::JoinSet};
 
 use super::{
-    Call, Fault, Inner, batch, lock,
+    Call, Fault, Inner, batch,
+    error::ApiError,
+    lock,
     name::Name,
-    rdata,
-    refusal::Refusal,
-    sts,
+    rdata, sts,
     xml::{Element, NAMESPACE, Writer},
-    zone::{Place, Zone},
+    zone::{SetKey, Zone},
 };
 
-/// When everything happened that is told with a time.
+/// The timestamp in all responses.
 const TIME: &str = "2026-01-01T00:00:00.000Z";
-/// Most zones on a page (`ListHostedZones`, "`MaxItems`").
+/// Maximum zones per page (`ListHostedZones`, "`MaxItems`").
 const ZONES_PER_PAGE: usize = 100;
-/// Most sets on a page (`ListResourceRecordSets`, "`MaxItems`").
+/// Maximum record sets per page (`ListResourceRecordSets`, "`MaxItems`").
 const SETS_PER_PAGE: usize = 300;
-/// Most resources whose tags are told at once (`ListTagsForResources`, "`ResourceIds`").
+/// Maximum resources per request (`ListTagsForResources`, "`ResourceIds`").
 const RESOURCES_PER_CALL: usize = 10;
 
-/// A connection that is broken on purpose.
+/// The error that makes hyper drop a connection.
 #[derive(Debug)]
 struct Cut;
 
@@ -49,10 +49,10 @@ impl fmt::Display for Cut {
 
 impl std::error::Error for Cut {}
 
-/// A request that has been read.
-struct Asked {
+/// A parsed request.
+struct ParsedRequest {
     method: Method,
-    /// Without the version: `["hostedzone", "Z1", "rrset"]`.
+    /// The path segments: `["2013-04-01", "hostedzone", "Z1", "rrset"]`.
     path: Vec<String>,
     query: BTreeMap<String, String>,
     body: String,
@@ -60,7 +60,7 @@ struct Asked {
     scope: Vec<String>,
 }
 
-/// Answers for ever.
+/// Accepts and serves connections until cancelled.
 pub(super) async fn serve(listener: &TcpListener, inner: &Arc<Mutex<Inner>>) {
     let mut connections = JoinSet::new();
     loop {
@@ -70,7 +70,7 @@ pub(super) async fn serve(listener: &TcpListener, inner: &Arc<Mutex<Inner>>) {
                 let inner = Arc::clone(inner);
                 connections.spawn(async move {
                     let service = service_fn(|request| respond(Arc::clone(&inner), request));
-                    // A client that goes away is no concern of ours.
+                    // Clients may disconnect at any time.
                     let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
                 });
             }
@@ -86,14 +86,14 @@ async fn respond(inner: Arc<Mutex<Inner>>, request: Request<Incoming>) -> Result
     let scope =
         authorization.split_once("Credential=").and_then(|(_, rest)| rest.split(',').next()).unwrap_or_default();
     let decode = |text: &str| percent_decode(text);
-    let asked = Asked {
+    let request = ParsedRequest {
         method: head.method,
         path: head.uri.path().split('/').filter(|part| !part.is_empty()).map(decode).collect(),
         query: form(head.uri.query().unwrap_or_default()),
         body: String::from_utf8_lossy(&body).into_owned(),
         scope: scope.split('/').map(str::to_owned).collect(),
     };
-    let (answer, fault, number) = settle(&mut lock(&inner), &asked);
+    let (result, fault, number) = execute(&mut lock(&inner), &request);
     let request_id = format!("00000000-0000-0000-0000-{number:012}");
     match fault {
         Some(Fault::Hang | Fault::HangAfter) => std::future::pending().await,
@@ -103,12 +103,12 @@ async fn respond(inner: Arc<Mutex<Inner>>, request: Request<Incoming>) -> Result
         }
         _ => {}
     }
-    Ok(match answer {
+    Ok(match result {
         Ok(document) if fault == Some(Fault::Half) => {
             reply(200, &request_id, document.as_bytes()[..document.len() / 2].to_vec())
         }
         Ok(document) => reply(200, &request_id, document.into_bytes()),
-        Err(refusal) => reply(refusal.status, &request_id, refusal.document(&request_id).into_bytes()),
+        Err(error) => reply(error.status, &request_id, error.document(&request_id).into_bytes()),
     })
 }
 
@@ -121,97 +121,97 @@ fn reply(status: u16, request_id: &str, body: Vec<u8>) -> Response<Full<Bytes>> 
     response.expect("headers that can be sent")
 }
 
-/// What is answered, and what becomes of the answer.
-fn settle(inner: &mut Inner, asked: &Asked) -> (Result<String, Refusal>, Option<Fault>, u64) {
+/// Executes and logs a request. Returns its result, the injected fault and the request number.
+fn execute(inner: &mut Inner, request: &ParsedRequest) -> (Result<String, ApiError>, Option<Fault>, u64) {
     let number = inner.number();
-    let sts_form = (asked.method == Method::POST && asked.path.is_empty()).then(|| form(&asked.body));
-    let action = sts_form.as_ref().map_or_else(|| action(asked), sts::action);
-    let key = asked.scope.first().cloned().unwrap_or_default();
+    let sts_form = (request.method == Method::POST && request.path.is_empty()).then(|| form(&request.body));
+    let action = sts_form.as_ref().map_or_else(|| action(request), sts::action);
+    let key = request.scope.first().cloned().unwrap_or_default();
     let identity = inner.sessions.get(&key).cloned().unwrap_or(key);
-    let id_of = |kind: &str| asked.path.get(2).filter(|_| asked.path[1] == kind).cloned();
+    let id_of = |kind: &str| request.path.get(2).filter(|_| request.path[1] == kind).cloned();
     let (zone_id, change_id) = (id_of("hostedzone"), id_of("change"));
     let fault = inner.fault(action);
-    let refusal = match &fault {
-        Some(fault) => refusal(fault, &identity, action, zone_id.as_deref()),
-        None if sts_form.is_none() && inner.too_many(action) => Some(Refusal::throttled()),
+    let error = match &fault {
+        Some(fault) => injected_error(fault, &identity, action, zone_id.as_deref()),
+        None if sts_form.is_none() && inner.is_throttled(action) => Some(ApiError::throttled()),
         None => None,
     };
     let without_effect = matches!(fault, Some(Fault::Hang | Fault::Cut | Fault::Garbage));
-    let answer = match (refusal, &sts_form) {
-        (Some(refusal), _) => Err(refusal),
+    let result = match (error, &sts_form) {
+        (Some(error), _) => Err(error),
         (None, _) if without_effect => Ok(String::new()),
         (None, Some(form)) => sts::assume(inner, action, &identity, form),
-        (None, None) => signed(asked)
-            .and_then(|()| authorized(inner, action, &identity, asked))
-            .and_then(|()| dispatch(inner, action, asked)),
+        (None, None) => check_signature_scope(request)
+            .and_then(|()| authorize(inner, action, &identity, request))
+            .and_then(|()| dispatch(inner, action, request)),
     };
-    let refused = answer.as_ref().err().map(|refusal| refusal.code.to_owned());
+    let refused = result.as_ref().err().map(|error| error.code.to_owned());
     inner.log.push(Call { action: action.to_owned(), identity, zone_id, change_id, refused });
-    (answer, fault, number)
+    (result, fault, number)
 }
 
-/// The refusal that a fault is.
-fn refusal(fault: &Fault, identity: &str, action: &str, zone_id: Option<&str>) -> Option<Refusal> {
-    let refusal = match fault {
-        Fault::Throttled => Refusal::throttled(),
-        Fault::PriorRequestNotComplete => Refusal::prior_request(),
-        Fault::NoSuchHostedZone => Refusal::no_zone(zone_id.unwrap_or_default()),
+/// The API error for a fault, or `None` for a transport fault.
+fn injected_error(fault: &Fault, identity: &str, action: &str, zone_id: Option<&str>) -> Option<ApiError> {
+    let error = match fault {
+        Fault::Throttled => ApiError::throttled(),
+        Fault::PriorRequestNotComplete => ApiError::prior_request(),
+        Fault::NoSuchHostedZone => ApiError::no_zone(zone_id.unwrap_or_default()),
         Fault::AccessDenied => {
             let resource = zone_id.map_or_else(|| "*".to_owned(), |id| format!("arn:aws:route53:::hostedzone/{id}"));
             denied(identity, action, &resource)
         }
         Fault::ExpiredToken => {
-            Refusal::new(403, "ExpiredToken", "The security token included in the request is expired")
+            ApiError::new(403, "ExpiredToken", "The security token included in the request is expired")
         }
         Fault::InvalidClientTokenId => {
-            Refusal::new(403, "InvalidClientTokenId", "The security token included in the request is invalid.")
+            ApiError::new(403, "InvalidClientTokenId", "The security token included in the request is invalid.")
         }
-        Fault::InternalFailure => Refusal::new(
+        Fault::InternalFailure => ApiError::new(
             500,
             "InternalFailure",
             "The request processing has failed because of an unknown error, exception or failure.",
         ),
         Fault::ServiceUnavailable => {
-            Refusal::new(503, "ServiceUnavailable", "The request has failed due to a temporary failure of the server.")
+            ApiError::new(503, "ServiceUnavailable", "The request has failed due to a temporary failure of the server.")
         }
-        Fault::InvalidChangeBatch(problem) => Refusal::invalid_batch(std::slice::from_ref(problem)),
+        Fault::InvalidChangeBatch(problem) => ApiError::invalid_batch(std::slice::from_ref(problem)),
         Fault::Garbage | Fault::Half | Fault::Hang | Fault::HangAfter | Fault::Cut | Fault::CutAfter => return None,
     };
-    Some(refusal)
+    Some(error)
 }
 
-/// Whether the request is signed by somebody, for this service.
-fn signed(asked: &Asked) -> Result<(), Refusal> {
-    let [_, _, region, service, _] = asked.scope.as_slice() else {
-        return Err(Refusal::new(403, "MissingAuthenticationToken", "Missing Authentication Token"));
+/// Checks that the request is signed for the right service and region.
+fn check_signature_scope(request: &ParsedRequest) -> Result<(), ApiError> {
+    let [_, _, region, service, _] = request.scope.as_slice() else {
+        return Err(ApiError::new(403, "MissingAuthenticationToken", "Missing Authentication Token"));
     };
     // The service is global, and lives in one region of each partition.
     if !["us-east-1", "us-gov-west-1", "cn-northwest-1"].contains(&region.as_str()) {
         let message = format!("Credential should be scoped to a valid region, not '{region}'. ");
-        return Err(Refusal::new(403, "SignatureDoesNotMatch", message));
+        return Err(ApiError::new(403, "SignatureDoesNotMatch", message));
     }
     if service != "route53" {
         let message = format!("Credential should be scoped to correct service: 'route53', not '{service}'. ");
-        return Err(Refusal::new(403, "SignatureDoesNotMatch", message));
+        return Err(ApiError::new(403, "SignatureDoesNotMatch", message));
     }
     Ok(())
 }
 
-/// Whether the policy allows it.
-fn authorized(inner: &Inner, action: &str, identity: &str, asked: &Asked) -> Result<(), Refusal> {
+/// Checks the request against the IAM policy.
+fn authorize(inner: &Inner, action: &str, identity: &str, request: &ParsedRequest) -> Result<(), ApiError> {
     let Some(policy) = &inner.policy else { return Ok(()) };
     let zone = |id: &str| format!("arn:aws:route53:::hostedzone/{id}");
     let check = |id: &str| format!("arn:aws:route53:::healthcheck/{id}");
-    let last = asked.path.last().map_or("", String::as_str);
+    let last = request.path.last().map_or("", String::as_str);
     let resource = |id: &str| if last == "healthcheck" { check(id) } else { zone(id) };
-    let changes = if action == "ChangeResourceRecordSets" { batch::parse(&asked.body)? } else { Vec::new() };
+    let changes = if action == "ChangeResourceRecordSets" { batch::parse(&request.body)? } else { Vec::new() };
     let resources = match action {
         "GetHostedZone" | "ListTagsForResource" => vec![zone(last)],
-        "ListResourceRecordSets" | "ChangeResourceRecordSets" => vec![zone(&asked.path[2])],
+        "ListResourceRecordSets" | "ChangeResourceRecordSets" => vec![zone(&request.path[2])],
         "DeleteHealthCheck" | "ChangeTagsForResource" => vec![check(last)],
         "GetChange" => vec![format!("arn:aws:route53:::change/{last}")],
         "ListTagsForResources" => {
-            let root = Element::parse(&asked.body).unwrap_or_default();
+            let root = Element::parse(&request.body).unwrap_or_default();
             root.child("ResourceIds")
                 .map_or_else(Vec::new, |ids| ids.children.iter().map(|id| resource(&id.text)).collect())
         }
@@ -223,20 +223,20 @@ fn authorized(inner: &Inner, action: &str, identity: &str, asked: &Asked) -> Res
     }
 }
 
-/// What somebody is told who may not do it.
-fn denied(identity: &str, action: &str, resource: &str) -> Refusal {
+/// The `AccessDenied` error.
+fn denied(identity: &str, action: &str, resource: &str) -> ApiError {
     let resource = if resource == "*" { String::new() } else { format!(" on resource: {resource}") };
     let message = format!(
         "User: {identity} is not authorized to perform: route53:{action}{resource} because no identity-based policy allows \
          the route53:{action} action"
     );
-    Refusal::new(403, "AccessDenied", message)
+    ApiError::new(403, "AccessDenied", message)
 }
 
-/// Which call it is.
-fn action(asked: &Asked) -> &'static str {
-    let path: Vec<&str> = asked.path.iter().map(String::as_str).collect();
-    match (&asked.method, path.as_slice()) {
+/// The name of the requested API action.
+fn action(request: &ParsedRequest) -> &'static str {
+    let path: Vec<&str> = request.path.iter().map(String::as_str).collect();
+    match (&request.method, path.as_slice()) {
         (&Method::GET, ["2013-04-01", "hostedzone"]) => "ListHostedZones",
         (&Method::GET, ["2013-04-01", "hostedzonesbyname"]) => "ListHostedZonesByName",
         (&Method::GET, ["2013-04-01", "hostedzonecount"]) => "GetHostedZoneCount",
@@ -254,24 +254,24 @@ fn action(asked: &Asked) -> &'static str {
     }
 }
 
-fn dispatch(inner: &mut Inner, action: &str, asked: &Asked) -> Result<String, Refusal> {
-    let id = asked.path.last().map_or("", String::as_str);
+fn dispatch(inner: &mut Inner, action: &str, request: &ParsedRequest) -> Result<String, ApiError> {
+    let id = request.path.last().map_or("", String::as_str);
     match action {
-        "ListHostedZones" => list_zones(inner, &asked.query),
-        "ListHostedZonesByName" => list_zones_by_name(inner, &asked.query),
+        "ListHostedZones" => list_zones(inner, &request.query),
+        "ListHostedZonesByName" => list_zones_by_name(inner, &request.query),
         "GetHostedZoneCount" => {
             let mut writer = Writer::new("GetHostedZoneCountResponse", NAMESPACE);
             writer.leaf("HostedZoneCount", &inner.zones.len().to_string());
             Ok(writer.finish())
         }
         "GetHostedZone" => Ok(describe(zone(inner, id)?)),
-        "ListResourceRecordSets" => list_sets(zone(inner, &asked.path[2])?, &asked.query),
-        "ChangeResourceRecordSets" => change(inner, &asked.path[2], &asked.body),
+        "ListResourceRecordSets" => list_sets(zone(inner, &request.path[2])?, &request.query),
+        "ChangeResourceRecordSets" => change(inner, &request.path[2], &request.body),
         "GetChange" => {
             let insync = *inner
                 .changes
                 .get(id)
-                .ok_or_else(|| Refusal::new(404, "NoSuchChange", format!("Could not find resource with ID: {id}")))?;
+                .ok_or_else(|| ApiError::new(404, "NoSuchChange", format!("Could not find resource with ID: {id}")))?;
             let mut writer = Writer::new("GetChangeResponse", NAMESPACE);
             write_change(&mut writer, id, insync.is_some_and(|time| time <= Instant::now()));
             Ok(writer.finish())
@@ -281,12 +281,12 @@ fn dispatch(inner: &mut Inner, action: &str, asked: &Asked) -> Result<String, Re
             write_tags(&mut writer, "hostedzone", id, &zone(inner, id)?.tags);
             Ok(writer.finish())
         }
-        "ListTagsForResources" => list_tags(inner, id, &asked.body),
-        "ChangeTagsForResource" => inner.health_checks.tag(id, &asked.body),
-        "ListHealthChecks" => Ok(inner.health_checks.list(asked.query.get("marker"))),
+        "ListTagsForResources" => list_tags(inner, id, &request.body),
+        "ChangeTagsForResource" => inner.health_checks.tag(id, &request.body),
+        "ListHealthChecks" => Ok(inner.health_checks.list(request.query.get("marker"))),
         "CreateHealthCheck" => {
             let number = inner.number();
-            inner.health_checks.create(number, &asked.body)
+            inner.health_checks.create(number, &request.body)
         }
         "DeleteHealthCheck" => {
             if inner.zones.values().flat_map(Zone::sets).any(|set| set.health_check.as_deref() == Some(id)) {
@@ -294,67 +294,71 @@ fn dispatch(inner: &mut Inner, action: &str, asked: &Asked) -> Result<String, Re
             }
             inner.health_checks.delete(id)
         }
-        _ => Err(Refusal::new(404, "UnknownOperationException", format!("{} /{}", asked.method, asked.path.join("/")))),
+        _ => Err(ApiError::new(
+            404,
+            "UnknownOperationException",
+            format!("{} /{}", request.method, request.path.join("/")),
+        )),
     }
 }
 
-fn zone<'a>(inner: &'a Inner, id: &str) -> Result<&'a Zone, Refusal> {
+fn zone<'a>(inner: &'a Inner, id: &str) -> Result<&'a Zone, ApiError> {
     // `HostedZoneId`, "Maximum".
     if id.len() > 32 {
-        return Err(Refusal::validation(id, "hostedZoneId", "have length less than or equal to 32"));
+        return Err(ApiError::validation(id, "hostedZoneId", "have length less than or equal to 32"));
     }
-    inner.zones.get(id).ok_or_else(|| Refusal::no_zone(id))
+    inner.zones.get(id).ok_or_else(|| ApiError::no_zone(id))
 }
 
-/// How much is wanted on a page.
-fn page(query: &BTreeMap<String, String>, most: usize) -> Result<usize, Refusal> {
-    let Some(text) = query.get("maxitems") else { return Ok(most) };
+/// The requested page size, capped at `limit`.
+fn page_size(query: &BTreeMap<String, String>, limit: usize) -> Result<usize, ApiError> {
+    let Some(text) = query.get("maxitems") else { return Ok(limit) };
     match text.parse::<usize>() {
-        Ok(0) | Err(_) => Err(Refusal::validation(text, "maxItems", "have value greater than or equal to 1")),
-        Ok(wanted) => Ok(wanted.min(most)),
+        Ok(0) | Err(_) => Err(ApiError::validation(text, "maxItems", "have value greater than or equal to 1")),
+        Ok(wanted) => Ok(wanted.min(limit)),
     }
 }
 
-fn list_zones(inner: &Inner, query: &BTreeMap<String, String>) -> Result<String, Refusal> {
-    let most = page(query, ZONES_PER_PAGE)?;
+fn list_zones(inner: &Inner, query: &BTreeMap<String, String>) -> Result<String, ApiError> {
+    let limit = page_size(query, ZONES_PER_PAGE)?;
     let marker = query.get("marker").cloned();
     if let Some(marker) = marker.as_ref().filter(|&marker| !inner.zones.contains_key(marker)) {
-        return Err(Refusal::invalid_input(format!("The specified marker is not valid: {marker}")));
+        return Err(ApiError::invalid_input(format!("The specified marker is not valid: {marker}")));
     }
     let private = query.get("hostedzonetype").is_some_and(|kind| kind == "PrivateHostedZone");
     let zones = inner.zones.range(marker.clone().unwrap_or_default()..).map(|(_, zone)| zone);
-    let zones: Vec<&Zone> = zones.filter(|zone| zone.private || !private).take(most + 1).collect();
+    let zones: Vec<&Zone> = zones.filter(|zone| zone.private || !private).take(limit + 1).collect();
     let mut writer = Writer::new("ListHostedZonesResponse", NAMESPACE);
-    writer.element("HostedZones", |list| zones.iter().take(most).for_each(|zone| write_zone(list, zone)));
+    writer.element("HostedZones", |list| zones.iter().take(limit).for_each(|zone| write_zone(list, zone)));
     writer.optional("Marker", marker.as_deref());
-    writer.leaf("IsTruncated", truth(zones.len() > most));
-    writer.optional("NextMarker", zones.get(most).map(|zone| zone.id.as_str()));
-    writer.leaf("MaxItems", &most.to_string());
+    writer.leaf("IsTruncated", xml_bool(zones.len() > limit));
+    writer.optional("NextMarker", zones.get(limit).map(|zone| zone.id.as_str()));
+    writer.leaf("MaxItems", &limit.to_string());
     Ok(writer.finish())
 }
 
-fn list_zones_by_name(inner: &Inner, query: &BTreeMap<String, String>) -> Result<String, Refusal> {
-    let most = page(query, ZONES_PER_PAGE)?;
+fn list_zones_by_name(inner: &Inner, query: &BTreeMap<String, String>) -> Result<String, ApiError> {
+    let limit = page_size(query, ZONES_PER_PAGE)?;
     let (name, id) = (query.get("dnsname"), query.get("hostedzoneid"));
     if id.is_some() && name.is_none() {
-        return Err(Refusal::invalid_input("The input is not valid: hostedzoneid needs dnsname"));
+        return Err(ApiError::invalid_input("The input is not valid: hostedzoneid needs dnsname"));
     }
-    let start = name.map(|name| Name::parse(name).map_err(|problem| Refusal::new(400, "InvalidDomainName", problem)));
+    let start = name.map(|name| Name::parse(name).map_err(|problem| ApiError::new(400, "InvalidDomainName", problem)));
     let start = (start.transpose()?.map(|name| name.order()).unwrap_or_default(), id.cloned().unwrap_or_default());
     let mut zones: Vec<((Vec<u8>, String), &Zone)> =
         inner.zones.values().map(|zone| ((zone.apex.order(), zone.id.clone()), zone)).collect();
     zones.sort_by(|(one, _), (other, _)| one.cmp(other));
-    zones.retain(|(place, _)| place >= &start);
+    zones.retain(|(key, _)| key >= &start);
     let mut writer = Writer::new("ListHostedZonesByNameResponse", NAMESPACE);
-    writer.element("HostedZones", |list| zones.iter().take(most).for_each(|(_, zone)| write_zone(list, zone)));
+    writer.element("HostedZones", |list| zones.iter().take(limit).for_each(|(_, zone)| write_zone(list, zone)));
     writer.optional("DNSName", name.map(String::as_str));
     writer.optional("HostedZoneId", id.map(String::as_str));
-    writer.leaf("IsTruncated", truth(zones.len() > most));
-    if let Some((_, next)) = zones.get(most) {
+    writer.leaf("IsTruncated", xml_bool(zones.len() > limit));
+    if let Some((_, next)) = zones.get(limit) {
         writer.leaf("NextDNSName", &next.apex.escaped());
         writer.leaf("NextHostedZoneId", &next.id);
     }
-    writer.leaf("MaxItems", &most.to_string());
+    writer.leaf("MaxItems", &limit.to_string());
     Ok(writer.finish())
 }
 
@@ -381,49 +385,49 @@ fn describe(zone: &Zone) -> String {
     writer.finish()
 }
 
-fn list_sets(zone: &Zone, query: &BTreeMap<String, String>) -> Result<String, Refusal> {
-    let most = page(query, SETS_PER_PAGE)?;
+fn list_sets(zone: &Zone, query: &BTreeMap<String, String>) -> Result<String, ApiError> {
+    let limit = page_size(query, SETS_PER_PAGE)?;
     let (name, kind, identifier) = (query.get("name"), query.get("type"), query.get("identifier"));
     if (kind.is_some() && name.is_none()) || (identifier.is_some() && kind.is_none()) {
-        return Err(Refusal::invalid_input("The input is not valid: identifier needs type, and type needs name"));
+        return Err(ApiError::invalid_input("The input is not valid: identifier needs type, and type needs name"));
     }
     if let Some(kind) = kind.filter(|kind| !rdata::TYPES.contains(&kind.as_str())) {
         let constraint = format!("satisfy enum value set: [{}]", rdata::TYPES.join(", "));
-        return Err(Refusal::validation(kind, "type", &constraint));
+        return Err(ApiError::validation(kind, "type", &constraint));
     }
     let order =
-        name.map(|name| Name::parse(name).map(|name| name.order())).transpose().map_err(Refusal::invalid_input)?;
-    let start: Place = (order.unwrap_or_default(), kind.cloned().unwrap_or_default(), identifier.cloned());
-    let sets: Vec<_> = zone.from(&start).take(most + 1).collect();
+        name.map(|name| Name::parse(name).map(|name| name.order())).transpose().map_err(ApiError::invalid_input)?;
+    let start: SetKey = (order.unwrap_or_default(), kind.cloned().unwrap_or_default(), identifier.cloned());
+    let sets: Vec<_> = zone.sets_from(&start).take(limit + 1).collect();
     let mut writer = Writer::new("ListResourceRecordSetsResponse", NAMESPACE);
-    writer.element("ResourceRecordSets", |list| sets.iter().take(most).for_each(|set| set.write(list)));
-    writer.leaf("IsTruncated", truth(sets.len() > most));
-    if let Some(next) = sets.get(most) {
+    writer.element("ResourceRecordSets", |list| sets.iter().take(limit).for_each(|set| set.write(list)));
+    writer.leaf("IsTruncated", xml_bool(sets.len() > limit));
+    if let Some(next) = sets.get(limit) {
         writer.leaf("NextRecordName", &next.name);
         writer.leaf("NextRecordType", &next.kind);
         writer.optional("NextRecordIdentifier", next.set_identifier.as_deref());
     }
-    writer.leaf("MaxItems", &most.to_string());
+    writer.leaf("MaxItems", &limit.to_string());
     Ok(writer.finish())
 }
 
-fn change(inner: &mut Inner, zone_id: &str, body: &str) -> Result<String, Refusal> {
+fn change(inner: &mut Inner, zone_id: &str, body: &str) -> Result<String, ApiError> {
     zone(inner, zone_id)?;
     let changes = batch::parse(body)?;
     let now = Instant::now();
     if inner.busy.get(zone_id).is_some_and(|&until| now < until) {
-        return Err(Refusal::prior_request());
+        return Err(ApiError::prior_request());
     }
     let cost = changes.iter().map(|change| if change.action == batch::Action::Upsert { 2 } else { 1 }).sum();
     if !inner.buckets.take("changes", cost, now) {
-        return Err(Refusal::throttled());
+        return Err(ApiError::throttled());
     }
     if let Some(problem) = changes.iter().find_map(|change| inner.refused.get(&change.set.name)) {
-        return Err(Refusal::invalid_batch(std::slice::from_ref(problem)));
+        return Err(ApiError::invalid_batch(std::slice::from_ref(problem)));
     }
     let (quota, checks) = (inner.quota, inner.health_checks.by_id.keys().cloned().collect());
-    let zone = inner.zones.get_mut(zone_id).ok_or_else(|| Refusal::no_zone(zone_id))?;
-    zone.apply(&changes, quota, &checks).map_err(|problems| Refusal::invalid_batch(&problems))?;
+    let zone = inner.zones.get_mut(zone_id).ok_or_else(|| ApiError::no_zone(zone_id))?;
+    zone.apply(&changes, quota, &checks).map_err(|problems| ApiError::invalid_batch(&problems))?;
     inner.batches.entry(zone_id.to_owned()).or_default().push(changes);
     if let Some(until) = now.checked_add(inner.busy_for) {
         inner.busy.insert(zone_id.to_owned(), until);
@@ -431,26 +435,26 @@ fn change(inner: &mut Inner, zone_id: &str, body: &str) -> Result<String, Refusa
     let id = format!("C{:020}", inner.number());
     inner.changes.insert(id.clone(), now.checked_add(inner.pending));
     let mut writer = Writer::new("ChangeResourceRecordSetsResponse", NAMESPACE);
-    // As the service: not in sync before somebody has asked.
+    // As in Route 53, a new change is always PENDING. Only `GetChange` reports INSYNC.
     write_change(&mut writer, &id, false);
     Ok(writer.finish())
 }
 
-fn list_tags(inner: &Inner, kind: &str, body: &str) -> Result<String, Refusal> {
+fn list_tags(inner: &Inner, kind: &str, body: &str) -> Result<String, ApiError> {
     let root = Element::parse(body).filter(|root| root.name == "ListTagsForResourcesRequest");
     let ids = root.as_ref().and_then(|root| root.child("ResourceIds")).map_or(&[][..], |ids| &ids.children);
     if ids.is_empty() || ids.len() > RESOURCES_PER_CALL {
-        let told: Vec<&str> = ids.iter().map(|id| id.text.as_str()).collect();
+        let requested: Vec<&str> = ids.iter().map(|id| id.text.as_str()).collect();
         let constraint = if ids.is_empty() {
             "have length greater than or equal to 1".to_owned()
         } else {
             format!("have length less than or equal to {RESOURCES_PER_CALL}")
         };
-        return Err(Refusal::validation(&format!("[{}]", told.join(", ")), "resourceIds", &constraint));
+        return Err(ApiError::validation(&format!("[{}]", requested.join(", ")), "resourceIds", &constraint));
     }
     let tags =
         |id: &str| if kind == "healthcheck" { inner.health_checks.tags(id) } else { Ok(zone(inner, id)?.tags.clone()) };
-    let tagged: Vec<_> = ids.iter().map(|id| Ok((&id.text, tags(&id.text)?))).collect::<Result<_, Refusal>>()?;
+    let tagged: Vec<_> = ids.iter().map(|id| Ok((&id.text, tags(&id.text)?))).collect::<Result<_, ApiError>>()?;
     let mut writer = Writer::new("ListTagsForResourcesResponse", NAMESPACE);
     writer.element("ResourceTagSets", |sets| tagged.iter().for_each(|(id, tags)| write_tags(sets, kind, id, tags)));
     Ok(writer.finish())
@@ -461,7 +465,7 @@ fn write_zone(writer: &mut Writer, zone: &Zone) {
         element.leaf("Id", &format!("/hostedzone/{}", zone.id));
         element.leaf("Name", &zone.apex.escaped());
         element.leaf("CallerReference", &format!("reference-of-{}", zone.id));
-        element.element("Config", |config| config.leaf("PrivateZone", truth(zone.private)));
+        element.element("Config", |config| config.leaf("PrivateZone", xml_bool(zone.private)));
         element.leaf("ResourceRecordSetCount", &zone.len().to_string());
     });
 }
@@ -489,17 +493,17 @@ fn write_change(writer: &mut Writer, id: &str, insync: bool) {
     });
 }
 
-fn truth(truth: bool) -> &'static str {
-    if truth { "true" } else { "false" }
+fn xml_bool(value: bool) -> &'static str {
+    if value { "true" } else { "false" }
 }
 
-/// Pairs of a query or a form.
+/// Parses a query string or a form body.
 fn form(text: &str) -> BTreeMap<String, String> {
     let pairs = text.split('&').filter_map(|pair| pair.split_once('='));
     pairs.map(|(key, value)| (percent_decode(key), percent_decode(&value.replace('+', " ")))).collect()
 }
 
-/// Text without `%XX` (RFC 3986 section 2.1).
+/// Decodes percent-encoding (RFC 3986 section 2.1).
 fn percent_decode(text: &str) -> String {
     let mut octets = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
