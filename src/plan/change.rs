@@ -1,4 +1,4 @@
-//! A plan and what it is made of.
+//! The types of a plan: changes, skipped names and held changes.
 
 use std::fmt::Write as _;
 
@@ -9,31 +9,31 @@ use sha2::{Digest, Sha256};
 
 use super::{Group, Ownership, Standing, group::describe};
 
-/// One step of a plan: one name, as a whole.
+/// An atomic change of one name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// The name has no records of ours; other records there, if any, stay.
+    /// Creates records at a name where this installation owns none. Other writers' records stay.
     Create {
-        /// What the name should hold.
+        /// The desired records.
         after: Group,
-        /// Why.
+        /// Human-readable reason for the change.
         reason: String,
     },
     /// Replaces `before.group` by `after` in one step, including types and identifiers. If both are equal, only the
-    /// ownership marks are written.
+    /// ownership records are written.
     Replace {
-        /// What the name holds; ours, or [`Ownership::Unowned`] if it is adopted.
+        /// The current records: owned by this installation, or [`Ownership::Unowned`] if they are being adopted.
         before: Standing,
-        /// What the name should hold.
+        /// The desired records.
         after: Group,
-        /// Why.
+        /// Human-readable reason for the change.
         reason: String,
     },
-    /// Deletes `before.group` with its marks.
+    /// Deletes `before.group` and its ownership records.
     Delete {
-        /// What the name holds of ours.
+        /// The current records that this installation owns.
         before: Standing,
-        /// Why.
+        /// Human-readable reason for the change.
         reason: String,
     },
 }
@@ -46,12 +46,12 @@ pub struct Plan {
     pub publisher: String,
     /// Apex of the zone.
     pub zone: OwnerName,
-    /// The steps: first replacements and deletions, then creations, each in canonical order, so that a system with a
-    /// limit on records has room before it needs it.
+    /// Replacements and deletions, then creations, each in canonical order. This frees a provider's record quota before
+    /// it is needed.
     pub changes: Vec<Change>,
     /// Names that are not changed although they should be.
     pub skipped: Vec<Skipped>,
-    /// Changes that the guard took out of `changes` and that wait for a person.
+    /// Changes that the deletion guard removed from `changes` until an operator releases them.
     pub held: Vec<HeldChanges>,
     /// SHA-256 over publisher, zone and `changes`, the first 16 octets as hexadecimal.
     pub checksum: String,
@@ -63,7 +63,7 @@ pub struct Plan {
 pub struct Skipped {
     /// The name.
     pub owner: OwnerName,
-    /// Why.
+    /// Why it is skipped.
     pub why: SkipReason,
 }
 
@@ -71,17 +71,17 @@ pub struct Skipped {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum SkipReason {
-    /// Records that are not ours are in the way; with their ownership.
+    /// Another writer's records conflict. Contains their ownership.
     NotOurs(Ownership),
-    /// The policy does not allow the change; with the change as text.
+    /// The policy forbids the change. Contains a description of the change.
     Policy(String),
-    /// The publisher cannot hold it; with its reason.
+    /// The provider does not support the records. Contains the reason.
     Unpublishable(String),
-    /// It is not settled yet what the name should hold; with what is not known.
+    /// The desired records are not fully known yet. Contains the reason.
     Unsettled(String),
-    /// The existing records could not be read; with the system's message.
+    /// The existing records could not be read. Contains the provider's error.
     Unreadable(String),
-    /// It was refused before and is tried again later; with the system's message.
+    /// The provider rejected the change, which will be retried. Contains the provider's error.
     Quarantined(String),
 }
 
@@ -89,7 +89,7 @@ pub enum SkipReason {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HeldChanges {
-    /// Why.
+    /// Why the changes are held.
     pub why: HeldWhy,
     /// The changes.
     pub changes: Vec<Change>,
@@ -104,7 +104,7 @@ pub enum HeldWhy {
     /// Too many names vanish or lose their last address within the window.
     #[serde(rename_all = "camelCase")]
     Loss {
-        /// The cause, as text for people.
+        /// The human-readable cause.
         cause: String,
         /// Number of names lost.
         names: usize,
@@ -113,7 +113,7 @@ pub enum HeldWhy {
     },
     /// Every name of the zone vanishes.
     TurnedEmpty {
-        /// Number of names that there were.
+        /// Number of names before the change.
         of: usize,
     },
     /// The NS or SOA of the apex would change.
@@ -134,7 +134,7 @@ impl Change {
         }
     }
 
-    /// What the name holds now.
+    /// The current records.
     pub fn before(&self) -> Option<&Standing> {
         match self {
             Self::Create { .. } => None,
@@ -142,7 +142,7 @@ impl Change {
         }
     }
 
-    /// What the name should hold.
+    /// The desired records.
     pub fn after(&self) -> Option<&Group> {
         match self {
             Self::Create { after, .. } | Self::Replace { after, .. } => Some(after),
@@ -150,7 +150,7 @@ impl Change {
         }
     }
 
-    /// Why.
+    /// Human-readable reason for the change.
     pub fn reason(&self) -> &str {
         match self {
             Self::Create { reason, .. } | Self::Replace { reason, .. } | Self::Delete { reason, .. } => reason,
@@ -263,11 +263,11 @@ impl std::fmt::Display for SkipReason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::NotOurs(ownership) => write!(f, "the existing records are {ownership}"),
-            Self::Policy(words) => write!(f, "the policy does not allow: {words}"),
-            Self::Unpublishable(words) => write!(f, "cannot be published there: {words}"),
-            Self::Unsettled(words) => write!(f, "the existing records stay for now: {words}"),
-            Self::Unreadable(words) => write!(f, "the existing records cannot be read: {words}"),
-            Self::Quarantined(words) => write!(f, "was rejected and will be retried: {words}"),
+            Self::Policy(detail) => write!(f, "the policy does not allow: {detail}"),
+            Self::Unpublishable(detail) => write!(f, "cannot be published there: {detail}"),
+            Self::Unsettled(detail) => write!(f, "the existing records stay for now: {detail}"),
+            Self::Unreadable(detail) => write!(f, "the existing records cannot be read: {detail}"),
+            Self::Quarantined(detail) => write!(f, "was rejected and will be retried: {detail}"),
         }
     }
 }

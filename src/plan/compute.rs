@@ -1,4 +1,4 @@
-//! Computes a plan from what is there and what is wanted.
+//! Computes a plan from the current and the desired records.
 
 mod name;
 
@@ -14,26 +14,27 @@ use serde::{Deserialize, Serialize};
 use self::name::NamePlanner;
 use super::{Change, Content, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped, Standing};
 
-/// What one name should hold, in the publisher's form.
+/// The desired records of one name, in the provider's form.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Desired {
-    /// These sets.
+    /// The complete record sets.
     Group {
         /// In the form in which the publisher would read it back.
         group: Group,
-        /// Where it comes from, as text for people.
+        /// Human-readable origin of the records.
         reason: String,
     },
-    /// Perhaps only a part of what should be there. Existing addresses stay, and nothing is deleted.
+    /// Record sets that may be incomplete. Existing addresses stay, and nothing is deleted.
     Unsettled {
-        /// What is known, in the form in which the publisher would read it back.
+        /// The known sets, in the form in which the publisher would read them back.
         group: Group,
-        /// Where it comes from, as text for people.
+        /// Human-readable origin of the records.
         reason: String,
         /// Why it may be incomplete.
         why: String,
     },
-    /// Something that the publisher cannot hold; with the reason. Existing records stay: old ones are better than none.
+    /// Records that the provider does not support, with the reason. Existing records stay, because stale answers are
+    /// better than none.
     Unpublishable(String),
 }
 
@@ -46,11 +47,11 @@ pub struct Omission {
     pub why: String,
 }
 
-/// Which changes are made.
+/// Which kinds of change are allowed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Policy {
-    /// All.
+    /// Records are created, changed and deleted.
     #[default]
     Sync,
     /// Nothing is deleted.
@@ -59,16 +60,16 @@ pub enum Policy {
     CreateOnly,
 }
 
-/// How a plan is made.
+/// Options for computing a plan.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct PlanOptions {
-    /// Which changes are made.
+    /// Which kinds of change are allowed.
     pub policy: Policy,
-    /// Take over records in the way that nobody owns. Records that somebody owns are never taken over.
+    /// Adopt conflicting records that have no owner. Records of another owner are never adopted.
     pub adopt: bool,
 }
 
-/// The plan for a whole zone: names of ours that are no longer wanted are deleted.
+/// Plans an entire zone. Owned names that are not in `desired` are deleted.
 pub fn plan(
     publisher: &str,
     zone: &OwnerName,
@@ -80,7 +81,7 @@ pub fn plan(
     plan_names(publisher, zone, current, desired, names, options)
 }
 
-/// The plan for these names only. Those that are not in `desired` are deleted if they are ours.
+/// Plans only these names. Owned names that are not in `desired` are deleted.
 pub fn plan_names<'a>(
     publisher: &str,
     zone: &OwnerName,
@@ -92,7 +93,7 @@ pub fn plan_names<'a>(
     plan_with_omissions(publisher, zone, current, desired, &BTreeMap::new(), names, options)
 }
 
-/// Like [`plan_names`], for names that the publisher can hold only in part.
+/// Like [`plan_names`], for names that the publisher supports only in part.
 pub fn plan_with_omissions<'a>(
     publisher: &str,
     zone: &OwnerName,
@@ -105,25 +106,25 @@ pub fn plan_with_omissions<'a>(
     let (mut changes, mut skipped) = (Vec::new(), Vec::new());
     for owner in names {
         let mut skip = |why| skipped.push(Skipped { owner: owner.clone(), why });
-        let nothing = Standing::new(Group::new(owner.clone(), []), Ownership::Unowned);
+        let empty = Standing::new(Group::new(owner.clone(), []), Ownership::Unowned);
         let (wanted, reason) = match (current.unreadable.get(owner), desired.get(owner)) {
             (Some(_), None) => continue,
-            (Some(words), Some(_)) => {
-                skip(SkipReason::Unreadable(words.clone()));
+            (Some(error), Some(_)) => {
+                skip(SkipReason::Unreadable(error.clone()));
                 continue;
             }
-            (None, Some(Desired::Unpublishable(words))) => {
-                skip(SkipReason::Unpublishable(words.clone()));
+            (None, Some(Desired::Unpublishable(error))) => {
+                skip(SkipReason::Unpublishable(error.clone()));
                 continue;
             }
             (None, Some(Desired::Group { group, reason } | Desired::Unsettled { group, reason, .. })) => {
                 (group, reason.as_str())
             }
-            (None, None) => (&nothing.group, ""),
+            (None, None) => (&empty.group, ""),
         };
-        let mut planner = NamePlanner::new(current.names.get(owner).unwrap_or(&nothing), wanted, reason, options);
+        let mut planner = NamePlanner::new(current.names.get(owner).unwrap_or(&empty), wanted, reason, options);
         if let Some(Desired::Unsettled { why, .. }) = desired.get(owner) {
-            planner.unsettle(why);
+            planner.mark_incomplete(why);
         }
         for omission in omissions.get(owner).into_iter().flatten() {
             omission.types.iter().for_each(|&record_type| planner.omit(record_type));
@@ -158,11 +159,11 @@ pub fn plan_delegated_name(
     frozen: &[RecordType],
     options: PlanOptions,
 ) -> (Option<Change>, Vec<SkipReason>) {
-    if let Some(words) = current.unreadable.get(wanted.owner()) {
-        return (None, vec![SkipReason::Unreadable(words.clone())]);
+    if let Some(error) = current.unreadable.get(wanted.owner()) {
+        return (None, vec![SkipReason::Unreadable(error.clone())]);
     }
-    let nothing = Standing::new(Group::new(wanted.owner().clone(), []), Ownership::Unowned);
-    let mut planner = NamePlanner::new(current.names.get(wanted.owner()).unwrap_or(&nothing), wanted, reason, options);
+    let empty = Standing::new(Group::new(wanted.owner().clone(), []), Ownership::Unowned);
+    let mut planner = NamePlanner::new(current.names.get(wanted.owner()).unwrap_or(&empty), wanted, reason, options);
     planner.manages_delegation = true;
     for &record_type in frozen {
         planner.omit(record_type);
@@ -170,8 +171,8 @@ pub fn plan_delegated_name(
     (planner.plan(), planner.skipped)
 }
 
-/// The delegation at or above a name that another writer made, with its NS set. Resolvers follow it, so they never ask
-/// this zone for the name.
+/// Another writer's delegation at or above a name, with its NS set. Resolvers follow it, so they never query this zone
+/// for the name.
 fn foreign_delegation<'a>(
     zone: &OwnerName,
     current: &'a CurrentZone,
@@ -180,9 +181,9 @@ fn foreign_delegation<'a>(
 ) -> Option<(OwnerName, &'a RecordSet)> {
     let mut ancestors = iter::successors(Some(owner.clone()), OwnerName::parent).take_while(|name| name.is_below(zone));
     ancestors.find_map(|name| {
-        let standing = current.names.get(&name)?;
-        let (set, ownership) = standing.all_sets().find(|(set, _)| set.record_type == RecordType::NS)?;
-        let is_ours = *ownership == Ownership::Ours && standing.former_owner(ownership).is_none();
+        let existing = current.names.get(&name)?;
+        let (set, ownership) = existing.all_sets().find(|(set, _)| set.record_type == RecordType::NS)?;
+        let is_ours = *ownership == Ownership::Ours && existing.former_owner(ownership).is_none();
         let has_ns = |group: &Group| group.sets_of(RecordType::NS).next().is_some();
         let is_wanted = matches!(desired.get(&name), Some(Desired::Group { group, .. }) if has_ns(group));
         (!is_ours && !is_wanted).then_some((name, set))

@@ -1,31 +1,31 @@
-//! One owner name as a publisher holds it.
+//! The record sets of one owner name, in the form in which a provider stores them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata, folded_rdata, rdata_target};
 use serde::{Serialize, Serializer, ser::SerializeStruct};
 
-/// A name with all its types and set identifiers: changed as a whole or not at all.
+/// All record sets of one name, which change atomically.
 ///
-/// Equal groups are equal values: sets are sorted by type, then identifier, and each is there once.
+/// The form is canonical: sets are unique, and sorted by type, then identifier.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Group {
     owner: OwnerName,
     sets: Vec<RecordSet>,
 }
 
-/// What a publisher holds under one name, type and set identifier.
+/// The records of one name, type and set identifier.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RecordSet {
     /// Type.
     pub record_type: RecordType,
-    /// Distinguishes sets with the same name and type if the system can hold several; none for a plain set.
+    /// Distinguishes sets with the same name and type if the provider supports that; none for a plain set.
     pub identifier: Option<String>,
     /// TTL in seconds; none if the set has none of its own (an alias).
     pub ttl: Option<Ttl>,
-    /// The records, or the alias in their place.
+    /// The records, or an alias target.
     pub content: Content,
-    /// What else the system keeps with the set, under the names that external-dns gives it (`aws/weight`).
+    /// Provider-specific properties, named as in external-dns (`aws/weight`).
     pub properties: BTreeMap<String, String>,
 }
 
@@ -35,18 +35,18 @@ pub enum Content {
     /// RDATA in wire format, names uncompressed and in lower case, so that spellings (case, trailing dots, quotes, IPv6)
     /// cannot differ.
     Data(BTreeSet<Box<[u8]>>),
-    /// The system answers with the addresses of another name.
+    /// The provider answers with the addresses of another name.
     Alias(OwnerName),
 }
 
 pub(super) const ADDRESS_TYPES: [RecordType; 3] = [RecordType::A, RecordType::AAAA, RecordType::CNAME];
 
-/// Returns the first type of a type's family.
+/// Returns A for the address family (A, AAAA and CNAME), and any other type unchanged.
 pub fn type_family(record_type: RecordType) -> RecordType {
     if ADDRESS_TYPES.contains(&record_type) { RecordType::A } else { record_type }
 }
 
-/// `60 A 192.0.2.1 192.0.2.2`, with the identifier if there is one.
+/// Formats a set as `60 A 192.0.2.1 192.0.2.2`, with its identifier if it has any.
 pub(super) fn describe(set: &RecordSet) -> String {
     let ttl = set.ttl.map_or("-".to_owned(), |ttl| ttl.to_string());
     let identifier = set.identifier.as_ref().map_or(String::new(), |identifier| format!(" [{identifier}]"));
@@ -63,12 +63,12 @@ impl Content {
 }
 
 impl Group {
-    /// A group of these sets, which are sorted here. Two with the same type and identifier are merged: the data is
-    /// united, and the rest is that of the first.
+    /// Sorts the sets into a group. Sets with the same type and identifier are merged: their records are combined, and
+    /// the first set supplies the TTL and properties.
     pub fn new(owner: OwnerName, sets: impl IntoIterator<Item = RecordSet>) -> Self {
         let mut by_key: BTreeMap<(RecordType, Option<String>), RecordSet> = BTreeMap::new();
         for mut set in sets {
-            // The one type whose data keeps the case of its names, which many systems do not tell.
+            // Only PTR data preserves the case of names, but many providers do not, so it is lowercased here.
             if let (RecordType::PTR, Content::Data(data)) = (set.record_type, &mut set.content) {
                 *data = data.iter().map(|one| folded_rdata(set.record_type, one).into()).collect();
             }
@@ -101,7 +101,7 @@ impl Group {
         &self.sets
     }
 
-    /// True if the name holds nothing.
+    /// True if the name has no records.
     pub fn is_empty(&self) -> bool {
         self.sets.is_empty()
     }
@@ -133,14 +133,14 @@ impl Group {
         }
     }
 
-    /// True if a client that asks for an address gets one here: A, AAAA, or an alias.
+    /// True if the name has A, AAAA or alias records.
     pub fn has_address(&self) -> bool {
         self.sets.iter().any(|set| {
             matches!(set.content, Content::Alias(_)) || matches!(set.record_type, RecordType::A | RecordType::AAAA)
         })
     }
 
-    /// Where the name's CNAME points, if it is one.
+    /// The target of the name's CNAME, if any.
     pub fn cname(&self) -> Option<OwnerName> {
         let set = self.sets_of(RecordType::CNAME).next()?;
         match &set.content {
@@ -169,8 +169,8 @@ impl RecordSet {
 
     /// The properties, without those that only describe an alias.
     pub fn routing_properties(&self) -> impl Iterator<Item = (&String, &String)> {
-        let of_alias = ["alias", "aws/evaluate-target-health", "aws/target-hosted-zone"];
-        self.properties.iter().filter(move |(name, _)| !of_alias.contains(&name.as_str()))
+        let alias_properties = ["alias", "aws/evaluate-target-health", "aws/target-hosted-zone"];
+        self.properties.iter().filter(move |(name, _)| !alias_properties.contains(&name.as_str()))
     }
 
     /// The values in presentation format, sorted as text; an alias is `ALIAS target.`.

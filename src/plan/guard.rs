@@ -1,19 +1,19 @@
-//! Guards against accidental losses: limits what a plan may take away, by its effect on clients.
+//! The deletion guard: holds changes that would leave too many names without an answer.
 //!
 //! ```text
 //!   plan ─► which names lose their last address? ─► counted by cause, over ten minutes ─► too many ─► held
 //!                                                                                      └─ fine ────► applied
 //! ```
 //!
-//! A *loss* is a name that vanishes, or that answered with an address and no longer does. Names that point to such a
-//! name are lost with it, although nothing changes at them. A failover is not a loss: the name gets other addresses, or
-//! climbs to a level that has some. Losses of one cause are counted together, so that a source that breaks slowly is
-//! noticed, and a few deletions by a person do not use up what a broken cluster may lose.
+//! A *loss* is a name that is deleted, or that no longer resolves to an address. CNAMEs that point to it are lost too,
+//! although they do not change. A failover is not a loss: the name gets other addresses, or falls back to a wider
+//! level. Losses are counted per cause, so that a slowly failing source is noticed, and unrelated deletions do not
+//! count towards the same threshold.
 //!
 //! A takeover is always held if it would delete records, or drop routing, that mcdns does not reproduce.
 //!
-//! Only the losses are held; the rest of the plan is applied, and so are those of other zones. A person releases them
-//! with their checksum, which works once: if more is lost meanwhile, the checksum differs.
+//! Only the losses are held; the rest of the plan, and the plans of other zones, are applied. An operator releases held
+//! changes with their checksum, which works once. If more is lost meanwhile, the checksum differs.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -22,7 +22,7 @@ use mcdns_model::Timestamp;
 
 use super::{Change, Content, CurrentZone, Group, HeldWhy, Ownership, Plan, RecordSet, takeover::discarded};
 
-/// How much may be lost.
+/// The thresholds of the guard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GuardOptions {
     /// Losses of more than this share of the names of a zone are held, in percent. octoDNS uses 30.
@@ -33,14 +33,14 @@ pub struct GuardOptions {
     pub window: i64,
 }
 
-/// What the guard remembers of one zone of one publisher.
+/// The guard's state for one zone of one publisher.
 #[derive(Debug, Clone, Default)]
 pub struct Guard {
     options: GuardOptions,
     lost: VecDeque<Loss>,
     released: BTreeSet<String>,
     used: BTreeSet<String>,
-    /// Those that the last check has used.
+    /// The checksums that the last check consumed.
     just_used: Vec<String>,
 }
 
@@ -51,14 +51,14 @@ struct Loss {
     owner: OwnerName,
 }
 
-/// What the guard considers in addition to the plan.
+/// The context in which the guard checks a plan.
 #[derive(Clone, Copy)]
 pub struct World<'a> {
     /// The zone as it was when the plan was made.
     pub current: &'a CurrentZone,
     /// Why a name changes; equal texts mean the same cause.
     pub cause: &'a dyn Fn(&OwnerName) -> String,
-    /// False if the source does not know the zone at all, so that everything would go.
+    /// False if the source does not know the zone at all, so that every name would be deleted.
     pub zone_known: bool,
 }
 
@@ -69,7 +69,7 @@ impl Default for GuardOptions {
 }
 
 impl Guard {
-    /// A guard that remembers nothing yet.
+    /// A guard without any history.
     pub fn new(options: GuardOptions) -> Self {
         Self { options, ..Self::default() }
     }
@@ -86,7 +86,7 @@ impl Guard {
         self.released.remove(checksum);
     }
 
-    /// Notes whether anything of what was last checked could be done. If not, what was released for it stays released.
+    /// Records whether any change of the last checked plan was applied. If none was, its releases stay valid.
     pub fn carried_out(&mut self, any: bool) {
         for checksum in std::mem::take(&mut self.just_used).into_iter().filter(|_| !any) {
             self.used.remove(&checksum);
@@ -100,9 +100,9 @@ impl Guard {
         self.used.insert(checksum);
     }
 
-    /// Moves what must wait to the held changes of the plan. The rest counts as applied.
-    pub fn check(&mut self, plan: Plan, world: World<'_>, now: Timestamp) -> Plan {
-        self.check_new(plan, world, now, &|_| false, BTreeMap::new())
+    /// Moves unsafe changes to [`Plan::held`]. The remaining changes count as applied.
+    pub fn check(&mut self, plan: Plan, context: World<'_>, now: Timestamp) -> Plan {
+        self.check_new(plan, context, now, &|_| false, BTreeMap::new())
     }
 
     /// Like [`Guard::check`]. Queued changes have passed or were released, so they are neither held nor counted again.
@@ -111,7 +111,7 @@ impl Guard {
     pub fn check_new(
         &mut self,
         plan: Plan,
-        world: World<'_>,
+        context: World<'_>,
         now: Timestamp,
         is_queued: &dyn Fn(&Change) -> bool,
         mut why: BTreeMap<OwnerName, HeldWhy>,
@@ -120,32 +120,32 @@ impl Guard {
         self.just_used.clear();
         let window = now.plus_seconds(-self.options.window);
         self.lost.retain(|loss| loss.at > window);
-        let after = After::of(&plan, world.current);
-        let mut losses = after.losses(&plan, world.current);
-        why.extend(plan.changes.iter().filter_map(|change| left_by_former_owner(change, world.current)));
+        let after = PlannedZone::of(&plan, context.current);
+        let mut losses = after.losses(&plan, context.current);
+        why.extend(plan.changes.iter().filter_map(|change| takeover_hold(change, context.current)));
         losses.retain(|(_, by)| !why.contains_key(*by) && !queued.contains(by));
-        let back =
+        let is_restored =
             |loss: &Loss| plan.changes.iter().any(|change| *change.owner() == loss.owner && after.answers(&loss.owner));
-        self.lost.retain(|loss| !back(loss));
-        let ours = if losses.is_empty() { 0 } else { world.current.ours().count() };
-        // Each lost name belongs to the change that it is lost by.
+        self.lost.retain(|loss| !is_restored(loss));
+        let owned = if losses.is_empty() { 0 } else { context.current.ours().count() };
+        // Each lost name is attributed to the cause of the change that breaks it.
         let mut by_cause: BTreeMap<String, BTreeSet<&OwnerName>> = BTreeMap::new();
         for (lost, by) in &losses {
-            by_cause.entry((world.cause)(by)).or_default().insert(lost);
+            by_cause.entry((context.cause)(by)).or_default().insert(lost);
         }
         for (cause, lost) in &by_cause {
             let earlier = self.lost.iter().filter(|loss| loss.cause == *cause).map(|loss| &loss.owner);
             let all: BTreeSet<&OwnerName> = earlier.chain(lost.iter().copied()).collect();
-            let (names, of) = (all.len(), ours + self.gone(world.current));
+            let (names, of) = (all.len(), owned + self.count_deleted(context.current));
             let too_many = of >= self.options.from && names * 100 > self.options.percent * of;
-            let reason = if !world.zone_known {
-                HeldWhy::TurnedEmpty { of: ours }
+            let reason = if !context.zone_known {
+                HeldWhy::TurnedEmpty { of: owned }
             } else if too_many {
                 HeldWhy::Loss { cause: cause.clone(), names, of }
             } else {
                 continue;
             };
-            let changes = losses.iter().filter(|(_, by)| (world.cause)(by) == *cause);
+            let changes = losses.iter().filter(|(_, by)| (context.cause)(by) == *cause);
             why.extend(changes.map(|(_, by)| ((*by).clone(), reason.clone())));
         }
         if let Some(apex) = plan.changes.iter().find(|change| *change.owner() == plan.zone && changes_authority(change))
@@ -157,7 +157,7 @@ impl Guard {
         let held: BTreeSet<&OwnerName> = by_reason.iter().flat_map(|(_, changes)| changes).map(Change::owner).collect();
         for (lost, by) in &losses {
             if !held.contains(by) && !why.contains_key(*by) {
-                self.lost.push_back(Loss { at: now, cause: (world.cause)(by), owner: (*lost).clone() });
+                self.lost.push_back(Loss { at: now, cause: (context.cause)(by), owner: (*lost).clone() });
             }
         }
         if by_reason.is_empty() {
@@ -190,19 +190,19 @@ impl Guard {
     }
 
     /// Number of names that were lost within the window and are still gone.
-    fn gone(&self, current: &CurrentZone) -> usize {
+    fn count_deleted(&self, current: &CurrentZone) -> usize {
         let names: BTreeSet<&OwnerName> = self.lost.iter().map(|loss| &loss.owner).collect();
         names.into_iter().filter(|name| !current.names.contains_key(*name)).count()
     }
 }
 
-/// What each name would hold after the plan.
-struct After<'a> {
+/// The zone as it would be after the plan.
+struct PlannedZone<'a> {
     changed: BTreeMap<&'a OwnerName, Option<&'a Group>>,
     current: &'a CurrentZone,
 }
 
-impl<'a> After<'a> {
+impl<'a> PlannedZone<'a> {
     fn of(plan: &'a Plan, current: &'a CurrentZone) -> Self {
         let changed = plan.changes.iter().map(|change| (change.owner(), change.after()));
         Self { changed: changed.collect(), current }
@@ -211,7 +211,7 @@ impl<'a> After<'a> {
     fn group(&self, owner: &OwnerName) -> Option<&Group> {
         match self.changed.get(owner) {
             Some(group) => *group,
-            None => self.current.names.get(owner).map(|standing| &standing.group),
+            None => self.current.names.get(owner).map(|existing| &existing.group),
         }
     }
 
@@ -222,20 +222,21 @@ impl<'a> After<'a> {
 
     /// Names that are lost, each with the name whose change causes it.
     fn losses(&self, plan: &'a Plan, current: &'a CurrentZone) -> Vec<(&'a OwnerName, &'a OwnerName)> {
-        let ours = |change: &&Change| {
+        let is_owned = |change: &&Change| {
             change.before().is_some_and(|before| before.ownership == Ownership::Ours && !before.group.is_empty())
         };
-        let before = |owner: &OwnerName| current.names.get(owner).map(|standing| &standing.group);
+        let before = |owner: &OwnerName| current.names.get(owner).map(|existing| &existing.group);
         let answered = |owner: &OwnerName| answers(owner, &|owner| before(owner), current);
         let direct: Vec<&OwnerName> = plan
             .changes
             .iter()
-            .filter(ours)
+            .filter(is_owned)
             .filter(|change| match (change.before(), change.after()) {
                 (Some(_), None) => true,
                 // Changes between types without an address are not losses.
                 (Some(old), Some(new)) => {
-                    leads(&old.group) && (!leads(new) || answered(change.owner()) && !self.answers(change.owner()))
+                    has_address_or_cname(&old.group)
+                        && (!has_address_or_cname(new) || answered(change.owner()) && !self.answers(change.owner()))
                 }
                 _ => false,
             })
@@ -245,8 +246,8 @@ impl<'a> After<'a> {
             return Vec::new();
         }
         let mut aliases: BTreeMap<OwnerName, Vec<&OwnerName>> = BTreeMap::new();
-        for (owner, standing) in current.names.iter().filter(|(_, standing)| standing.ownership == Ownership::Ours) {
-            if let Some(target) = standing.group.cname() {
+        for (owner, existing) in current.names.iter().filter(|(_, existing)| existing.ownership == Ownership::Ours) {
+            if let Some(target) = existing.group.cname() {
                 aliases.entry(target).or_default().push(owner);
             }
         }
@@ -266,36 +267,36 @@ impl<'a> After<'a> {
 }
 
 /// True if clients find an address here, directly or through an alias.
-fn leads(group: &Group) -> bool {
+fn has_address_or_cname(group: &Group) -> bool {
     group.has_address() || group.cname().is_some()
 }
 
 /// True if the name has records other than an alias, or an alias that leads to some. An alias to a name outside the
 /// known ones counts as if it did.
 fn answers<'g>(owner: &OwnerName, group: &dyn Fn(&OwnerName) -> Option<&'g Group>, zone: &CurrentZone) -> bool {
-    /// Nobody follows longer chains than this.
-    const CHAIN: usize = 16;
+    /// Resolvers do not follow longer CNAME chains.
+    const MAX_CHAIN: usize = 16;
     let mut owner = owner.clone();
-    for step in 0..CHAIN {
+    for step in 0..MAX_CHAIN {
         match group(&owner).filter(|group| !group.is_empty()) {
             Some(found) => match found.cname() {
                 Some(target) => owner = target,
                 None => return true,
             },
-            // Not in the zone as far as it was read: somebody else's name.
+            // A CNAME target outside the zone is assumed to resolve.
             None => return step > 0 && !zone.names.contains_key(&owner) && !is_inside(&owner, zone),
         }
     }
     false
 }
 
-/// True if a name lies among those of the zone: below the name that all of them share.
+/// True if a name is at or below the zone's apex.
 fn is_inside(owner: &OwnerName, zone: &CurrentZone) -> bool {
     zone.apex().is_some_and(|apex| owner.is_at_or_below(apex))
 }
 
 /// The name, if the change would destroy records or routing of a previous writer.
-fn left_by_former_owner(change: &Change, current: &CurrentZone) -> Option<(OwnerName, HeldWhy)> {
+fn takeover_hold(change: &Change, current: &CurrentZone) -> Option<(OwnerName, HeldWhy)> {
     let (_, owner) = discarded(current.names.get(change.owner())?, change).next()?;
     Some((change.owner().clone(), HeldWhy::FormerOwner { owner: owner.to_owned() }))
 }
@@ -315,7 +316,7 @@ fn changes_authority(change: &Change) -> bool {
 fn authority(set: &RecordSet) -> Vec<Vec<u8>> {
     let Content::Data(data) = &set.content else { return Vec::new() };
     let plain = |data: &[u8]| {
-        // The five numbers at the end begin with the serial.
+        // SOA RDATA ends with five 32-bit fields, of which the serial is the first.
         match data.len().checked_sub(20).filter(|_| set.record_type == RecordType::SOA) {
             Some(serial) => [&data[..serial], &data[serial + 4..]].concat(),
             None => data.to_vec(),
@@ -325,5 +326,4 @@ fn authority(set: &RecordSet) -> Vec<Vec<u8>> {
 }
 
 #[cfg(test)]
-#[path = "guard_tests.rs"]
 mod tests;

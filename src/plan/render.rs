@@ -1,4 +1,4 @@
-//! A plan as text, as JSON and as Markdown, and its checksum.
+//! Renders plans as text, JSON and Markdown.
 
 use std::collections::BTreeSet;
 
@@ -119,11 +119,11 @@ fn with_routing(set: &RecordSet) -> String {
     if properties.is_empty() { describe(set) } else { format!("{} ({})", describe(set), properties.join(", ")) }
 }
 
-/// What differs, as text: `A 192.0.2.1 → 192.0.2.2`, `TTL of A 60 → 30`, `CNAME gone`.
+/// Describes a difference: `A 192.0.2.1 → 192.0.2.2`, `TTL of A 60 → 30`, `CNAME gone`.
 pub(super) fn difference(before: &Group, after: &Group) -> String {
     let key = |set: &RecordSet| (set.record_type, set.identifier.clone());
     let keys: BTreeSet<_> = before.sets().iter().chain(after.sets()).map(key).collect();
-    let mut words = Vec::new();
+    let mut parts = Vec::new();
     for (record_type, identifier) in keys {
         let name = match &identifier {
             Some(identifier) => format!("{record_type} [{identifier}]"),
@@ -132,24 +132,24 @@ pub(super) fn difference(before: &Group, after: &Group) -> String {
         match (before.set(record_type, identifier.as_deref()), after.set(record_type, identifier.as_deref())) {
             (Some(a), Some(b)) if a == b => {}
             (Some(a), Some(b)) if a.content != b.content => {
-                words.push(format!("{name} {} → {}", short(a), short(b)));
+                parts.push(format!("{name} {} → {}", short(a), short(b)));
             }
             (Some(a), Some(b)) if a.ttl != b.ttl => {
                 let ttl = |set: &RecordSet| set.ttl.map_or("unset".to_owned(), |ttl| ttl.to_string());
-                words.push(format!("TTL of {name} {} → {}", ttl(a), ttl(b)));
+                parts.push(format!("TTL of {name} {} → {}", ttl(a), ttl(b)));
             }
-            (Some(_), Some(_)) => words.push(format!("properties of {name}")),
-            (Some(_), None) => words.push(format!("{name} gone")),
-            (None, Some(b)) => words.push(format!("{name} {} new", short(b))),
+            (Some(_), Some(_)) => parts.push(format!("properties of {name}")),
+            (Some(_), None) => parts.push(format!("{name} gone")),
+            (None, Some(b)) => parts.push(format!("{name} {} new", short(b))),
             (None, None) => {}
         }
     }
-    words.join(", ")
+    parts.join(", ")
 }
 
-/// A few values, and how many more.
+/// The first values of a set, and the number of omitted values.
 fn short(set: &RecordSet) -> String {
-    /// Nobody reads more than this in a line.
+    /// Keeps the line readable.
     const SHOWN: usize = 3;
     let values = set.values();
     match values.len().checked_sub(SHOWN).filter(|&more| more > 0) {
@@ -205,7 +205,7 @@ fn code(text: &str) -> String {
     if text.contains(['`', '|', '<']) { escaped(text) } else { format!("`{}`", OneLine(text)) }
 }
 
-/// A line for a terminal; names of clusters and what other systems say may have control characters.
+/// Appends a line with control characters escaped, because cluster names and provider errors may contain them.
 fn text_line(out: &mut String, text: &str) {
     line(out, &OneLine(text).to_string());
 }

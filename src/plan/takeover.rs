@@ -6,11 +6,11 @@ use super::{Change, Content, Group, Ownership, RecordSet, Standing, type_family}
 
 /// Returns each set that `change` would delete or strip of its routing, with its former owner (empty if it has none).
 pub(super) fn discarded<'a>(
-    standing: &'a Standing,
+    current: &'a Standing,
     change: &'a Change,
 ) -> impl Iterator<Item = (&'a RecordSet, &'a str)> {
-    standing.all_sets().filter_map(move |(set, ownership)| {
-        let owner = standing.former_owner(ownership).or((*ownership == Ownership::Unowned).then_some(""))?;
+    current.all_sets().filter_map(move |(set, ownership)| {
+        let owner = current.former_owner(ownership).or((*ownership == Ownership::Unowned).then_some(""))?;
         change.before()?.group.set(set.record_type, set.identifier.as_deref())?;
         (!change.after().is_some_and(|after| reproduces(after, set))).then_some((set, owner))
     })

@@ -15,7 +15,7 @@ use crate::{
 /// The inputs for one name, and what has been skipped so far.
 #[derive(Clone)]
 pub(super) struct NamePlanner<'a> {
-    standing: &'a Standing,
+    current: &'a Standing,
     wanted: &'a Group,
     reason: &'a str,
     options: PlanOptions,
@@ -25,9 +25,9 @@ pub(super) struct NamePlanner<'a> {
 }
 
 impl<'a> NamePlanner<'a> {
-    pub(super) fn new(standing: &'a Standing, wanted: &'a Group, reason: &'a str, options: PlanOptions) -> Self {
+    pub(super) fn new(current: &'a Standing, wanted: &'a Group, reason: &'a str, options: PlanOptions) -> Self {
         Self {
-            standing,
+            current,
             wanted,
             reason,
             options,
@@ -53,10 +53,10 @@ impl<'a> NamePlanner<'a> {
     }
 
     /// Keeps existing addresses, and deletes nothing, because the wanted sets may be incomplete.
-    pub(super) fn unsettle(&mut self, why: &str) {
-        let (existing, wanted) = (families(&self.standing.group), families(self.wanted));
+    pub(super) fn mark_incomplete(&mut self, why: &str) {
+        let (existing, wanted) = (families(&self.current.group), families(self.wanted));
         let mut waiting = &existing - &wanted;
-        let has_addresses = self.standing.all_sets().any(|(set, _)| ADDRESS_TYPES.contains(&set.record_type));
+        let has_addresses = self.current.all_sets().any(|(set, _)| ADDRESS_TYPES.contains(&set.record_type));
         if has_addresses || !wanted.contains(&RecordType::A) {
             waiting.insert(RecordType::A);
         }
@@ -78,12 +78,12 @@ impl<'a> NamePlanner<'a> {
     pub(super) fn plan(&mut self) -> Option<Change> {
         let change = self.change()?;
         let change = self.within_policy(change)?;
-        // The guard holds a change that discards another writer's sets, so the rest of the name goes first.
-        let contested: Vec<_> = discarded(self.standing, &change).map(|(set, _)| set.record_type).collect();
+        // The guard holds a change that discards another writer's sets, so the other types are changed first.
+        let contested: Vec<_> = discarded(self.current, &change).map(|(set, _)| set.record_type).collect();
         if contested.is_empty() {
             return Some(change);
         }
-        // Our A records need not wait for their AAAA records, or the reverse.
+        // Owned A records need not wait for another writer's AAAA records, or the reverse.
         let is_other_family = |kind: &RecordType| {
             self.wanted.has_address() && !is_cname(*kind) && self.wanted.sets_of(*kind).next().is_none()
         };
@@ -143,39 +143,41 @@ impl<'a> NamePlanner<'a> {
 
     fn may_replace(&self, ownership: &Ownership) -> bool {
         *ownership == Ownership::Ours
-            || self.standing.former_owner(ownership).is_some()
+            || self.current.former_owner(ownership).is_some()
             || *ownership == Ownership::Unowned && self.options.adopt
     }
 
-    /// Freezes only the address type that another writer has added beside ours, so that ours still fails over. Returns
-    /// that type, or `None` if there is none or it is taken over.
+    /// Freezes only the address type that another writer has added, so that the owned type still fails over. Returns
+    /// the frozen type, or `None` if there is none or it is taken over.
     fn freeze_foreign_addresses(&mut self) -> Option<RecordType> {
-        let theirs = self.standing.foreign_address_type().filter(|_| self.wanted.has_address())?;
+        let foreign_type = self.current.foreign_address_type().filter(|_| self.wanted.has_address())?;
         let mut sets = self
-            .standing
+            .current
             .all_sets()
-            .filter(|(set, ownership)| set.record_type == theirs && self.standing.former_owner(ownership).is_none())
+            .filter(|(set, ownership)| {
+                set.record_type == foreign_type && self.current.former_owner(ownership).is_none()
+            })
             .peekable();
         sets.peek()?;
-        if self.wanted.sets_of(theirs).next().is_some() {
+        if self.wanted.sets_of(foreign_type).next().is_some() {
             let (_, ownership) = sets.find(|(_, ownership)| !self.may_replace(ownership))?;
-            self.skip(SkipReason::Unpublishable(format!("{theirs}: {}", SkipReason::NotOurs(ownership.clone()))));
+            self.skip(SkipReason::Unpublishable(format!("{foreign_type}: {}", SkipReason::NotOurs(ownership.clone()))));
         }
-        self.frozen.insert(theirs);
-        Some(theirs)
+        self.frozen.insert(foreign_type);
+        Some(foreign_type)
     }
 
     /// Freezes the wanted types that cannot coexist with the sets that stay.
     fn freeze_blocked(&mut self) {
-        let standing = self.standing;
+        let current = self.current;
         // Another owner's marker without records: they may be about to be written.
-        if standing.group.is_empty() && matches!(standing.ownership, Ownership::Foreign(_)) {
-            self.refuse(&SkipReason::NotOurs(standing.ownership.clone()), |_| true);
+        if current.group.is_empty() && matches!(current.ownership, Ownership::Foreign(_)) {
+            self.refuse(&SkipReason::NotOurs(current.ownership.clone()), |_| true);
         }
-        let (theirs, mut blocked) = (self.freeze_foreign_addresses(), Vec::new());
+        let (foreign_type, mut blocked) = (self.freeze_foreign_addresses(), Vec::new());
         while let Some((wanted, set, ownership)) = self.active_types().into_iter().find_map(|wanted| {
-            let (set, ownership) = standing.all_sets().find(|(set, ownership)| {
-                if self.may_replace(ownership) || theirs == Some(set.record_type) {
+            let (set, ownership) = current.all_sets().find(|(set, ownership)| {
+                if self.may_replace(ownership) || foreign_type == Some(set.record_type) {
                     self.frozen.contains(&set.record_type) && is_cname(wanted) != is_cname(set.record_type)
                 } else {
                     conflicts(wanted, set.record_type)
@@ -185,7 +187,7 @@ impl<'a> NamePlanner<'a> {
         }) {
             self.freeze_family(wanted);
             if is_cname(wanted) {
-                self.frozen.extend(standing.all_sets().map(|(set, _)| set.record_type));
+                self.frozen.extend(current.all_sets().map(|(set, _)| set.record_type));
             }
             blocked.push((wanted, set.record_type, ownership));
         }
@@ -204,7 +206,7 @@ impl<'a> NamePlanner<'a> {
     /// True if an unowned delegation to the wanted name servers exists; it is left alone.
     fn is_delegated(&self) -> bool {
         self.wanted.set(RecordType::NS, None).is_some_and(|wanted| {
-            self.standing.all_sets().any(|(set, ownership)| {
+            self.current.all_sets().any(|(set, ownership)| {
                 *ownership == Ownership::Unowned && set.record_type == RecordType::NS && set.content == wanted.content
             })
         })
@@ -216,14 +218,14 @@ impl<'a> NamePlanner<'a> {
             self.frozen.insert(RecordType::NS);
         }
         self.freeze_blocked();
-        let (standing, active) = (self.standing, self.active_types());
+        let (current, active) = (self.current, self.active_types());
         let mut after: Vec<RecordSet> = Vec::new();
         after.extend(self.wanted.sets().iter().filter(|set| active.contains(&set.record_type)).cloned());
-        let (mut replaced, mut beside, mut rewrite) = (Vec::new(), Vec::new(), standing.legacy.clone());
-        let mut is_ours = standing.ownership == Ownership::Ours;
-        for (set, ownership) in standing.all_sets() {
+        let (mut replaced, mut beside, mut rewrite) = (Vec::new(), Vec::new(), current.legacy.clone());
+        let mut is_ours = current.ownership == Ownership::Ours;
+        for (set, ownership) in current.all_sets() {
             let is_frozen = self.frozen.contains(&set.record_type);
-            match standing.former_owner(ownership) {
+            match current.former_owner(ownership) {
                 // The set keeps its marker, so that the guard still protects it.
                 Some(former) if is_frozen => {
                     beside.push(Beside { set: set.clone(), ownership: Ownership::Foreign(former.to_owned()) });
@@ -244,19 +246,19 @@ impl<'a> NamePlanner<'a> {
                 None => beside.push(Beside { set: set.clone(), ownership: ownership.clone() }),
             }
         }
-        let owner = standing.group.owner();
+        let owner = current.group.owner();
         let (group, after) = (Group::new(owner.clone(), replaced), Group::new(owner.clone(), after));
         // A former owner's marker may belong to a live record, through a prefix that the settings lack.
-        let is_orphan = is_ours && standing.former.is_none() && standing.group.is_empty() && self.frozen.is_empty();
+        let is_orphan = is_ours && current.former.is_none() && current.group.is_empty() && self.frozen.is_empty();
         if group == after && (active.is_empty() && !is_orphan || !after.is_empty() && rewrite.is_none()) {
             return None;
         }
         let ownership = if is_ours { Ownership::Ours } else { Ownership::Unowned };
-        let before = Standing { group, ownership, beside, ..standing.clone() };
-        Some(self.described(before, after, &rewrite.unwrap_or_default()))
+        let before = Standing { group, ownership, beside, ..current.clone() };
+        Some(self.build_change(before, after, &rewrite.unwrap_or_default()))
     }
 
-    fn described(&self, before: Standing, after: Group, rewrite: &str) -> Change {
+    fn build_change(&self, before: Standing, after: Group, rewrite: &str) -> Change {
         if after.is_empty() {
             let reason = if before.group.is_empty() { "an orphaned ownership record" } else { "no longer wanted" };
             return Change::Delete { before, reason: reason.to_owned() };
@@ -280,13 +282,13 @@ impl Change {
         before.symmetric_difference(&after).map(|set| type_family(set.record_type)).collect()
     }
 
-    /// The part of this change that concerns one family, applied to `standing`. `options` are those of its plan.
-    pub fn part(&self, family: RecordType, standing: Option<&Standing>, options: PlanOptions) -> Option<Self> {
-        let nothing = Standing::new(Group::new(self.owner().clone(), []), Ownership::Unowned);
-        let (standing, wanted) = (standing.unwrap_or(&nothing), self.after().unwrap_or(&nothing.group));
-        let types = standing.all_sets().map(|(set, _)| set).chain(wanted.sets()).map(|set| set.record_type);
+    /// The part of this change that concerns one family, applied to `current`. `options` are those of its plan.
+    pub fn part(&self, family: RecordType, current: Option<&Standing>, options: PlanOptions) -> Option<Self> {
+        let empty = Standing::new(Group::new(self.owner().clone(), []), Ownership::Unowned);
+        let (current, wanted) = (current.unwrap_or(&empty), self.after().unwrap_or(&empty.group));
+        let types = current.all_sets().map(|(set, _)| set).chain(wanted.sets()).map(|set| set.record_type);
         let others = types.filter(|&one| type_family(one) != family);
-        NamePlanner::new(standing, wanted, self.reason(), options).without(others).change()
+        NamePlanner::new(current, wanted, self.reason(), options).without(others).change()
     }
 }
 

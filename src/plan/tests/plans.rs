@@ -1,8 +1,8 @@
-//! Plans against the rows of external-dns (`P1` to `P33` of its planner), as far as they mean something here.
+//! Tests planning, including the applicable cases of external-dns's planner (`P1` to `P33`).
 //!
-//! Differences on purpose: a name is one group, so that a change of type is one replacement; policies and ownership
-//! treat A, AAAA and CNAME as one. Rows about two candidates for one name (`P1` to `P3`, `P9`, `P18`) have no place: who gets a
-//! name is decided before there is a plan.
+//! Deliberate differences: a name is one group, so a change of type is one replacement, and policies and ownership
+//! treat A, AAAA and CNAME as one family. Cases with two candidates for a name (`P1` to `P3`, `P9`, `P18`) do not
+//! apply, because conflicts are resolved before planning.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ fn name(text: &str) -> OwnerName {
     OwnerName::parse(&format!("{text}.example.com")).expect("a name")
 }
 
-/// `foo A 192.0.2.1`, with `/id` behind the type, `@ttl` behind that, and `key=value` in front of the data.
+/// Parses `NAME TYPE[/ID][@TTL] [KEY=VALUE...] DATA...`.
 fn set(text: &str) -> (OwnerName, RecordSet) {
     let mut words = text.split(' ');
     let owner = name(words.next().expect("an owner"));
@@ -39,7 +39,7 @@ fn set(text: &str) -> (OwnerName, RecordSet) {
     (owner, RecordSet { identifier, properties, ..set })
 }
 
-/// Sets divided by `;`, each with `[ours]`, `[other]` or nothing behind it.
+/// Parses sets separated by `;`, each optionally followed by its owner: `[ours]` or `[other]`.
 fn current(text: &str) -> CurrentZone {
     let mut names: BTreeMap<OwnerName, Vec<(RecordSet, Ownership)>> = BTreeMap::new();
     for line in text.split(';').map(str::trim).filter(|line| !line.is_empty()) {
@@ -66,9 +66,9 @@ fn desired(text: &str) -> BTreeMap<OwnerName, Desired> {
     names.into_iter().map(group).collect()
 }
 
-fn planned(now: &str, then: &str, policy: Policy, adopt: bool) -> Plan {
+fn planned(existing: &str, wanted: &str, policy: Policy, adopt: bool) -> Plan {
     let zone = OwnerName::parse("example.com").expect("a name");
-    plan("memory", &zone, &current(now), &desired(then), PlanOptions { policy, adopt })
+    plan("memory", &zone, &current(existing), &desired(wanted), PlanOptions { policy, adopt })
 }
 
 /// `create foo`, `replace foo`, `delete foo`, `skip foo`, in the order of the plan.
@@ -94,22 +94,22 @@ fn steps(plan: &Plan) -> String {
 #[case::p12_cname_to_both("foo CNAME v1.test. [ours]", "foo A 5.5.5.5; foo AAAA 2001:db8::1", "replace foo")]
 #[case::p13_both_to_cname("foo A 5.5.5.5 [ours]; foo AAAA 2001:db8::1 [ours]", "foo CNAME v1.test.", "replace foo")]
 #[case::p14_unowned_stays("foo A 5.5.5.5", "foo CNAME v1.test.", "skip foo")]
-#[case::p15_and_p17_what_cannot_be_is_mended(
+#[case::p15_and_p17_cname_conflict_is_repaired(
     "foo CNAME v1.test. [ours]; foo A 5.5.5.5 [ours]",
     "foo A 5.5.5.5",
     "replace foo"
 )]
-#[case::p16_all_of_a_name_goes("foo CNAME v1.test. [ours]; foo A 5.5.5.5 [ours]", "", "delete foo")]
-#[case::p19_texts_of_others_forbid_a_cname("foo TXT hello", "foo CNAME v2.test.", "skip foo")]
-#[case::p19_texts_of_others_forbid_no_address("foo TXT hello", "foo A 5.5.5.5", "create foo")]
+#[case::p16_all_types_are_deleted("foo CNAME v1.test. [ours]; foo A 5.5.5.5 [ours]", "", "delete foo")]
+#[case::p19_unowned_txt_blocks_a_cname("foo TXT hello", "foo CNAME v2.test.", "skip foo")]
+#[case::p19_unowned_txt_allows_an_address("foo TXT hello", "foo A 5.5.5.5", "create foo")]
 #[case::p21_case("foo CNAME v2.test. [ours]", "foo CNAME V2.TEST.", "")]
 #[case::p22_gone("foo CNAME v1.test. [ours]; bar A 192.168.0.1 [ours]", "foo CNAME v1.test.", "delete bar")]
 #[case::p24_identifiers("m A/set-1 10.0.0.1 [ours]", "m A/set-1 10.0.0.2; m A/set-2 10.0.0.2", "replace m")]
 #[case::p25_another_identifier("m A/set-1 10.0.0.1 [ours]", "m A/set-2 10.0.0.1", "replace m")]
 #[case::p28_aaaa("", "foo AAAA 2001:db8::1", "create foo")]
 #[case::p29_dual_stack("", "ds A 1.1.1.1; ds AAAA 2001:db8::1", "create ds")]
-#[case::p30_dual_stack_goes("ds A 1.1.1.1 [ours]; ds AAAA 2001:db8::1 [ours]", "", "delete ds")]
-#[case::p31_one_family_goes("ds A 1.1.1.1 [ours]; ds AAAA 2001:db8::1 [ours]", "ds A 1.1.1.1", "replace ds")]
+#[case::p30_dual_stack_is_deleted("ds A 1.1.1.1 [ours]; ds AAAA 2001:db8::1 [ours]", "", "delete ds")]
+#[case::p31_one_family_is_deleted("ds A 1.1.1.1 [ours]; ds AAAA 2001:db8::1 [ours]", "ds A 1.1.1.1", "replace ds")]
 #[case::p33_foreign_stays("foo A 1.1.1.1 [other-owner]", "foo CNAME v.test.", "skip foo")]
 #[case::a_foreign_family_blocks_the_other("foo A 1.1.1.1 [other-owner]", "foo AAAA 2001:db8::1", "skip foo")]
 #[case::a_foreign_identifier_blocks_too("foo A/theirs 1.1.1.1 [other-owner]", "foo A/ours 1.1.1.2", "skip foo")]
@@ -121,8 +121,8 @@ fn steps(plan: &Plan) -> String {
 )]
 #[case::ipv6_spellings("foo AAAA 2001:DB8:0::1 [ours]", "foo AAAA 2001:db8::1", "")]
 #[case::order_of_values("foo A 1.1.1.2 1.1.1.1 [ours]", "foo A 1.1.1.1 1.1.1.2", "")]
-fn rows_of_the_planner(#[case] now: &str, #[case] then: &str, #[case] expected: &str) {
-    assert_eq!(steps(&planned(now, then, Policy::Sync, false)), expected);
+fn planner_cases(#[case] existing: &str, #[case] wanted: &str, #[case] expected: &str) {
+    assert_eq!(steps(&planned(existing, wanted, Policy::Sync, false)), expected);
 }
 
 #[rstest]
@@ -130,26 +130,26 @@ fn rows_of_the_planner(#[case] now: &str, #[case] then: &str, #[case] expected: 
 #[case::create_only(Policy::CreateOnly, "create new, skip bar, skip foo")]
 #[case::sync(Policy::Sync, "delete bar, replace foo, create new")]
 fn policies_are_filters_and_a_change_of_type_is_one_step(#[case] policy: Policy, #[case] expected: &str) {
-    let now = "foo CNAME v1.test. [ours]; bar A 192.168.0.1 [ours]";
-    assert_eq!(steps(&planned(now, "foo A 5.5.5.5; new A 1.1.1.1", policy, false)), expected);
+    let existing = "foo CNAME v1.test. [ours]; bar A 192.168.0.1 [ours]";
+    assert_eq!(steps(&planned(existing, "foo A 5.5.5.5; new A 1.1.1.1", policy, false)), expected);
 }
 
 #[rstest]
 #[case::unowned("foo A 1.1.1.1", "replace foo")]
 #[case::unowned_and_equal("foo A 5.5.5.5", "replace foo")]
-#[case::owned_by_somebody("foo A 1.1.1.1 [other]", "skip foo")]
-#[case::partly_owned_by_somebody("foo A 1.1.1.1; foo AAAA 2001:db8::1 [other]", "skip foo")]
-#[case::beside_another_owners_type("foo A 1.1.1.1; foo TXT a [other]", "replace foo")]
-#[case::beside_ours("foo A 5.5.5.5 [ours]; foo AAAA 2001:db8::1", "replace foo")]
-fn adoption_takes_what_nobody_owns(#[case] now: &str, #[case] expected: &str) {
-    assert_eq!(steps(&planned(now, "foo A 5.5.5.5; foo AAAA 2001:db8::2", Policy::Sync, true)), expected);
+#[case::foreign("foo A 1.1.1.1 [other]", "skip foo")]
+#[case::partly_foreign("foo A 1.1.1.1; foo AAAA 2001:db8::1 [other]", "skip foo")]
+#[case::with_a_foreign_type("foo A 1.1.1.1; foo TXT a [other]", "replace foo")]
+#[case::with_an_owned_type("foo A 5.5.5.5 [ours]; foo AAAA 2001:db8::1", "replace foo")]
+fn only_unowned_records_are_adopted(#[case] existing: &str, #[case] expected: &str) {
+    assert_eq!(steps(&planned(existing, "foo A 5.5.5.5; foo AAAA 2001:db8::2", Policy::Sync, true)), expected);
 }
 
 #[rstest]
 #[case::to_the_same_servers("foo NS@172800 a.test. b.test.", "")]
 #[case::to_others("foo NS a.test.", "replace foo")]
-fn a_delegation_made_by_hand_is_left_alone_where_it_is_right(#[case] now: &str, #[case] expected: &str) {
-    assert_eq!(steps(&planned(now, "foo NS b.test. a.test.", Policy::Sync, true)), expected);
+fn a_correct_manual_delegation_is_left_alone(#[case] existing: &str, #[case] expected: &str) {
+    assert_eq!(steps(&planned(existing, "foo NS b.test. a.test.", Policy::Sync, true)), expected);
 }
 
 /// The types that the only change leaves at its name, and the number of reasons for skipping.
@@ -176,12 +176,12 @@ fn outcome(plan: &Plan) -> (String, usize) {
     "A 1.1.1.1, TXT \"a\""
 )]
 fn ownership_and_policies_apply_per_type(
-    #[case] now: &str,
-    #[case] then: &str,
+    #[case] existing: &str,
+    #[case] wanted: &str,
     #[case] policy: Policy,
     #[case] after: &str,
 ) {
-    assert_eq!(outcome(&planned(now, then, policy, false)), (after.to_owned(), 1));
+    assert_eq!(outcome(&planned(existing, wanted, policy, false)), (after.to_owned(), 1));
 }
 
 #[rstest]
@@ -190,27 +190,28 @@ fn ownership_and_policies_apply_per_type(
 #[case::cname_is_replaced("foo CNAME a.test. [ours]", "foo A 2.2.2.2", "CAA", "A 2.2.2.2")]
 #[case::addresses_stay_for_a_cname("foo A 1.1.1.1 [ours]", "foo TXT a", "CNAME", "A 1.1.1.1, TXT \"a\"")]
 fn an_omitted_type_stays_as_it_is(
-    #[case] now: &str,
-    #[case] then: &str,
+    #[case] existing: &str,
+    #[case] wanted: &str,
     #[case] omitted: RecordType,
     #[case] after: &str,
 ) {
     let (zone, owner) = (OwnerName::parse("example.com").expect("a name"), name("foo"));
     let omissions = [(owner.clone(), vec![Omission { types: vec![omitted], why: "unsupported".to_owned() }])].into();
     let options = PlanOptions::default();
-    let plan = plan_with_omissions("memory", &zone, &current(now), &desired(then), &omissions, [&owner], options);
+    let plan =
+        plan_with_omissions("memory", &zone, &current(existing), &desired(wanted), &omissions, [&owner], options);
     assert_eq!(outcome(&plan), (after.to_owned(), 1));
 }
 
 #[rstest]
 #[case::first_addresses("foo TXT old [ours]", "A 2.2.2.2, TXT \"new\"", 0)]
 #[case::existing_addresses("foo A 1.1.1.1 [ours]; foo TXT old [ours]", "A 1.1.1.1, TXT \"new\"", 1)]
-fn unsettled_addresses_delay_no_other_type(#[case] now: &str, #[case] after: &str, #[case] skipped: usize) {
+fn unsettled_addresses_delay_no_other_type(#[case] existing: &str, #[case] after: &str, #[case] skipped: usize) {
     let group = Group::new(name("foo"), [set("foo A 2.2.2.2").1, set("foo TXT new").1]);
     let desired =
         [(name("foo"), Desired::Unsettled { group, reason: String::new(), why: "timeout".to_owned() })].into();
     let zone = OwnerName::parse("example.com").expect("a name");
-    let plan = plan("memory", &zone, &current(now), &desired, PlanOptions::default());
+    let plan = plan("memory", &zone, &current(existing), &desired, PlanOptions::default());
     assert_eq!(outcome(&plan), (after.to_owned(), skipped));
 }
 
@@ -232,14 +233,14 @@ fn text_from_users_cannot_become_markup_or_control_a_terminal() {
 }
 
 #[test]
-fn adoption_takes_only_what_is_in_the_way() {
+fn only_conflicting_records_are_adopted() {
     let plan = planned("foo A 1.1.1.1; foo TXT hello", "foo A 5.5.5.5", Policy::Sync, true);
-    let before = plan.changes[0].before().expect("something stood there");
+    let before = plan.changes[0].before().expect("existing records");
     assert_eq!((before.group.sets().len(), before.beside.len()), (1, 1));
 }
 
 #[test]
-fn the_same_plan_has_the_same_checksum_whatever_led_to_it() {
+fn the_checksum_depends_only_on_the_changes() {
     let one = planned("foo A 1.1.1.1 [ours]", "foo A 1.1.1.2", Policy::Sync, false);
     let same = planned("foo A 1.1.1.1 [ours]; bar A 9.9.9.9 [other]", "foo A 1.1.1.2", Policy::UpsertOnly, false);
     let other = planned("foo A 1.1.1.1 [ours]", "foo A 1.1.1.3", Policy::Sync, false);
@@ -249,8 +250,8 @@ fn the_same_plan_has_the_same_checksum_whatever_led_to_it() {
 
 #[test]
 fn a_plan_prints_as_text_as_markdown_and_as_json() {
-    let now = "foo CNAME v1.test. [ours]; gone A 1.1.1.1 [ours]; theirs A 9.9.9.9 [other]";
-    let plans = [planned(now, "foo A@60 5.5.5.5 5.5.5.6; new A 1.1.1.1; theirs A 1.1.1.1", Policy::Sync, false)];
+    let existing = "foo CNAME v1.test. [ours]; gone A 1.1.1.1 [ours]; theirs A 9.9.9.9 [other]";
+    let plans = [planned(existing, "foo A@60 5.5.5.5 5.5.5.6; new A 1.1.1.1; theirs A 1.1.1.1", Policy::Sync, false)];
     insta::assert_snapshot!("plan_text", to_text(&plans));
     insta::assert_snapshot!("plan_markdown", to_markdown(&plans));
     insta::assert_snapshot!("plan_json", serde_json::to_string_pretty(&to_json(&plans)).expect("JSON"));

@@ -1,4 +1,4 @@
-//! What a publisher holds, and whose it is.
+//! The current records at a provider, and their ownership.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,65 +12,65 @@ use thiserror::Error;
 
 use super::{Group, RecordSet};
 
-/// Which installation of ours may change an RRset. Stands in ownership records as `external-dns/owner`, and in etcd as
-/// the member `owner`.
+/// Identifies the installation that may change an RRset. It is stored as `external-dns/owner` in ownership records, and
+/// as the field `owner` in etcd.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct ManagerId(String);
 
-/// A text that is not a valid name of a manager.
+/// An invalid manager name.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error(
     "`{0}` is not a valid manager name: write 1 to 63 letters, digits, `.`, `_`, `/`, `:` or `-`, and not `default`"
 )]
 pub struct ManagerIdError(String);
 
-/// Whose something is.
+/// The owner of a record set.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Ownership {
-    /// Of this manager.
+    /// Owned by this installation.
     Ours,
-    /// Of somebody else, with the name; also if there is a mark that cannot be read.
+    /// Owned by the named other manager. Also used if the ownership record cannot be parsed.
     Foreign(String),
-    /// There is no ownership mark.
+    /// There is no ownership record.
     Unowned,
 }
 
-/// One name as it was read.
+/// The current state of one name: its record sets and their ownership, as read from the provider.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Standing {
-    /// The sets with this `ownership`. Empty if only a mark is left.
+    /// The sets with this `ownership`. Empty if only an ownership record is left.
     pub group: Group,
-    /// Whose they are.
+    /// The owner of `group`.
     pub ownership: Ownership,
-    /// Sets of the name with another ownership. A change leaves those beside its `before` alone.
+    /// The name's sets that have another owner. A change does not touch them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub beside: Vec<Beside>,
-    /// Why the marks should be rewritten although the sets are right: an old format, or a missing mark.
+    /// Why the ownership records need rewriting although the sets are correct: they are missing or in an old format.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub legacy: Option<String>,
     /// The ownership records as they are stored, so that exactly these are deleted (an encrypted one would be different
     /// each time it is computed).
     #[serde(skip)]
     pub marks: Vec<Mark>,
-    /// The former owner that an ownership record still names, if its records are ours now.
+    /// The former owner that an ownership record still names, if this installation has taken over its records.
     #[serde(skip)]
     pub former: Option<String>,
-    /// The system's own version of what was read, for changes that apply only to it (etcd: the largest
-    /// `mod_revision`). Plans do not look at it.
+    /// The provider's version of the records, for conditional writes (etcd: the largest `mod_revision`). Planning
+    /// ignores it.
     #[serde(skip)]
     pub revision: Option<u64>,
 }
 
-/// A set of somebody else at the same name as ours.
+/// A record set whose owner differs from that of [`Standing::group`] at the same name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Beside {
     /// The set.
     #[serde(flatten)]
     pub set: RecordSet,
-    /// Whose it is.
+    /// Its owner.
     pub ownership: Ownership,
 }
 
@@ -87,10 +87,9 @@ pub struct Mark {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CurrentZone {
     apex: Option<OwnerName>,
-    /// Every name that holds something or has a mark left. Names of ownership records themselves are not among them.
+    /// Every name that has records or an orphaned ownership record. The names of ownership records are not included.
     pub names: BTreeMap<OwnerName, Standing>,
-    /// Names that could not be read, with the reason as text for people: they are not in `names`, and nothing is
-    /// changed there.
+    /// Names that could not be read, with the reason. They are not in `names`, and are never changed.
     pub unreadable: BTreeMap<OwnerName, String>,
 }
 
@@ -107,8 +106,8 @@ impl FromStr for ManagerId {
     /// `default` is refused: it is the default of external-dns, and two managers with the same name delete each other's
     /// records.
     fn from_str(text: &str) -> Result<Self, ManagerIdError> {
-        let fits = |octet: u8| octet.is_ascii_alphanumeric() || b"._/:-".contains(&octet);
-        if text.is_empty() || text.len() > 63 || text == "default" || !text.bytes().all(fits) {
+        let is_allowed = |octet: u8| octet.is_ascii_alphanumeric() || b"._/:-".contains(&octet);
+        if text.is_empty() || text.len() > 63 || text == "default" || !text.bytes().all(is_allowed) {
             return Err(ManagerIdError(text.to_owned()));
         }
         Ok(Self(text.to_owned()))
@@ -146,8 +145,8 @@ impl fmt::Display for Ownership {
 }
 
 impl Standing {
-    /// A name whose sets each have their own ownership. The group has ours, else those of the first other owner, else
-    /// the unowned ones; the rest is `beside`.
+    /// Groups a name's sets by owner. `group` gets this installation's sets, else those of the first other owner, else
+    /// the unowned sets. The rest go into `beside`.
     pub fn of_sets(owner: OwnerName, sets: impl IntoIterator<Item = (RecordSet, Ownership)>) -> Self {
         let sets: Vec<Beside> = sets.into_iter().map(|(set, ownership)| Beside { set, ownership }).collect();
         let ownership = sets.iter().map(|one| &one.ownership).min().cloned().unwrap_or(Ownership::Unowned);
@@ -160,17 +159,17 @@ impl Standing {
         Self { group, ownership, beside: Vec::new(), legacy: None, marks: Vec::new(), former: None, revision: None }
     }
 
-    /// The same name with nothing of ours but a mark: the sets of others are beside it.
+    /// This name with only an orphaned ownership record of this installation. All its sets move to `beside`.
     #[must_use]
     pub fn of_mark_alone(&self) -> Self {
         let beside = self.all_sets().map(|(set, ownership)| Beside { set: set.clone(), ownership: ownership.clone() });
-        let ours = Group::new(self.group.owner().clone(), []);
-        Self { beside: beside.collect(), ..Self::new(ours, Ownership::Ours) }
+        let empty = Group::new(self.group.owner().clone(), []);
+        Self { beside: beside.collect(), ..Self::new(empty, Ownership::Ours) }
     }
 
     /// The former owner of the sets with this ownership, if they still have to be taken over.
     ///
-    /// Until the first set of a name is taken over, they count as ours. Afterwards the remaining ones are `beside`, as
+    /// Until the first set of a name is taken over, they count as owned. Afterwards the remaining sets are `beside`, as
     /// foreign sets of [`Standing::former`].
     pub fn former_owner(&self, ownership: &Ownership) -> Option<&str> {
         let former = self.former.as_deref()?;
@@ -179,15 +178,15 @@ impl Standing {
         (is_former(ownership) || *ownership == Ownership::Ours && is_untouched()).then_some(former)
     }
 
-    /// Returns AAAA if the A records are ours and another writer has the AAAA records, or the reverse.
+    /// Returns AAAA if this installation owns the A records and another writer has the AAAA records, or the reverse.
     #[doc(hidden)]
     pub fn foreign_address_type(&self) -> Option<RecordType> {
         let is_own = |ownership: &Ownership| *ownership == Ownership::Ours && self.former_owner(ownership).is_none();
-        let has = |kind, own| self.all_sets().any(|(set, whose)| set.record_type == kind && is_own(whose) == own);
+        let has = |kind, own| self.all_sets().any(|(set, owner)| set.record_type == kind && is_own(owner) == own);
         let pairs = [(RecordType::A, RecordType::AAAA), (RecordType::AAAA, RecordType::A)];
-        pairs
-            .into_iter()
-            .find_map(|(ours, theirs)| (has(ours, true) && has(theirs, false) && !has(theirs, true)).then_some(theirs))
+        pairs.into_iter().find_map(|(owned, foreign)| {
+            (has(owned, true) && has(foreign, false) && !has(foreign, true)).then_some(foreign)
+        })
     }
 
     /// Every set at the name, whoever owns it.
@@ -199,8 +198,8 @@ impl Standing {
 
 impl CurrentZone {
     /// A zone with these names.
-    pub fn new(standings: impl IntoIterator<Item = Standing>) -> Self {
-        let names = standings.into_iter().map(|standing| (standing.group.owner().clone(), standing));
+    pub fn new(states: impl IntoIterator<Item = Standing>) -> Self {
+        let names = states.into_iter().map(|state| (state.group.owner().clone(), state));
         Self { names: names.collect(), ..Self::default() }
     }
 
@@ -215,12 +214,12 @@ impl CurrentZone {
         self.apex.as_ref()
     }
 
-    /// Names that are ours.
+    /// The names that this installation owns.
     pub fn ours(&self) -> impl DoubleEndedIterator<Item = &OwnerName> {
-        self.names.iter().filter(|(_, standing)| standing.ownership == Ownership::Ours).map(|(name, _)| name)
+        self.names.iter().filter(|(_, state)| state.ownership == Ownership::Ours).map(|(name, _)| name)
     }
 
-    /// Every name that anybody holds.
+    /// All names, including unreadable names and those of other owners.
     pub fn all(&self) -> BTreeSet<&OwnerName> {
         self.names.keys().chain(self.unreadable.keys()).collect()
     }

@@ -1,4 +1,4 @@
-//! What the engine wants at one name, before a publisher converts it to its own form.
+//! The desired records of a name, before a publisher converts them to its provider's form.
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
 use mcdns_model::{RecordKey, Routing, steering::ClusterTarget};
@@ -10,24 +10,24 @@ pub struct WantedName {
     pub owner: OwnerName,
     /// The zone that it is in.
     pub apex: OwnerName,
-    /// What it holds, sorted by type, one RRset each; empty only if `unsettled` says why. Empty levels are CNAMEs here.
-    /// The apex has its SOA (whose serial moves with every change of the zone) and NS; a delegation has NS, and glue is
-    /// a name of its own.
+    /// One RRset per type, sorted; empty only if `unsettled` is set. A level without targets is a CNAME here. The apex
+    /// has its SOA (whose serial rises with every change of the zone) and NS. A delegation has NS, and its glue is a
+    /// separate name.
     pub rrsets: Vec<Rrset>,
     /// Where the addresses in `rrsets` come from: each target of each cluster in use at this name, sorted by cluster,
-    /// then target. Empty if the addresses do not come from clusters (static records, climbing levels, others'
+    /// then target. Empty if the addresses do not come from clusters (static records, fallback CNAMEs, external
     /// DNSEndpoints).
     pub targets: Vec<ClusterTarget>,
     /// TTL of the address RRsets, else of the first RRset, in seconds.
     pub ttl: Ttl,
-    /// The record that has the name; none for static records, the zone itself and others' DNSEndpoints.
+    /// The record object that owns the name. `None` for static records, the zone itself and external DNSEndpoints.
     pub record: Option<RecordKey>,
-    /// Where it comes from, as text for people: `ServiceDNSRecord shop/web: us-east-1, eu-west-1`.
+    /// Human-readable origin: `ServiceDNSRecord shop/web: us-east-1, eu-west-1`.
     pub reason: String,
-    /// Why the contents of the name are not settled yet; none if they are. `rrsets` may then be incomplete: it is
-    /// published only where the publisher holds nothing, and existing records stay.
+    /// Why `rrsets` may still be incomplete, or `None` if it is complete. Incomplete records are published only where
+    /// the provider has none, and existing records stay.
     pub unsettled: Option<String>,
-    /// Set if no object asks for the name, and the zone itself needs it.
+    /// Set if no object requests the name, and the zone itself needs it.
     pub infrastructure: Option<Infrastructure>,
 }
 
@@ -45,7 +45,7 @@ pub struct RoutedSet {
     pub routing: Routing,
 }
 
-/// Why a zone itself needs a name. A system with name servers of its own needs other records instead.
+/// Why a zone itself needs a name. A provider with name servers of its own needs other records instead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Infrastructure {
     /// The delegation to a zone below, or its glue.
