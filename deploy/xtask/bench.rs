@@ -37,7 +37,7 @@ pub(crate) struct Benchmarks {
     /// Like `--beside`, with the last release. The first use builds it.
     #[arg(long)]
     beside_release: bool,
-    /// Also build from nothing, in a folder of its own, and say how long that took.
+    /// Also time a clean build in a separate directory.
     #[arg(long)]
     build: bool,
     /// Print the table as Markdown, for docs/reference/benchmarks.md.
@@ -62,7 +62,7 @@ pub(crate) enum Benchmark {
     Scale,
     /// Memory and start time with large directories, against gdnsd and Knot.
     Memory,
-    /// From API servers to answers, and what that costs.
+    /// The delay and cost of a change, from the API server to the answer.
     Control,
     /// The leader's memory and its peaks, start time and cost of changes, with labelled Services.
     Discovery,
@@ -74,7 +74,7 @@ pub(crate) enum Benchmark {
     SiteReport,
     /// Linked sites: the loss of a region, the delay between sites, and the cost of agents.
     Sites,
-    /// What publishers need, and how soon other systems answer.
+    /// The resource use of publishers, and how soon providers serve a change.
     Publish,
     /// The time to take a failed cluster out of Route 53, under AWS's limits.
     Route53,
@@ -93,9 +93,9 @@ pub(crate) enum Benchmark {
     Build,
 }
 
-/// Builds for release, and measures with what was built.
-pub(crate) fn measure(top: &Path, wanted: &Benchmarks) -> anyhow::Result<()> {
-    let includes = |benchmark| wanted.names.is_empty() || wanted.names.contains(&benchmark);
+/// Makes a release build and runs the selected benchmarks.
+pub(crate) fn measure(top: &Path, options: &Benchmarks) -> anyhow::Result<()> {
+    let includes = |benchmark| options.names.is_empty() || options.names.contains(&benchmark);
     let with_servers = includes(Benchmark::Dns);
     let mut folders: Vec<PathBuf> = search_path();
     tools::debian::provide(top)?;
@@ -112,18 +112,18 @@ pub(crate) fn measure(top: &Path, wanted: &Benchmarks) -> anyhow::Result<()> {
     run(&mut cargo(top, &["build", "--release", "--package", "mcdns", "--package", "bench"]))?;
     let program = Path::new(&target(top)?).join("release/bench");
     let mut bench = command(top, &program.to_string_lossy(), &[]);
-    bench.args(wanted.arguments()).env("PATH", env::join_paths(folders)?);
-    if wanted.beside_release {
+    bench.args(options.arguments()).env("PATH", env::join_paths(folders)?);
+    if options.beside_release {
         bench.arg("--beside").arg(tools::optimised_last_release()?);
     }
     if with_servers {
-        bench.arg(format!("--instructions={:.0}", instructions::counted(top)?));
+        bench.arg(format!("--instructions={:.0}", instructions::measure(top)?));
     }
     run(&mut bench)
 }
 
 impl Benchmarks {
-    /// The same as arguments of the program that measures.
+    /// These options as arguments of the `bench` binary.
     fn arguments(&self) -> Vec<String> {
         let names = self.names.iter().filter_map(ValueEnum::to_possible_value).map(|value| value.get_name().to_owned());
         let rounds = self.rounds.iter().map(|rounds| format!("--rounds={rounds}"));
@@ -150,8 +150,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_to_measure_is_handed_on() {
-        let wanted = Benchmarks {
+    fn options_reach_the_benchmark_binary() {
+        let options = Benchmarks {
             names: vec![Benchmark::Dns],
             rounds: Some(5),
             seconds: Some(2),
@@ -159,7 +159,7 @@ mod tests {
             markdown: true,
             ..Benchmarks::default()
         };
-        assert_eq!(wanted.arguments(), ["dns", "--rounds=5", "--seconds=2", "--shape=drain", "--markdown"]);
+        assert_eq!(options.arguments(), ["dns", "--rounds=5", "--seconds=2", "--shape=drain", "--markdown"]);
         assert_eq!(Benchmarks::default().arguments(), Vec::<String>::new());
     }
 }

@@ -152,7 +152,7 @@ pub(crate) fn prepare(top: &Path, options: &Options) -> anyhow::Result<Vec<Comma
         return Ok(binaries);
     }
     tools::debian::provide(top)?;
-    // A test installs the tools it needs. A full run needs all, and a Go build beside it would cause timeouts.
+    // A test installs the tools it needs. A full run needs all, and a concurrent Go build would cause timeouts.
     if options.names.is_empty() {
         let all = [
             KUBE_APISERVER,

@@ -1,13 +1,13 @@
-//! Fuzz targets run for long: built once, then in slices of some seconds each, with a line about how far it is.
+//! `cargo xtask fuzz`: builds the fuzz targets once, then runs each in batches of a few seconds and prints progress.
 //!
 //! ```text
-//!   packages with a test module  `fuzz` ──► built ──► asked for their targets ──► slice after slice of each
+//!   packages with a test module  `fuzz` ──► built ──► their targets are listed ─► batches of each target
 //!                                                                                      │
-//!                                         target/fuzz-findings/<target>.txt ◄── a slice that fails
+//!                                         target/fuzz-findings/<target>.txt ◄── a batch that fails
 //! ```
 //!
-//! A slice is a process: it ends by itself, memory that it may have kept is given back, and a target that hangs is
-//! found. The targets are those of `cargo test`, with other limits: bolero reads these from the environment.
+//! Each batch is a process, which frees leaked memory and lets a hang be detected. The targets are those of `cargo
+//! test`, with higher limits that bolero reads from the environment.
 
 use std::{
     fs,
@@ -28,24 +28,24 @@ use crate::{
 const PACKAGES: [&str; 4] = ["mcdns-answer", "mcdns-authority", "mcdns-serve", "mcdns-state"];
 /// The test binaries whose module `fuzz` has the targets.
 const PROGRAMS: [&str; 2] = ["integration", "peers"];
-/// How they are built; see the workspace's manifest.
+/// The Cargo profile; see the workspace's manifest.
 const PROFILE: &str = "fuzz";
-/// How long a slice shall take, so that there is something new to read now and then.
-const SLICE: Duration = Duration::from_secs(10);
-/// Executions of the first slice, from which the rate is learnt.
-const FIRST: u64 = 500;
-/// A slice that takes so many times longer than it should hangs.
-const PATIENCE: u32 = 30;
-/// What bolero writes in front of the seed of a finding.
+/// The intended duration of a batch, and so the interval between progress lines.
+const BATCH_TIME: Duration = Duration::from_secs(10);
+/// The size of the first batch, which measures the execution rate.
+const FIRST_BATCH_SIZE: u64 = 500;
+/// A batch counts as hung after this many times its intended duration.
+const TIMEOUT_FACTOR: u32 = 30;
+/// The variable that bolero prints with the seed of a failure.
 const SEED: &str = "BOLERO_RANDOM_SEED";
 
-/// How long, and what.
+/// Which targets to run, and for how long.
 #[derive(Debug, Args)]
-pub(crate) struct Wanted {
+pub(crate) struct Options {
     /// Executions of each target.
     #[arg(long, value_name = "N", default_value_t = 1_000_000)]
     executions: u64,
-    /// Say which targets there are, and run none.
+    /// List the targets and run none.
     #[arg(long)]
     list: bool,
     /// Targets, or parts of their names; all when none is named.
@@ -62,20 +62,20 @@ struct Target {
     program: PathBuf,
 }
 
-/// A slice that failed.
+/// A failed batch.
 struct Finding {
     file: PathBuf,
     seed: Option<String>,
 }
 
-/// Builds the targets and runs those that are wanted. Fails after the last of them if there was a finding.
-pub(crate) fn run(top: &Path, wanted: &Wanted) -> anyhow::Result<()> {
+/// Builds and runs the selected targets. Fails at the end if any target had a finding.
+pub(crate) fn run(top: &Path, options: &Options) -> anyhow::Result<()> {
     let all = targets(top)?;
-    let chosen: Vec<&Target> = all.iter().filter(|target| wanted.has(target)).collect();
+    let chosen: Vec<&Target> = all.iter().filter(|target| options.selects(target)).collect();
     if chosen.is_empty() {
-        bail!("no target is called so; `cargo xtask fuzz --list` says which there are");
+        bail!("no target matches; see `cargo xtask fuzz --list`");
     }
-    if wanted.list {
+    if options.list {
         for target in chosen {
             say(format_args!("{}", target.name()));
         }
@@ -85,7 +85,7 @@ pub(crate) fn run(top: &Path, wanted: &Wanted) -> anyhow::Result<()> {
     let began = Instant::now();
     let mut findings = 0;
     for target in &chosen {
-        if let Some(finding) = target.run_long(top, &folder, wanted.executions)? {
+        if let Some(finding) = target.fuzz(top, &folder, options.executions)? {
             findings += 1;
             target.report(&finding);
         }
@@ -93,7 +93,7 @@ pub(crate) fn run(top: &Path, wanted: &Wanted) -> anyhow::Result<()> {
     say(format_args!(
         "\n{} targets, {} executions each, {findings} findings, {}",
         chosen.len(),
-        wanted.executions,
+        options.executions,
         time(began.elapsed())
     ));
     if findings > 0 {
@@ -102,8 +102,8 @@ pub(crate) fn run(top: &Path, wanted: &Wanted) -> anyhow::Result<()> {
     Ok(())
 }
 
-impl Wanted {
-    fn has(&self, target: &Target) -> bool {
+impl Options {
+    fn selects(&self, target: &Target) -> bool {
         self.targets.is_empty() || self.targets.iter().any(|part| target.name().contains(part.as_str()))
     }
 }
@@ -113,28 +113,28 @@ impl Target {
         format!("{}::{}", self.package, self.test)
     }
 
-    /// Runs so many executions, and says where a finding is.
-    fn run_long(&self, top: &Path, folder: &Path, executions: u64) -> anyhow::Result<Option<Finding>> {
+    /// Runs the target `executions` times, or until the first finding.
+    fn fuzz(&self, top: &Path, folder: &Path, executions: u64) -> anyhow::Result<Option<Finding>> {
         say(format_args!("\n{}", self.name()));
-        let (mut done, mut slice, began) = (0, FIRST.min(executions), Instant::now());
+        let (mut done, mut batch_size, began) = (0, FIRST_BATCH_SIZE.min(executions), Instant::now());
         while done < executions {
             let started = Instant::now();
             let output = folder.join(self.file());
-            if !self.run_slice(top, &output, slice)? {
+            if !self.run_batch(top, &output, batch_size)? {
                 let text = String::from_utf8_lossy(&fs::read(&output)?).into_owned();
                 return Ok(Some(Finding { file: output, seed: seed(&text) }));
             }
             fs::remove_file(&output).ok();
-            done += slice;
+            done += batch_size;
             let rate = rate(done, began.elapsed());
             say(format_args!("{}", progress(done, executions, rate)));
-            slice = next_slice(slice, started.elapsed()).min(executions - done);
+            batch_size = next_batch_size(batch_size, started.elapsed()).min(executions - done);
         }
         Ok(None)
     }
 
-    /// Runs one slice; false if it fails or hangs. What it says is in the file then.
-    fn run_slice(&self, top: &Path, log: &Path, executions: u64) -> anyhow::Result<bool> {
+    /// Runs one batch with its output in `log`. Returns false if it fails or hangs.
+    fn run_batch(&self, top: &Path, log: &Path, executions: u64) -> anyhow::Result<bool> {
         fs::create_dir_all(log.parent().context("a file in a folder")?)?;
         let file = fs::File::create(log).with_context(|| format!("{} cannot be written", log.display()))?;
         let package = top.join(self.folder());
@@ -142,7 +142,7 @@ impl Target {
             .args(["--exact", &self.test, "--nocapture", "--test-threads=1"])
             .env("BOLERO_RANDOM_ITERATIONS", executions.to_string())
             .env("RUST_BACKTRACE", "1")
-            // Otherwise each slice would begin with the same input.
+            // Otherwise each batch would begin with the same input.
             .env_remove(SEED)
             .current_dir(package)
             .stdin(Stdio::null())
@@ -155,10 +155,10 @@ impl Target {
             if let Some(status) = child.try_wait()? {
                 return Ok(status.success());
             }
-            if started.elapsed() > SLICE * PATIENCE {
+            if started.elapsed() > BATCH_TIME * TIMEOUT_FACTOR {
                 child.kill()?;
                 child.wait()?;
-                say(format_args!("  a slice did not end within {}", time(SLICE * PATIENCE)));
+                say(format_args!("  a batch did not end within {}", time(BATCH_TIME * TIMEOUT_FACTOR)));
                 return Ok(false);
             }
             std::thread::sleep(Duration::from_millis(20));
@@ -169,7 +169,7 @@ impl Target {
         say(format_args!("  FINDING, with its input in {}", finding.file.display()));
         let seed = finding.seed.as_ref().map_or_else(String::new, |seed| format!("{SEED}={seed} "));
         say(format_args!(
-            "  again: {seed}BOLERO_RANDOM_ITERATIONS=1 cargo test --profile {PROFILE} -p {} --test '*' -- --exact {}",
+            "  rerun: {seed}BOLERO_RANDOM_ITERATIONS=1 cargo test --profile {PROFILE} -p {} --test '*' -- --exact {}",
             self.package, self.test
         ));
     }
@@ -184,7 +184,7 @@ impl Target {
     }
 }
 
-/// Builds the programs and asks each for its targets.
+/// Builds the test binaries and lists their fuzz targets.
 fn targets(top: &Path) -> anyhow::Result<Vec<Target>> {
     let mut arguments = vec!["test", "--profile", PROFILE, "--no-run", "--message-format", "json"];
     arguments.extend(PROGRAMS.iter().flat_map(|program| ["--test", program]));
@@ -195,53 +195,53 @@ fn targets(top: &Path) -> anyhow::Result<Vec<Target>> {
     let messages = output(cargo(top, &arguments).env_remove("CARGO_BOLERO_SELECT"))?;
     let mut targets = Vec::new();
     for program in messages.lines().filter_map(program) {
-        let said = output(
+        let listing = output(
             Command::new(&program).args(["fuzz::", "--nocapture"]).env("CARGO_BOLERO_SELECT", "all").current_dir(top),
         )?;
-        targets.extend(said.lines().filter_map(|line| described(line, &program)));
+        targets.extend(listing.lines().filter_map(|line| parse_target(line, &program)));
     }
     targets.sort_by_key(Target::name);
     Ok(targets)
 }
 
-/// The test program that a message of cargo is about.
+/// The test binary that a JSON message of Cargo announces.
 fn program(message: &str) -> Option<PathBuf> {
     let message: serde_json::Value = serde_json::from_str(message).ok()?;
-    let is_ours = PROGRAMS.iter().any(|program| message["target"]["name"] == *program);
-    message["executable"].as_str().filter(|_| is_ours).map(PathBuf::from)
+    let has_targets = PROGRAMS.iter().any(|program| message["target"]["name"] == *program);
+    message["executable"].as_str().filter(|_| has_targets).map(PathBuf::from)
 }
 
 /// The target that bolero describes in a line.
-fn described(line: &str, program: &Path) -> Option<Target> {
+fn parse_target(line: &str, program: &Path) -> Option<Target> {
     let line: serde_json::Value = serde_json::from_str(line).ok()?;
     line.get("__bolero_target")?;
     let text = |key: &str| line[key].as_str().map(ToOwned::to_owned);
     Some(Target { package: text("package_name")?, test: text("test_name")?, program: program.to_owned() })
 }
 
-/// The seed that leads to a finding again.
+/// Extracts the seed that reproduces a finding.
 fn seed(text: &str) -> Option<String> {
-    let (_, behind) = text.split_once(SEED)?;
-    let digits: String = behind.chars().skip(1).take_while(char::is_ascii_digit).collect();
+    let (_, rest) = text.split_once(SEED)?;
+    let digits: String = rest.chars().skip(1).take_while(char::is_ascii_digit).collect();
     Some(digits).filter(|digits| !digits.is_empty())
 }
 
 /// Executions a second.
-#[expect(clippy::cast_precision_loss, reason = "for people")]
+#[expect(clippy::cast_precision_loss, reason = "an estimate")]
 fn rate(done: u64, took: Duration) -> f64 {
     done as f64 / took.as_secs_f64().max(0.001)
 }
 
-#[expect(clippy::cast_precision_loss, reason = "for people")]
+#[expect(clippy::cast_precision_loss, reason = "an estimate")]
 fn progress(done: u64, executions: u64, rate: f64) -> String {
     let left = Duration::from_secs_f64((executions - done) as f64 / rate.max(0.001));
     format!("  {done:>12} of {executions}, {rate:.0} a second, {} left", time(left))
 }
 
-/// Executions of the next slice, so that it takes as long as it should; never many times more than the last.
-fn next_slice(last: u64, took: Duration) -> u64 {
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a number of executions of 10 s")]
-    let fitting = (rate(last, took) * SLICE.as_secs_f64()) as u64;
+/// The size of the next batch: enough for [`BATCH_TIME`], but at most 20 times the last size.
+fn next_batch_size(last: u64, took: Duration) -> u64 {
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a small, positive count")]
+    let fitting = (rate(last, took) * BATCH_TIME.as_secs_f64()) as u64;
     fitting.clamp(1, last.saturating_mul(20))
 }
 
@@ -250,19 +250,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slices_grow_until_they_take_ten_seconds() {
-        assert_eq!(next_slice(500, Duration::from_millis(10)), 10_000);
-        assert_eq!(next_slice(10_000, Duration::from_secs(1)), 100_000);
-        assert_eq!(next_slice(100_000, Duration::from_secs(20)), 50_000);
-        assert_eq!(next_slice(1, Duration::from_mins(1)), 1);
+    fn batches_grow_until_they_take_ten_seconds() {
+        assert_eq!(next_batch_size(500, Duration::from_millis(10)), 10_000);
+        assert_eq!(next_batch_size(10_000, Duration::from_secs(1)), 100_000);
+        assert_eq!(next_batch_size(100_000, Duration::from_secs(20)), 50_000);
+        assert_eq!(next_batch_size(1, Duration::from_mins(1)), 1);
     }
 
     #[test]
-    fn a_target_is_read_from_what_bolero_says() {
+    fn targets_are_parsed_from_the_output_of_bolero() {
         let line = r#"{"__bolero_target":"v0.5.0","exe":"/x","work_dir":"/w","package_name":"mcdns-answer","is_harnessed":true,"test_name":"a::b"}"#;
-        let target = described(line, Path::new("/x")).expect("a target");
+        let target = parse_target(line, Path::new("/x")).expect("a target");
         assert_eq!((target.name().as_str(), target.folder().as_str()), ("mcdns-answer::a::b", "src/answer"));
-        assert_eq!(described("running 3 tests", Path::new("/x")), None);
+        assert_eq!(parse_target("running 3 tests", Path::new("/x")), None);
         let message = r#"{"reason":"compiler-artifact","target":{"name":"integration"},"executable":"/x"}"#;
         assert_eq!(program(message), Some("/x".into()));
     }

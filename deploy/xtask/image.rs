@@ -34,7 +34,7 @@ const ROOT: &str = "0:0";
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Stage {
     from: String,
-    copies: Vec<Copied>,
+    copies: Vec<CopyInstruction>,
     user: String,
     ports: Vec<String>,
     entrypoint: String,
@@ -42,7 +42,7 @@ struct Stage {
 
 /// A file or an empty directory that a stage copies.
 #[derive(Debug, PartialEq, Eq)]
-struct Copied {
+struct CopyInstruction {
     from: String,
     to: String,
     /// `UID:GID`.
@@ -94,7 +94,7 @@ pub(crate) fn write(top: &Path, binary: &Binary, folder: &Path) -> Result<PathBu
         stage.user
     );
     let libraries = binary.libraries.iter().map(|file| (file.clone(), file.clone(), ROOT.to_owned()));
-    stage.copies.extend(libraries.map(|(from, to, owner)| Copied { from, to, owner }));
+    stage.copies.extend(libraries.map(|(from, to, owner)| CopyInstruction { from, to, owner }));
 
     let scratch = tempfile::tempdir()?;
     let (root, layout) = (scratch.path().join("root"), scratch.path().join("layout"));
@@ -150,7 +150,7 @@ pub(crate) fn write(top: &Path, binary: &Binary, folder: &Path) -> Result<PathBu
 /// Copies the files of `stage` to `root`, and archives them with their owners in `layer`.
 fn write_layer(stage: &Stage, binary: &Path, root: &Path, layer: &Path) -> Result<()> {
     let mut owners = BTreeMap::new();
-    for Copied { from, to, owner } in &stage.copies {
+    for CopyInstruction { from, to, owner } in &stage.copies {
         let name = Path::new(to.trim_start_matches('/'));
         let file = root.join(name);
         fs::create_dir_all(file.parent().unwrap_or(root))?;
@@ -211,7 +211,7 @@ fn last_stage(text: &str) -> Result<Stage> {
             ["FROM", from, ..] => stage = Stage { from: (*from).to_owned(), ..Stage::default() },
             ["COPY", from, to] => {
                 let owner = flags.iter().find_map(|flag| flag.strip_prefix("--chown=")).unwrap_or(ROOT).to_owned();
-                stage.copies.push(Copied { from: (*from).to_owned(), to: (*to).to_owned(), owner });
+                stage.copies.push(CopyInstruction { from: (*from).to_owned(), to: (*to).to_owned(), owner });
             }
             ["USER", user] => (*user).clone_into(&mut stage.user),
             ["EXPOSE", ports @ ..] => stage.ports.extend(ports.iter().map(ToString::to_string)),
@@ -236,7 +236,7 @@ mod tests {
             COPY --from=build --chown=1:1 /out/a \\\n  /b\nUSER 65532:65532\nEXPOSE 53/udp\nENTRYPOINT [\"/b\"]\n";
         let expected = Stage {
             from: "scratch".to_owned(),
-            copies: vec![Copied { from: "/out/a".to_owned(), to: "/b".to_owned(), owner: "1:1".to_owned() }],
+            copies: vec![CopyInstruction { from: "/out/a".to_owned(), to: "/b".to_owned(), owner: "1:1".to_owned() }],
             user: "65532:65532".to_owned(),
             ports: vec!["53/udp".to_owned()],
             entrypoint: "/b".to_owned(),
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_container_file_copies_is_what_the_build_makes() {
+    fn the_build_script_produces_every_file_that_is_copied() {
         let top = crate::top().unwrap();
         let stage = last_stage(&fs::read_to_string(top.join(CONTAINERFILE)).expect("the file")).expect("a stage");
         let script = fs::read_to_string(top.join("deploy/image/build.sh")).expect("the script");

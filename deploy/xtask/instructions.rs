@@ -1,8 +1,8 @@
-//! Instructions that the answer path spends on a query, counted by callgrind and held against the number on file.
+//! Counts the CPU instructions per query with callgrind, and compares them with a committed baseline.
 //!
-//! Unlike times, they hardly differ from machine to machine and from run to run, so that a change which makes every
-//! query dearer is seen where it is made. The kernel's are not among them. The program `hot_path` is run with two
-//! numbers of queries, and the difference divided, so that building the zone does not count.
+//! Unlike timings, the count barely varies between machines and runs, so a regression shows in the commit that causes
+//! it. Kernel instructions are excluded. `hot_path` runs with two query counts, and the difference cancels out the cost
+//! of building the zone.
 
 use std::{fs, path::Path, thread};
 
@@ -13,15 +13,15 @@ use crate::{
     process::{cargo, command, output, run, target},
 };
 
-/// The number on file.
-const ON_FILE: &str = "tests/bench/instructions.txt";
+/// The file with the baseline.
+const BASELINE_FILE: &str = "tests/bench/instructions.txt";
 /// Services in the zone; they have 7,000 names.
 const SERVICES: u64 = 1_000;
-/// Queries of the short run and of the long one. All 20,000 questions of `hot_path` are asked in between.
+/// The query counts of the short and the long run. Their difference covers all 20,000 distinct queries of `hot_path`.
 const QUERIES: [u64; 2] = [10_000, 250_000];
 /// Pairs of runs that are averaged. Each process has random hash seeds, which move its count by up to 1 %.
 const SAMPLES: u32 = 5;
-/// A rise above this share fails (and a fall below it asks for a new number on file).
+/// A larger relative increase fails the check. A larger decrease suggests updating the baseline.
 const TOLERANCE: f64 = 0.03;
 /// The other cases of `hot_path`, each with the most instructions that it may take. The target for steered
 /// answers is 1,400; `affinity` and `geoip` miss it, and their ceilings are 3 % above their counts.
@@ -31,47 +31,47 @@ const CEILINGS: [(&str, f64); 5] =
 /// The case `views` may take this many times the instructions of a plain query.
 const VIEWS_FACTOR: f64 = 1.15;
 
-/// Counts, and fails if there are clearly more than on file; `update` writes the new number instead.
+/// Fails if a count exceeds its ceiling or the baseline. With `update`, rewrites the baseline instead of comparing.
 pub(crate) fn check(top: &Path, update: bool) -> anyhow::Result<()> {
-    let counted = counted(top)?;
+    let counted = measure(top)?;
     let mut exceeded = Vec::new();
     for (case, ceiling) in CEILINGS.into_iter().chain([("views", counted * VIEWS_FACTOR)]) {
-        let counted = counted_for(top, case)?;
+        let counted = measure_case(top, case)?;
         say(format_args!("{counted:.0} instructions per query in the case `{case}`, at most {ceiling:.0}"));
         exceeded.extend((counted > ceiling).then_some(case));
     }
     if !exceeded.is_empty() {
         bail!("too many instructions in these cases: {}; a plain query takes {counted:.0}", exceeded.join(", "));
     }
-    let file = top.join(ON_FILE);
+    let file = top.join(BASELINE_FILE);
     if update {
         fs::write(&file, format!("{counted:.0}\n"))?;
-        say(format_args!("{counted:.0} instructions per query, written to {ON_FILE}"));
+        say(format_args!("{counted:.0} instructions per query, written to {BASELINE_FILE}"));
         return Ok(());
     }
-    let text = fs::read_to_string(&file).with_context(|| format!("{ON_FILE} cannot be read"))?;
-    let known: f64 = text.trim().parse().with_context(|| format!("{ON_FILE} holds no number"))?;
-    say(format_args!("{counted:.0} instructions per query, {known:.0} on file"));
-    if counted > known * (1.0 + TOLERANCE) {
+    let text = fs::read_to_string(&file).with_context(|| format!("{BASELINE_FILE} cannot be read"))?;
+    let baseline: f64 = text.trim().parse().with_context(|| format!("{BASELINE_FILE} holds no number"))?;
+    say(format_args!("{counted:.0} instructions per query, baseline {baseline:.0}"));
+    if counted > baseline * (1.0 + TOLERANCE) {
         bail!(
-            "the answer path got dearer: {counted:.0} instructions per query, and {known:.0} on file; if that is what \
-             it has to cost, write it down with `cargo xtask instructions --update`"
+            "the answer path has regressed: {counted:.0} instructions per query, baseline {baseline:.0}; if that is \
+             intended, run `cargo xtask instructions --update`"
         );
     }
-    if counted < known * (1.0 - TOLERANCE) {
-        say(format_args!("that is less: keep it so with `cargo xtask instructions --update`"));
+    if counted < baseline * (1.0 - TOLERANCE) {
+        say(format_args!("the count has improved; record it with `cargo xtask instructions --update`"));
     }
     Ok(())
 }
 
 /// Instructions per plain query.
-pub(crate) fn counted(top: &Path) -> anyhow::Result<f64> {
+pub(crate) fn measure(top: &Path) -> anyhow::Result<f64> {
     run(&mut cargo(top, &["build", "--release", "--package", "hot-path"]))?;
-    counted_for(top, "plain")
+    measure_case(top, "plain")
 }
 
 /// Mean instructions per query in one case of `hot_path`, which must have been built.
-fn counted_for(top: &Path, case: &str) -> anyhow::Result<f64> {
+fn measure_case(top: &Path, case: &str) -> anyhow::Result<f64> {
     let program = Path::new(&target(top)?).join("release/hot_path");
     let sample = || {
         let [short, long] = QUERIES.map(|queries| count(top, &program, queries, case));
@@ -84,16 +84,16 @@ fn counted_for(top: &Path, case: &str) -> anyhow::Result<f64> {
     Ok(total? / f64::from(SAMPLES))
 }
 
-/// Instructions of one whole run.
+/// The total instructions of one run.
 fn count(top: &Path, program: &Path, queries: u64, case: &str) -> anyhow::Result<u64> {
     let program = program.to_string_lossy();
     let (services, queries) = (SERVICES.to_string(), queries.to_string());
     let script = "valgrind --tool=callgrind --callgrind-out-file=/dev/null \"$@\" 2>&1";
     let text = output(&mut command(top, "sh", &["-c", script, "sh", &program, &services, &queries, case]))?;
-    collected(&text).with_context(|| format!("callgrind says nothing of instructions: {text}"))
+    collected(&text).with_context(|| format!("callgrind reported no instruction count: {text}"))
 }
 
-/// The number behind `Collected :`.
+/// Parses the number after `Collected :`.
 fn collected(text: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.split_once("Collected :"))?;
     line.1.trim().parse().ok()
@@ -109,14 +109,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_callgrind_counted_is_read() {
+    fn the_count_is_parsed_from_callgrind_output() {
         let text = "==7== Events    : Ir\n==7== Collected : 123456\n==7== \n==7== I   refs:      123,456\n";
         assert_eq!(collected(text), Some(123_456));
         assert_eq!(collected("valgrind: cannot"), None);
     }
 
     #[test]
-    fn what_the_start_costs_does_not_count() {
+    fn startup_cost_is_excluded() {
         let [short, long] = QUERIES.map(|queries| 5_000_000 + 1_000 * queries);
         let difference = (per_query(short, long) - 1_000.0).abs();
         assert!(difference < 1e-9, "{difference}");

@@ -1,10 +1,12 @@
 //! `cargo xtask`: the checks that need more than `cargo test`, the generators, and the release tasks.
 //!
-//! Everything runs from a clean clone with nothing but Rust; what else is needed is named in [`tools`] and installed
-//! where that is allowed. No step is ever skipped: a missing tool is a failure that says what to do.
+//! A clean clone needs only Rust. Other programs are listed in [`tools`], and installed if permissions allow. No step
+//! is ever skipped: a missing tool is a failure that says what to do.
 
 mod bench;
 mod ci;
+mod console_assets;
+mod dependencies;
 mod dist;
 mod docs;
 mod e2e;
@@ -20,9 +22,7 @@ mod platforms;
 mod publish;
 mod registry;
 mod results;
-mod rooms;
 mod scan;
-mod script;
 mod steps;
 mod suite;
 mod workflows;
@@ -40,7 +40,7 @@ use bench::Benchmarks;
 use steps::Step;
 use tools::{console, process};
 
-/// Makes the generated parts of mcdns and runs its checks.
+/// Generates the derived files of mcdns and runs its checks.
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask", bin_name = "cargo xtask", version, subcommand_required = true)]
 struct Arguments {
@@ -51,7 +51,7 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Check formatting, lints and generated files, and run `cargo test` and the comparisons with other servers.
-    #[command(after_help = "Example:\n  cargo xtask test --only clippy --only rooms")]
+    #[command(after_help = "Example:\n  cargo xtask test --only clippy --only dependencies")]
     Test {
         /// Run this step alone; may be given several times.
         #[arg(long, value_enum, value_name = "STEP")]
@@ -65,7 +65,7 @@ enum Command {
     E2e(e2e::Options),
     /// Run `test` and `e2e` side by side, without the tests of plain `cargo test`.
     Ci,
-    /// Run mcdns beside CoreDNS on the same keys in a real etcd, with many random questions.
+    /// Compare mcdns with CoreDNS on the same keys in a real etcd, with many random queries.
     Interop,
     /// Test the Route 53 publisher in a hosted zone of your AWS account, and compare AWS with our model.
     #[command(disable_help_flag = true)]
@@ -74,9 +74,9 @@ enum Command {
         #[arg(required = true, allow_hyphen_values = true, value_name = "--hosted-zone ID")]
         options: Vec<String>,
     },
-    /// Write the generated parts anew: CRDs, Kustomize, what the chart renders, dashboard and alert rules.
+    /// Regenerate CRDs, Kustomize, chart goldens, dashboard and alert rules.
     Generate {
-        /// Write nothing; fail when something on file is not what would be written.
+        /// Write nothing; fail if a generated file is out of date.
         #[arg(long)]
         check: bool,
     },
@@ -96,25 +96,26 @@ enum Command {
     /// Push the images that `dist` built, and a chart that installs them, to a registry.
     #[command(after_help = "Example:\n  cargo xtask publish registry.example/team/mcdns")]
     Publish(publish::Options),
-    /// Hold the packages' dependencies against the rules of the rooms.
-    CheckRooms,
+    /// Check the dependency rules between crates.
+    #[command(alias = "check-rooms")]
+    CheckDependencies,
     /// Build for release, measure speed and memory, and compare with other name servers.
     #[command(after_help = "Examples:\n  cargo xtask bench\n  cargo xtask bench dns --rounds 5 --markdown")]
     Bench(Benchmarks),
-    /// Count the instructions that a query costs, and hold them against the number on file.
+    /// Count the instructions per query, and compare them with the baseline.
     Instructions {
-        /// Write the number counted as the one on file.
+        /// Record the count as the new baseline.
         #[arg(long)]
         update: bool,
     },
-    /// Run the fuzz targets for long.
+    /// Run the fuzz targets for many executions.
     #[command(
         after_help = "Examples:\n  cargo xtask fuzz\n  cargo xtask fuzz --executions 100000000 every_answer\n  cargo xtask fuzz --list"
     )]
-    Fuzz(fuzz::Wanted),
-    /// Compare everything that has an expected result on file.
+    Fuzz(fuzz::Options),
+    /// Compare test output with the golden files.
     Golden {
-        /// Write what comes out as the new expected results.
+        /// Rewrite the golden files from the current output.
         #[arg(long)]
         update: bool,
     },
@@ -134,7 +135,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let top = top()?;
     match &arguments.command {
         Command::Test { only, all } => steps::test(&top, only, *all),
-        Command::E2e(wanted) => e2e::run(&top, wanted).map(|results| console::say(format_args!("\n{results}"))),
+        Command::E2e(options) => e2e::run(&top, options).map(|results| console::say(format_args!("\n{results}"))),
         Command::Ci => ci::run(&top),
         Command::Dist(options) => dist::build(&top, options),
         Command::Publish(options) => publish::run(&top, options),
@@ -147,16 +148,16 @@ fn run(arguments: &Arguments) -> anyhow::Result<()> {
         }
         Command::Generate { check } => generate::run(&top, *check),
         Command::Image { options, push } => image::build(&top, options, push.as_deref()),
-        Command::CheckRooms => rooms::run(&top),
-        Command::Bench(wanted) => bench::measure(&top, wanted),
-        Command::Fuzz(wanted) => fuzz::run(&top, wanted),
+        Command::CheckDependencies => dependencies::run(&top),
+        Command::Bench(options) => bench::measure(&top, options),
+        Command::Fuzz(options) => fuzz::run(&top, options),
         Command::Instructions { update } => instructions::check(&top, *update),
         Command::Golden { update } => suite::golden(&top, *update),
     }
 }
 
-/// The top folder of the workspace, two above this package.
+/// The workspace root, two levels above this package.
 fn top() -> anyhow::Result<PathBuf> {
     let top = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    top.canonicalize().with_context(|| format!("the workspace that this was built in is gone from {}", top.display()))
+    top.canonicalize().with_context(|| format!("cannot find the workspace at {}", top.display()))
 }

@@ -9,15 +9,15 @@ use anyhow::{Context, bail};
 
 use crate::console::say;
 
-/// Folders that hold nothing of ours.
-const NOT_OURS: [&str; 3] = ["target", ".git", "node_modules"];
-/// Files that people read or that programs run; the rest is data.
-const TEXT: [&str; 8] = ["rs", "toml", "md", "sh", "yaml", "yml", "json", "py"];
+/// Directories without source files.
+const SKIPPED_FOLDERS: [&str; 3] = ["target", ".git", "node_modules"];
+/// The extensions of the files to scan.
+const TEXT_EXTENSIONS: [&str; 8] = ["rs", "toml", "md", "sh", "yaml", "yml", "json", "py"];
 
-/// A text that must not stand in a file. The texts are joined from pieces, or else this file would break its own rules.
+/// A forbidden string. Each is built with `concat!`, so that this file passes its own scan.
 struct Rule {
     text: &'static str,
-    /// True if it must be a word of its own.
+    /// Match only complete words.
     word: bool,
     /// Only in Rust sources.
     rust: bool,
@@ -33,7 +33,7 @@ const RULES: &[Rule] = &[
     leftover(concat!("XX", "X")),
 ];
 
-/// Something that is not wanted, and where.
+/// A match of a rule.
 #[derive(Debug, PartialEq, Eq)]
 struct Hit {
     file: PathBuf,
@@ -42,28 +42,28 @@ struct Hit {
     what: String,
 }
 
-/// Looks through every file below `top`.
+/// Scans every text file of the workspace.
 pub(crate) fn run(top: &Path) -> anyhow::Result<()> {
-    let (read, hits) = look(top)?;
+    let (read, hits) = scan_tree(top)?;
     for hit in &hits {
         say(format_args!("{hit}"));
     }
     if !hits.is_empty() {
         bail!("{} problems in {read} files", hits.len());
     }
-    say(format_args!("{read} files, nothing unwanted in them"));
+    say(format_args!("{read} files, no problems"));
     Ok(())
 }
 
-/// How many files were read, and what was found in them.
-fn look(top: &Path) -> anyhow::Result<(usize, Vec<Hit>)> {
+/// Returns the number of scanned files, and the matches.
+fn scan_tree(top: &Path) -> anyhow::Result<(usize, Vec<Hit>)> {
     let mut files = Vec::new();
     walk(top, &mut files)?;
     let mut hits = Vec::new();
     let mut read = 0;
     for file in files {
         let name = file.strip_prefix(top).unwrap_or(&file);
-        let is_text = name.extension().is_some_and(|extension| TEXT.iter().any(|text| extension == *text));
+        let is_text = name.extension().is_some_and(|extension| TEXT_EXTENSIONS.iter().any(|text| extension == *text));
         if !is_text {
             continue;
         }
@@ -97,7 +97,7 @@ pub(crate) fn walk(folder: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()
     entries.sort_by_key(fs::DirEntry::file_name);
     for entry in entries {
         let kind = entry.file_type()?;
-        if kind.is_dir() && !NOT_OURS.iter().any(|name| entry.file_name() == *name) {
+        if kind.is_dir() && !SKIPPED_FOLDERS.iter().any(|name| entry.file_name() == *name) {
             walk(&entry.path(), files)?;
         } else if kind.is_file() {
             files.push(entry.path());
@@ -125,7 +125,7 @@ const fn rule(text: &'static str, reason: &'static str) -> Rule {
 }
 
 const fn leftover(text: &'static str) -> Rule {
-    Rule { text, word: true, rust: false, reason: "do it, or file it where work is planned" }
+    Rule { text, word: true, rust: false, reason: "do it, or file an issue" }
 }
 
 impl fmt::Display for Hit {
@@ -163,9 +163,9 @@ mod tests {
         let folder = tempfile::tempdir().expect("a temporary folder");
         fs::create_dir(folder.path().join("target")).expect("a folder");
         fs::write(folder.path().join("target/a.md"), concat!("TO", "DO")).expect("a file");
-        assert_eq!(look(folder.path()).expect("it is read"), (0, Vec::new()));
+        assert_eq!(scan_tree(folder.path()).expect("it is read"), (0, Vec::new()));
         fs::write(folder.path().join("a.md"), concat!("TO", "DO")).expect("a file");
-        let (read, hits) = look(folder.path()).expect("it is read");
+        let (read, hits) = scan_tree(folder.path()).expect("it is read");
         assert_eq!((read, hits.len()), (1, 1));
     }
 }

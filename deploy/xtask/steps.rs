@@ -11,10 +11,10 @@ use clap::ValueEnum;
 
 use crate::{
     console::{say, time},
-    dist, docs, e2e, features, generate, grafana, instructions, platforms,
+    console_assets, dependencies, dist, docs, e2e, features, generate, grafana, instructions, platforms,
     process::{cargo, command, run},
     results::Results,
-    rooms, scan, script,
+    scan,
     suite::{self, BINARIES_AT_ONCE},
     workflows,
 };
@@ -29,7 +29,8 @@ pub(crate) enum Step {
     /// Check formatting.
     Format,
     /// Check the dependency rules between crates.
-    Rooms,
+    #[value(alias = "rooms")]
+    Dependencies,
     /// Check that all ways to run and test share one build of the dependencies.
     Features,
     /// Check the CRDs, chart, Kustomize files and dashboard, and test the alert rules.
@@ -115,10 +116,10 @@ impl Step {
             Self::Tools => tools::debian::provide(top),
             Self::Scan => scan::run(top),
             Self::Format => run(&mut cargo(top, &["fmt", "--all", "--check"])),
-            Self::Rooms => rooms::run(top),
+            Self::Dependencies => dependencies::run(top),
             Self::Features => features::check(top),
             Self::Generated => generate::run(top, true).and_then(|()| grafana::test_alerts(top)),
-            Self::Script => script::run(top),
+            Self::Script => console_assets::run(top),
             Self::Docs => docs::build(top, &docs::Options::default()),
             Self::Workflows => workflows::lint(top),
             Self::Clippy => {
@@ -201,9 +202,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_is_called_on_the_command_line_as_it_is_in_the_log() {
+    fn logged_step_names_and_aliases_are_valid_arguments() {
         for step in Step::value_variants() {
             assert_eq!(Step::from_str(&step.to_string(), false), Ok(*step));
         }
+        assert_eq!(Step::from_str("rooms", false), Ok(Step::Dependencies));
     }
 }

@@ -33,7 +33,7 @@ pub(crate) fn build(top: &Path, selection: &[&str]) -> Result<Vec<Command>> {
     Ok(binaries)
 }
 
-/// What plain `cargo test` runs.
+/// The test binaries and doctests of plain `cargo test`.
 pub(crate) fn self_contained(top: &Path) -> Result<Vec<Command>> {
     let mut binaries = build(top, &[])?;
     // This includes the crates that turn off `doctest` because they have no example.

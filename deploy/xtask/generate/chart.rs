@@ -1,7 +1,7 @@
-//! The chart with every file of values that is on file: linted, rendered, held against the golden.
+//! Lints the Helm chart, and renders it with each values file to produce the goldens.
 //!
-//! `deploy/chart/values.yaml` gives the golden `default`; each `deploy/chart/examples/NAME.yaml` gives `NAME`. What a
-//! golden is not good at is said by [`sound`]: rules that hold for whatever is rendered.
+//! `deploy/chart/values.yaml` produces the golden `default`, and each `deploy/chart/examples/NAME.yaml` produces
+//! `NAME`. [`check_invariants`] enforces the rules that every rendering must satisfy.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,13 +12,13 @@ use std::{
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
-use super::{BANNER, Made, yaml};
+use super::{BANNER, GeneratedFile, yaml};
 use crate::helm::Helm;
 
 const CHART: &str = "deploy/chart";
 
-/// Values that the schema must refuse, with a word of the refusal.
-const REFUSED: &[(&str, &str)] = &[
+/// Values that the schema must reject, each with a fragment of the expected error.
+const SCHEMA_VIOLATIONS: &[(&str, &str)] = &[
     ("replicas=0", "replicas"),
     ("replicaCount=3", "replicaCount"),
     ("service.type=Cluster", "type"),
@@ -52,7 +52,7 @@ const REFUSED: &[(&str, &str)] = &[
 const EMPTY: &[&str] = &[
     "commonLabels=null",
     "serviceAccount.name=null",
-    // What `helm upgrade --reuse-values` makes of a release that predates them.
+    // `helm upgrade --reuse-values` leaves these null for a release that predates them.
     "clients=null,probes=null,ports.peers=null",
     "domain=null,hostMember=null,karmada=null,nacos=null",
     "admin=null",
@@ -69,8 +69,8 @@ const EMPTY: &[&str] = &[
     "settingsInAnnotation=null",
 ];
 
-/// Settings that the chart must refuse, because it could not follow them.
-const NOT_FOLLOWED: &[&str] = &[
+/// Values that the templates must reject, because the rendered objects would not match them.
+const UNSUPPORTED: &[&str] = &[
     "settings.admin.listen=0.0.0.0:9090",
     "settings.serve.listen[0]=0.0.0.0:53",
     "hostReader.create=true,serviceAccount.name=mcdns-reader",
@@ -85,8 +85,9 @@ const NOT_FOLLOWED: &[&str] = &[
     "settings.serve.zones[0].apex=bücher.example,settings.serve.zones[0].dnssec.enabled=true",
 ];
 
-/// Values, with what the objects must say then, and how often. A setting is in the `ConfigMap` and in the pod's annotation.
-const FOLLOWED: &[(&[&str], &str, usize)] = &[
+/// Values, a text that the manifests must then contain, and its count. A setting appears twice: in the `ConfigMap` and
+/// in the pod's annotation.
+const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
     (&["settings.sources.kubernetes.systemNamespace=fed"], "\n  namespace: fed\n", 2),
     (
         &["hostOnly.enabled=true", "settings.dnsEndpoints.read[0]=externaldns.k8s.io"],
@@ -167,49 +168,49 @@ const FOLLOWED: &[(&[&str], &str, usize)] = &[
     ),
 ];
 
-/// Objects that are rendered, by name of the file of values.
+/// The rendered objects, by the name of the values file.
 pub(super) type Rendered = BTreeMap<String, Vec<Value>>;
 
-/// Lints with each file of values, and sees that wrong values are refused and that the objects follow the others.
+/// Lints with each values file, and checks that invalid values are rejected and valid values take effect.
 pub(super) fn lint(top: &Path, helm: &Helm) -> anyhow::Result<()> {
     let chart = fs::read_to_string(top.join(CHART).join("Chart.yaml")).context("there is no Chart.yaml")?;
     for key in ["version", "appVersion"] {
         let line = format!("{key}: {}", env!("CARGO_PKG_VERSION"));
-        ensure!(chart.lines().any(|there| there == line), "Chart.yaml does not say `{line}`, as the workspace does");
+        ensure!(chart.lines().any(|actual| actual == line), "Chart.yaml must have `{line}`, to match the workspace");
     }
     for (name, values) in values(top)? {
         let values: Vec<&Path> = values.iter().map(PathBuf::as_path).collect();
         helm.lint(top, CHART, &values).with_context(|| format!("the chart with the values {name}"))?;
     }
-    for (value, word) in REFUSED {
+    for (value, word) in SCHEMA_VIOLATIONS {
         match helm.template(top, CHART, &[], &[value]) {
-            Ok(_) => bail!("the chart takes {value}, which its schema must refuse"),
+            Ok(_) => bail!("the chart accepts {value}, which its schema must refuse"),
             Err(error) => {
                 let text = format!("{error:#}");
-                ensure!(text.contains(word) && text.contains("values"), "{value} is refused in other words: {text}");
+                ensure!(text.contains(word) && text.contains("values"), "{value} gives an unexpected error: {text}");
             }
         }
     }
-    for value in NOT_FOLLOWED {
+    for value in UNSUPPORTED {
         let refused = helm.template(top, CHART, &[], &[value]).err().map(|error| format!("{error:#}"));
-        ensure!(refused.is_some_and(|text| text.contains("; set ")), "the chart takes {value}, which it cannot follow");
+        ensure!(refused.is_some_and(|text| text.contains("; set ")), "the chart accepts {value}, which is unsupported");
     }
     let default = helm.template(top, CHART, &[], &[])?;
     for set in EMPTY {
         ensure!(helm.template(top, CHART, &[], &[set])? == default, "{set} changes the objects");
     }
-    for (set, said, times) in FOLLOWED {
-        let found = helm.template(top, CHART, &[], set)?.matches(said).count();
-        ensure!(found == *times, "with {set:?} the objects say `{}` {found} times, not {times}", said.trim());
+    for (set, fragment, times) in EXPECTED_OUTPUT {
+        let found = helm.template(top, CHART, &[], set)?.matches(fragment).count();
+        ensure!(found == *times, "with {set:?} the objects contain `{}` {found} times, not {times}", fragment.trim());
     }
     let large = format!("settings.sources.hosts={}", "a".repeat(64 << 10));
     ensure!(!helm.template(top, CHART, &[], &[&large])?.contains("downwardAPI"), "large settings are in an annotation");
-    check_zone_rights(top, helm)?;
+    check_zone_permissions(top, helm)?;
     check_common_labels(top, helm)
 }
 
-/// Checks exactly which rights `update` and `dnssec` add, and for which accounts.
-fn check_zone_rights(top: &Path, helm: &Helm) -> anyhow::Result<()> {
+/// Checks exactly which permissions `update` and `dnssec` add, and for which accounts.
+fn check_zone_permissions(top: &Path, helm: &Helm) -> anyhow::Result<()> {
     const ZONES: &str = "settings.sources.kubernetes.lease.name=dns,settings.sources.kubernetes.systemNamespace=fed,\
         settings.serve.zones[0].apex=_Acme.Example.com.,settings.serve.zones[1].apex=0/25.2.0.192.in-addr.arpa,\
         settings.serve.zones[2].apex=bücher.example,settings.serve.zones[2].dnssec.enabled=false";
@@ -241,19 +242,19 @@ fn check_zone_rights(top: &Path, helm: &Helm) -> anyhow::Result<()> {
         ("hostOnly.enabled=true", DNSSEC, vec![reads("mcdns", KEYS)]),
         ("hostOnly.enabled=true,hostOnly.kubeconfigSecret=host", DNSSEC, vec![]),
     ] {
-        let render = |set: &[&str]| anyhow::Ok(rights(&yaml::read_all(&helm.template(top, CHART, &[], set)?)?));
+        let render = |set: &[&str]| anyhow::Ok(permissions(&yaml::read_all(&helm.template(top, CHART, &[], set)?)?));
         let added = &render(&[ZONES, mode, feature])? ^ &render(&[ZONES, mode])?;
         ensure!(
             added == BTreeSet::from_iter(expected.concat()),
-            "with {mode}, {feature} changes the rights {added:#?}"
+            "with {mode}, {feature} changes the permissions {added:#?}"
         );
     }
     Ok(())
 }
 
 /// One line for each rule and each account that is bound to it.
-fn rights(objects: &[Value]) -> BTreeSet<String> {
-    let mut rights = BTreeSet::new();
+fn permissions(objects: &[Value]) -> BTreeSet<String> {
+    let mut permissions = BTreeSet::new();
     for binding in objects {
         let (wanted, namespace) = (&binding["roleRef"], text(&binding["metadata"]["namespace"]));
         let roles = objects.iter().filter(|role| {
@@ -263,12 +264,13 @@ fn rights(objects: &[Value]) -> BTreeSet<String> {
                 && text(&metadata["namespace"]) == namespace
         });
         for rule in roles.filter_map(|role| role["rules"].as_array()).flatten() {
-            let right = format!("{} {} {}", rule["resources"], rule["resourceNames"], rule["verbs"]);
+            let permission = format!("{} {} {}", rule["resources"], rule["resourceNames"], rule["verbs"]);
             let accounts = binding["subjects"].as_array().into_iter().flatten();
-            rights.extend(accounts.map(|account| format!("{} in {namespace}: {right}", text(&account["name"]))));
+            permissions
+                .extend(accounts.map(|account| format!("{} in {namespace}: {permission}", text(&account["name"]))));
         }
     }
-    rights
+    permissions
 }
 
 /// Checks that `commonLabels` reach every object and pod as strings and change nothing else, such as a selector.
@@ -302,40 +304,40 @@ fn check_common_labels(top: &Path, helm: &Helm) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Renders with each file of values, and with `set`.
+/// Renders with each values file, and with `set`.
 pub(super) fn rendered(top: &Path, helm: &Helm, set: &[&str]) -> anyhow::Result<Rendered> {
     let mut all = Rendered::new();
     for (name, values) in values(top)? {
         let values: Vec<&Path> = values.iter().map(PathBuf::as_path).collect();
         let text = helm.template(top, CHART, &values, set).with_context(|| format!("the chart with {name}"))?;
         let objects = yaml::read_all(&text)?;
-        sound(&objects).with_context(|| format!("the chart with {name}"))?;
+        check_invariants(&objects).with_context(|| format!("the chart with {name}"))?;
         all.insert(name, objects);
     }
     Ok(all)
 }
 
-pub(super) fn goldens(rendered: &Rendered) -> impl Iterator<Item = Made> {
+pub(super) fn goldens(rendered: &Rendered) -> impl Iterator<Item = GeneratedFile> {
     rendered.iter().map(|(name, objects)| {
         let text = yaml::write_all(objects).unwrap_or_else(|error| format!("# {error:#}\n"));
-        Made::new(format!("tests/golden/chart/{name}.yaml"), format!("{BANNER}{text}"))
+        GeneratedFile::new(format!("tests/golden/chart/{name}.yaml"), format!("{BANNER}{text}"))
     })
 }
 
-/// The files of values with the names of their goldens.
+/// The values files with the names of their goldens.
 fn values(top: &Path) -> anyhow::Result<BTreeMap<String, Vec<PathBuf>>> {
     let mut all = BTreeMap::from([("default".to_owned(), Vec::new())]);
     let folder = top.join(CHART).join("examples");
     for entry in fs::read_dir(&folder).with_context(|| format!("cannot list {}", folder.display()))? {
         let path = entry?.path();
-        let name = path.file_stem().and_then(|stem| stem.to_str()).context("a file of values without a name")?;
+        let name = path.file_stem().and_then(|stem| stem.to_str()).context("a values file without a name")?;
         all.insert(name.to_owned(), vec![path.clone()]);
     }
     Ok(all)
 }
 
-/// What holds for every set of objects: restricted pods, no wildcard in a role, no Secret read beyond one namespace.
-fn sound(objects: &[Value]) -> anyhow::Result<()> {
+/// Checks for restricted pods, roles without wildcards, and no cluster-wide access to Secrets.
+fn check_invariants(objects: &[Value]) -> anyhow::Result<()> {
     for object in objects {
         let name = format!("{} {}", text(&object["kind"]), text(&object["metadata"]["name"]));
         // No selector may match the Pod of `helm test`.
@@ -349,7 +351,7 @@ fn sound(objects: &[Value]) -> anyhow::Result<()> {
             let list =
                 |key: &str| rule[key].as_array().into_iter().flatten().filter_map(Value::as_str).collect::<Vec<_>>();
             let everything = [list("apiGroups"), list("resources"), list("verbs")].concat();
-            ensure!(!everything.contains(&"*"), "{name} has a rule for everything: {rule}");
+            ensure!(!everything.contains(&"*"), "{name} has a wildcard rule: {rule}");
             let secrets = list("resources").contains(&"secrets");
             ensure!(!secrets || object["kind"] == "Role", "{name} reads Secrets of all namespaces");
         }
@@ -357,7 +359,7 @@ fn sound(objects: &[Value]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The profile "restricted" of the pod security standards, and a root file system that nobody writes.
+/// Checks the "restricted" Pod Security Standard, and that the root file system is read-only.
 fn pod_is_restricted(pod: &Value) -> anyhow::Result<()> {
     let security = &pod["securityContext"];
     ensure!(security["runAsNonRoot"] == true, "it may run as root");
@@ -395,15 +397,15 @@ mod tests {
     }
 
     #[test]
-    fn a_role_for_everything_or_for_all_secrets_is_refused() {
-        assert!(sound(&[role("Role", "secrets")]).is_ok());
-        assert!(sound(&[role("ClusterRole", "events")]).is_ok());
-        assert!(sound(&[role("ClusterRole", "secrets")]).is_err());
-        assert!(sound(&[role("Role", "*")]).is_err());
+    fn wildcards_and_cluster_wide_secrets_are_rejected() {
+        assert!(check_invariants(&[role("Role", "secrets")]).is_ok());
+        assert!(check_invariants(&[role("ClusterRole", "events")]).is_ok());
+        assert!(check_invariants(&[role("ClusterRole", "secrets")]).is_err());
+        assert!(check_invariants(&[role("Role", "*")]).is_err());
     }
 
     #[test]
-    fn a_pod_that_may_do_more_than_it_needs_is_refused() {
+    fn an_unrestricted_pod_is_rejected() {
         let pod = json!({
             "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
             "containers": [{

@@ -1,4 +1,4 @@
-//! Kustomize without Helm: the base is the chart with its own values, an overlay is an example's difference from it.
+//! Generates the Kustomize files. The base is the chart with default values, and each example becomes an overlay.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -6,7 +6,7 @@ use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
 use super::{
-    BANNER, Made,
+    BANNER, GeneratedFile,
     chart::{self, Rendered},
     patch, yaml,
 };
@@ -15,12 +15,12 @@ use crate::{
     process::{command, output},
 };
 
-/// Where everything lives. The namespace is part of the base, because Helm makes it with a flag and not from a chart.
+/// The namespace of the installation. The base includes it, whereas Helm creates it with a flag.
 const NAMESPACE: &str = "kube-federation-system";
 
 /// The overlay for hosts with KubeFed, which owns the CRDs and the namespace. With our label on the namespace, KubeFed's
 /// pods and its admission webhook could not start again.
-const BESIDE_KUBEFED: &str = "beside-kubefed";
+const KUBEFED_OVERLAY: &str = "beside-kubefed";
 
 /// Identity of an object within one installation.
 type Key = (String, String, String);
@@ -32,8 +32,8 @@ pub(super) const BASE: &str = "deploy/kustomize/base";
 const OVERLAYS: &str = "deploy/kustomize/overlays";
 
 /// Names of the files that are in the base already.
-pub(super) fn in_base(made: &[Made]) -> Vec<String> {
-    let names = made.iter().filter_map(|made| made.path.strip_prefix(BASE).ok());
+pub(super) fn in_base(generated: &[GeneratedFile]) -> Vec<String> {
+    let names = generated.iter().filter_map(|generated| generated.path.strip_prefix(BASE).ok());
     names.map(|name| name.to_string_lossy().into_owned()).collect()
 }
 
@@ -48,25 +48,26 @@ pub(super) fn rendered(top: &Path, helm: &Helm) -> anyhow::Result<Rendered> {
     Ok(rendered)
 }
 
-/// Base and overlays; the base has `definitions` too.
-pub(super) fn made(rendered: &Rendered, definitions: &[String]) -> anyhow::Result<Vec<Made>> {
-    let base = rendered.get("default").context("the chart was not rendered with its own values")?;
+/// Generates the base and the overlays. The base also lists the CRD files in `definitions`.
+pub(super) fn generate(rendered: &Rendered, definitions: &[String]) -> anyhow::Result<Vec<GeneratedFile>> {
+    let base = rendered.get("default").context("the chart was not rendered with its default values")?;
     let mut resources = definitions.to_vec();
     resources.push("namespace.yaml".to_owned());
-    let mut made = files(BASE, base, &resources, &[])?;
-    made.push(Made::new(format!("{BASE}/namespace.yaml"), format!("{BANNER}{}", yaml::write(&namespace())?)));
+    let mut generated = files(BASE, base, &resources, &[])?;
+    generated
+        .push(GeneratedFile::new(format!("{BASE}/namespace.yaml"), format!("{BANNER}{}", yaml::write(&namespace())?)));
     for (name, objects) in rendered.iter().filter(|(name, _)| *name != "default") {
         let (added, mut patches) = overlay(base, objects);
-        if name == BESIDE_KUBEFED {
-            patches.extend(mcdns_api::crd::crds().iter().chain([&namespace()]).map(without));
+        if name == KUBEFED_OVERLAY {
+            patches.extend(mcdns_api::crd::crds().iter().chain([&namespace()]).map(delete_patch));
         }
         let folder = format!("{OVERLAYS}/{name}");
-        made.extend(files(&folder, &added, &["../../base".to_owned()], &patches)?);
+        generated.extend(files(&folder, &added, &["../../base".to_owned()], &patches)?);
     }
-    Ok(made)
+    Ok(generated)
 }
 
-/// Has `kubectl` put base and overlays together, and fails where that is not what the chart makes.
+/// Builds the base and each overlay with `kubectl kustomize`, and fails if the result differs from the chart's.
 pub(super) fn verify(top: &Path, rendered: &Rendered) -> anyhow::Result<()> {
     let kubectl = tools::KUBECTL.provide()?;
     for (name, objects) in rendered {
@@ -74,18 +75,18 @@ pub(super) fn verify(top: &Path, rendered: &Rendered) -> anyhow::Result<()> {
         let text = output(&mut command(top, &kubectl.to_string_lossy(), &["kustomize", &folder]))?;
         let found = yaml::read_all(&text)?;
         let mut found: BTreeMap<Key, Value> = found.into_iter().map(|object| (key(&object), object)).collect();
-        // The chart has these beside its templates, or not at all.
+        // The chart's templates do not render these kinds.
         found.retain(|(kind, ..), _| kind != "CustomResourceDefinition" && kind != "Namespace");
         for object in objects {
-            let made = found.remove(&key(object));
-            ensure!(made.as_ref() == Some(object), "{folder} does not make {:?} as the chart does", key(object));
+            let generated = found.remove(&key(object));
+            ensure!(generated.as_ref() == Some(object), "{folder} does not render {:?} as the chart does", key(object));
         }
-        ensure!(found.is_empty(), "{folder} makes what the chart does not: {:?}", found.keys());
+        ensure!(found.is_empty(), "{folder} has objects that the chart lacks: {:?}", found.keys());
     }
     Ok(())
 }
 
-/// The object without the labels by which Helm knows its own.
+/// Removes the labels that mark an object as managed by Helm.
 fn without_helm(object: &Value) -> Value {
     let mut object = object.clone();
     for pointer in ["/metadata/labels", "/spec/template/metadata/labels"] {
@@ -96,21 +97,27 @@ fn without_helm(object: &Value) -> Value {
     object
 }
 
-fn files(folder: &str, objects: &[Value], resources: &[String], patches: &[Value]) -> anyhow::Result<Vec<Made>> {
+fn files(
+    folder: &str,
+    objects: &[Value],
+    resources: &[String],
+    patches: &[Value],
+) -> anyhow::Result<Vec<GeneratedFile>> {
     let mut by_file: BTreeMap<String, Vec<Value>> = BTreeMap::new();
     for object in objects {
         let kind = object["kind"].as_str().context("an object without a kind")?;
         by_file.entry(format!("{}.yaml", kind.to_ascii_lowercase())).or_default().push(object.clone());
     }
     let resources: Vec<String> = resources.iter().cloned().chain(by_file.keys().cloned()).collect();
-    let mut made = vec![Made::new(
+    let mut generated = vec![GeneratedFile::new(
         format!("{folder}/kustomization.yaml"),
         format!("{BANNER}{}", yaml::write(&kustomization(&resources, patches))?),
     )];
     for (file, objects) in by_file {
-        made.push(Made::new(format!("{folder}/{file}"), format!("{BANNER}{}", yaml::write_all(&objects)?)));
+        generated
+            .push(GeneratedFile::new(format!("{folder}/{file}"), format!("{BANNER}{}", yaml::write_all(&objects)?)));
     }
-    Ok(made)
+    Ok(generated)
 }
 
 /// What an overlay adds to the base, and how it patches it.
@@ -129,24 +136,24 @@ fn overlay(base: &[Value], objects: &[Value]) -> (Vec<Value>, Vec<Value>) {
                 patches.push(json!({"target": target, "patch": text(&Value::Array(operations))}));
             }
         } else {
-            patches.push(without(old));
+            patches.push(delete_patch(old));
         }
     }
-    let standing: Vec<Key> = base.iter().map(key).collect();
-    let added = objects.iter().filter(|object| !standing.contains(&key(object))).cloned().collect();
+    let base_keys: Vec<Key> = base.iter().map(key).collect();
+    let added = objects.iter().filter(|object| !base_keys.contains(&key(object))).cloned().collect();
     (added, patches)
 }
 
-/// The patch that takes an object of the base away.
-fn without(object: &Value) -> Value {
+/// The patch that deletes an object of the base.
+fn delete_patch(object: &Value) -> Value {
     let (kind, namespace, name) = key(object);
     let metadata =
         if namespace.is_empty() { json!({"name": name}) } else { json!({"name": name, "namespace": namespace}) };
-    let gone = json!({"$patch": "delete", "apiVersion": object["apiVersion"], "kind": kind, "metadata": metadata});
-    json!({"patch": text(&gone)})
+    let deletion = json!({"$patch": "delete", "apiVersion": object["apiVersion"], "kind": kind, "metadata": metadata});
+    json!({"patch": text(&deletion)})
 }
 
-/// A patch stands in its file as text.
+/// Formats an inline patch, which a kustomization holds as a string.
 fn text(patch: &Value) -> String {
     serde_json::to_string_pretty(&yaml::sorted(patch)).unwrap_or_default()
 }

@@ -1,11 +1,11 @@
 //! The difference of two objects as a JSON patch (RFC 6902), for overlays of Kustomize.
 //!
-//! Only maps are looked into; a list that differs is replaced as a whole, because an index into a list of containers
-//! or ports says nothing to a reader and breaks with the next insertion.
+//! Only maps are compared recursively. A changed list is replaced entirely, because an index into a list of containers
+//! or ports is hard to read and breaks with the next insertion.
 
 use serde_json::{Value, json};
 
-/// Operations that make `new` of `old`, in the order of their paths.
+/// The operations that turn `old` into `new`, sorted by path.
 pub(super) fn between(old: &Value, new: &Value) -> Vec<Value> {
     let mut operations = Vec::new();
     compare("", old, new, &mut operations);

@@ -1,10 +1,10 @@
-//! The alerts: one for each thing that a person would do.
+//! The Prometheus alerts. Conditions that need the same action from an operator share one alert.
 
 use anyhow::Context;
 use serde_json::{Value, json};
 
 use super::{
-    Families, holds,
+    MetricLabels, check_expression,
     rule::{Alert, Rule},
 };
 
@@ -30,11 +30,11 @@ pub(super) fn all() -> Vec<Alert> {
 }
 
 /// A rule file, which is also the `spec` of a `PrometheusRule`.
-pub(super) fn rules(families: &Families) -> anyhow::Result<Value> {
+pub(super) fn rules(families: &MetricLabels) -> anyhow::Result<Value> {
     let mut rules = Vec::new();
     for alert in all() {
         for rule in &alert.rules {
-            holds(&rule.expression(), families).with_context(|| format!("alert {}", alert.name))?;
+            check_expression(&rule.expression(), families).with_context(|| format!("alert {}", alert.name))?;
             rules.push(rule.render(&alert));
         }
     }

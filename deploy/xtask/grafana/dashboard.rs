@@ -1,4 +1,4 @@
-//! The dashboard as Grafana imports it.
+//! Lays out the panels and renders Grafana's dashboard JSON.
 
 use std::fmt::Write as _;
 
@@ -6,8 +6,8 @@ use anyhow::Context;
 use serde_json::{Value, json};
 
 use super::{
-    Families, holds,
-    panels::{OVERVIEW, Panel, ROWS, Shape},
+    MetricLabels, check_expression,
+    panels::{OVERVIEW, Panel, PanelKind, ROWS},
 };
 use crate::generate::yaml;
 
@@ -24,8 +24,8 @@ struct Grid {
     line: u32,
 }
 
-/// The whole file.
-pub(super) fn json(families: &Families) -> anyhow::Result<String> {
+/// Renders the dashboard.
+pub(super) fn json(families: &MetricLabels) -> anyhow::Result<String> {
     let mut grid = Grid::default();
     let mut panels = grid.place_all(OVERVIEW, families)?;
     for row in ROWS {
@@ -36,19 +36,19 @@ pub(super) fn json(families: &Families) -> anyhow::Result<String> {
         (grid.x, grid.y, grid.line) = (WIDTH, y, 1);
         panels.push(heading);
     }
-    written(&panels)
+    serialize(&panels)
 }
 
 impl Grid {
-    fn place_all(&mut self, panels: &[Panel], families: &Families) -> anyhow::Result<Vec<Value>> {
+    fn place_all(&mut self, panels: &[Panel], families: &MetricLabels) -> anyhow::Result<Vec<Value>> {
         let place = |panel: &Panel| {
             for (query, _) in panel.queries {
-                holds(query, families).with_context(|| format!("panel `{}`", panel.title))?;
+                check_expression(query, families).with_context(|| format!("panel `{}`", panel.title))?;
             }
-            let (width, height) = match panel.shape {
-                Shape::Stat | Shape::Alarm | Shape::Verdict => (4, 4),
-                Shape::Lines => (8, 8),
-                Shape::Table => (12, 8),
+            let (width, height) = match panel.kind {
+                PanelKind::Stat | PanelKind::Alarm | PanelKind::Verdict => (4, 4),
+                PanelKind::Lines => (8, 8),
+                PanelKind::Table => (12, 8),
             };
             Ok(self.place(render(panel), width, height))
         };
@@ -72,7 +72,7 @@ fn render(panel: &Panel) -> Value {
     let targets = panel.queries.iter().zip('A'..='Z').map(|((query, legend), id)| {
         let expression = query.replace("$sel", "job=~\"$job\",pod=~\"$pod\"").replace("$rate", "$__rate_interval");
         // With a range query, a number would keep its last value after all replicas are gone.
-        json!({"refId": id, "expr": expression, "legendFormat": legend, "instant": panel.shape != Shape::Lines})
+        json!({"refId": id, "expr": expression, "legendFormat": legend, "instant": panel.kind != PanelKind::Lines})
     });
     let mut rendered = json!({
         "type": "stat",
@@ -83,18 +83,18 @@ fn render(panel: &Panel) -> Value {
     });
     let (defaults, neutral) = (&mut rendered["fieldConfig"]["defaults"], json!({"color": "text", "value": null}));
     defaults["thresholds"] = json!({"mode": "absolute", "steps": [neutral]});
-    match panel.shape {
-        Shape::Stat => {}
-        Shape::Alarm => defaults["thresholds"]["steps"] = json!([neutral, {"color": "red", "value": 1}]),
-        Shape::Verdict => {
+    match panel.kind {
+        PanelKind::Stat => {}
+        PanelKind::Alarm => defaults["thresholds"]["steps"] = json!([neutral, {"color": "red", "value": 1}]),
+        PanelKind::Verdict => {
             defaults["mappings"] = json!([{"type": "value", "options": {
                 "0": {"text": "ok", "color": "green"},
                 "1": {"text": "warning", "color": "orange"},
                 "2": {"text": "error", "color": "red"},
             }}]);
         }
-        Shape::Lines => rendered["type"] = json!("timeseries"),
-        Shape::Table => {
+        PanelKind::Lines => rendered["type"] = json!("timeseries"),
+        PanelKind::Table => {
             defaults["noValue"] = json!("none");
             rendered["type"] = json!("table");
             rendered["targets"][0]["format"] = json!("table");
@@ -112,8 +112,8 @@ fn render(panel: &Panel) -> Value {
 }
 
 /// Puts each panel on a line of its own, for readable diffs.
-fn written(panels: &[Value]) -> anyhow::Result<String> {
-    let choice = |name: &str, label: &str| {
+fn serialize(panels: &[Value]) -> anyhow::Result<String> {
+    let variable = |name: &str, label: &str| {
         json!({
             "type": "query", "name": name, "label": label, "includeAll": true, "multi": true, "refresh": 2,
             "allValue": ".*", "current": {"text": "All", "value": "$__all"},
@@ -131,8 +131,8 @@ fn written(panels: &[Value]) -> anyhow::Result<String> {
         "time": {"from": "now-6h", "to": "now"},
         "templating": {"list": [
             {"type": "datasource", "name": "datasource", "label": "Data source", "query": "prometheus"},
-            choice("job", "Job"),
-            choice("pod", "Pod"),
+            variable("job", "Job"),
+            variable("pod", "Pod"),
         ]},
     });
     let mut text = "{\n".to_owned();

@@ -1,7 +1,7 @@
-//! The Grafana dashboard and the alert rules, made from two tables and held against the metrics of the program.
+//! Generates the Grafana dashboard and the alert rules, and checks that their metrics exist.
 //!
-//! What the program exposes stands in the manual's table of metrics, which a test of the root package holds against a
-//! running program. So a dashboard that names a metric that is in the manual names one that is there.
+//! Expressions are checked against the manual's table of metrics. A test of the root package compares that table with a
+//! running server.
 //!
 //! To add a panel or an alert, edit `panels` or `alerts` and run `cargo xtask generate`.
 //! An alert also needs a test case in `alert_cases::CASES`, and a section in the runbook.
@@ -16,7 +16,7 @@ use std::{collections::BTreeMap, fs, path::Path};
 
 use anyhow::{Context, ensure};
 
-use crate::generate::{BANNER, Made, yaml};
+use crate::generate::{BANNER, GeneratedFile, yaml};
 
 pub(crate) use alert_cases::test_alerts;
 
@@ -30,26 +30,26 @@ const RUNBOOK: &str = "docs/guides/alerts.md";
 const MANUAL: &str = "docs/reference/metrics.md";
 
 /// The labels of each metric.
-type Families = BTreeMap<String, Vec<String>>;
+type MetricLabels = BTreeMap<String, Vec<String>>;
 
-/// The files of both, where people take them from and where the chart does.
-pub(crate) fn made(top: &Path) -> anyhow::Result<Vec<Made>> {
+/// Generates the dashboard and the rules, both as standalone files and for the chart.
+pub(crate) fn generate(top: &Path) -> anyhow::Result<Vec<GeneratedFile>> {
     let manual = fs::read_to_string(top.join(MANUAL)).with_context(|| format!("cannot read {MANUAL}"))?;
     let families = families(&manual)?;
     let dashboard = dashboard::json(&families)?;
     let rules = alerts::rules(&families)?;
     let alerts = format!("{BANNER}{}", yaml::write(&rules)?);
     Ok(vec![
-        Made::new("deploy/grafana/mcdns.json", dashboard.clone()),
-        Made::new("deploy/chart/files/mcdns.json", dashboard),
-        Made::new(RULES_FILE, alerts),
-        // Inside a PrometheusRule, a comment would stand in the middle of an object.
-        Made::new("deploy/chart/files/alerts.yaml", yaml::write(&rules)?),
+        GeneratedFile::new("deploy/grafana/mcdns.json", dashboard.clone()),
+        GeneratedFile::new("deploy/chart/files/mcdns.json", dashboard),
+        GeneratedFile::new(RULES_FILE, alerts),
+        // No banner: the chart embeds this file in the middle of a PrometheusRule.
+        GeneratedFile::new("deploy/chart/files/alerts.yaml", yaml::write(&rules)?),
     ])
 }
 
-/// Rows `| name | labels | help |` of the manual.
-fn families(manual: &str) -> anyhow::Result<Families> {
+/// Parses the manual's rows `| name | labels | help |`.
+fn families(manual: &str) -> anyhow::Result<MetricLabels> {
     let rows = manual.lines().filter(|line| line.starts_with("| `mcdns_"));
     let family = |row: &str| {
         let cells: Vec<&str> = row.trim_matches('|').split('|').map(str::trim).collect();
@@ -58,14 +58,14 @@ fn families(manual: &str) -> anyhow::Result<Families> {
         let labels = labels.filter(|label| !label.is_empty()).collect();
         Some((name.trim_matches('`').to_owned(), labels))
     };
-    let families: Option<Families> = rows.map(family).collect();
-    let families = families.with_context(|| format!("a row of metrics in {MANUAL} has not three cells"))?;
+    let families: Option<MetricLabels> = rows.map(family).collect();
+    let families = families.with_context(|| format!("a row of metrics in {MANUAL} does not have three cells"))?;
     ensure!(!families.is_empty(), "{MANUAL} has no metrics");
     Ok(families)
 }
 
 /// Names of metrics in an expression, as families: a histogram's series count as the histogram.
-fn named(expression: &str) -> Vec<String> {
+fn metric_names(expression: &str) -> Vec<String> {
     let words = expression.split(|letter: char| !(letter.is_ascii_alphanumeric() || letter == '_'));
     let series = words.filter(|word| word.starts_with("mcdns_"));
     series
@@ -75,9 +75,9 @@ fn named(expression: &str) -> Vec<String> {
         .collect()
 }
 
-/// Fails where the expression has a metric, or a label in `by (…)`, that is not there.
-fn holds(expression: &str, families: &Families) -> anyhow::Result<()> {
-    let names = named(expression);
+/// Fails if the expression uses an unknown metric, or an unknown label in `by (…)`.
+fn check_expression(expression: &str, families: &MetricLabels) -> anyhow::Result<()> {
+    let names = metric_names(expression);
     ensure!(!names.is_empty(), "`{expression}` names no metric");
     let mut labels = vec!["le", "job", "instance", "pod", "namespace"];
     for name in &names {
@@ -109,21 +109,24 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_exist_is_refused() {
+    fn unknown_metrics_and_labels_are_rejected() {
         let families = families(TABLE).expect("a table");
-        assert!(holds("sum by (transport) (rate(mcdns_dns_queries_total[5m]))", &families).is_ok());
-        assert!(holds("histogram_quantile(0.9, sum by (le) (rate(mcdns_up_seconds_bucket[5m])))", &families).is_ok());
-        assert!(holds("rate(mcdns_dns_querys_total[5m])", &families).is_err());
-        assert!(holds("sum by (zone) (mcdns_dns_queries_total)", &families).is_err());
-        assert!(holds("up", &families).is_err());
+        assert!(check_expression("sum by (transport) (rate(mcdns_dns_queries_total[5m]))", &families).is_ok());
+        assert!(
+            check_expression("histogram_quantile(0.9, sum by (le) (rate(mcdns_up_seconds_bucket[5m])))", &families)
+                .is_ok()
+        );
+        assert!(check_expression("rate(mcdns_dns_querys_total[5m])", &families).is_err());
+        assert!(check_expression("sum by (zone) (mcdns_dns_queries_total)", &families).is_err());
+        assert!(check_expression("up", &families).is_err());
     }
 
     #[test]
     fn the_dashboard_opens_with_the_verdicts_and_collapses_the_details() {
-        let made = made(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).expect("a dashboard");
-        let dashboard: serde_json::Value = serde_json::from_str(&made[0].text).expect("JSON");
+        let generated = generate(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).expect("a dashboard");
+        let dashboard: serde_json::Value = serde_json::from_str(&generated[0].text).expect("JSON");
         let panels = dashboard["panels"].as_array().expect("panels");
-        assert_eq!(named(&panels[0].to_string()), ["mcdns_scope_verdict"]);
+        assert_eq!(metric_names(&panels[0].to_string()), ["mcdns_scope_verdict"]);
         assert!(panels.iter().filter(|panel| panel["collapsed"] != true).count() <= 15);
         let all = panels.iter().flat_map(|one| [one].into_iter().chain(one["panels"].as_array().into_iter().flatten()));
         assert!(all.zip(1..).all(|(panel, id)| panel["id"] == id), "each panel has an ID of its own");

@@ -1,7 +1,7 @@
-//! The panels of the dashboard, a line each.
+//! The panel definitions of the dashboard.
 //!
-//! `$sel` in an expression stands for the labels that the reader has chosen (`job`, `pod`), `$rate` for the time that
-//! rates are taken over. Units have Grafana's names.
+//! In an expression, `$sel` expands to the selected `job` and `pod`, and `$rate` to the rate interval. Units have
+//! Grafana's names.
 
 /// A row of panels with its heading.
 pub(super) struct Row {
@@ -12,14 +12,14 @@ pub(super) struct Row {
 /// A panel.
 pub(super) struct Panel {
     pub(super) title: &'static str,
-    pub(super) shape: Shape,
+    pub(super) kind: PanelKind,
     pub(super) unit: &'static str,
     /// Expressions with their legends.
     pub(super) queries: &'static [(&'static str, &'static str)],
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Shape {
+pub(super) enum PanelKind {
     /// A number.
     Stat,
     /// A number that is bad above zero.
@@ -32,11 +32,11 @@ pub(super) enum Shape {
     Table,
 }
 
-use Shape::{Alarm, Lines, Stat, Table, Verdict};
+use PanelKind::{Alarm, Lines, Stat, Table, Verdict};
 
 macro_rules! panel {
-    ($title:literal, $shape:expr, $unit:literal, $($query:literal => $legend:literal),+ $(,)?) => {
-        Panel { title: $title, shape: $shape, unit: $unit, queries: &[$(($query, $legend)),+] }
+    ($title:literal, $kind:expr, $unit:literal, $($query:literal => $legend:literal),+ $(,)?) => {
+        Panel { title: $title, kind: $kind, unit: $unit, queries: &[$(($query, $legend)),+] }
     };
 }
 
@@ -97,7 +97,7 @@ pub(super) const ROWS: &[Row] = &[
             panel!("Silence of watches", Lines, "s",
                 "max by (cluster) (mcdns_source_silence_seconds{$sel})" => "{{cluster}}",
             ),
-            panel!("Changes told by clusters", Lines, "cps",
+            panel!("Watch events by cluster", Lines, "cps",
                 "sum by (cluster) (rate(mcdns_source_events_total{$sel}[$rate]))" => "{{cluster}}",
             ),
             panel!("Failed lists and watches", Lines, "cps",

@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 
 use super::RUNBOOK;
 
-/// Something that a person has to do. The runbook has a section with its name.
+/// An alert that needs an operator's action. The runbook has a section with its name.
 pub(super) struct Alert {
     pub(super) name: &'static str,
     /// What is wrong with the subject.
     pub(super) summary: &'static str,
-    /// The first step.
+    /// The operator's first step.
     pub(super) description: &'static str,
     pub(super) rules: Vec<Rule>,
 }

@@ -1,4 +1,4 @@
-//! The packages of the workspace and what each uses, read from what cargo says and from the manifests.
+//! Reads the workspace's packages and their dependencies from `cargo metadata` and the manifests.
 
 use std::{
     collections::BTreeSet,
@@ -9,7 +9,7 @@ use std::{
 use anyhow::Context;
 use serde::Deserialize;
 
-/// The packages that are ours.
+/// The members of the workspace.
 #[derive(Debug)]
 pub(super) struct Workspace {
     pub(super) packages: Vec<Package>,
@@ -17,62 +17,62 @@ pub(super) struct Workspace {
     pub(super) license: Option<String>,
 }
 
-/// One of our packages.
+/// A member of the workspace.
 #[derive(Debug)]
 pub(super) struct Package {
     pub(super) name: String,
-    /// Relative to the top, with `/`; empty for the root package.
+    /// Relative to the workspace root, with `/`; empty for the root package.
     pub(super) folder: String,
-    /// Where its library starts, relative to its folder.
+    /// The root file of its library, relative to its folder.
     pub(super) library: Option<String>,
-    pub(super) uses: Vec<Used>,
-    /// Crates that it is built with, at any depth; only for rooms with a rule about it.
-    pub(super) reaches: BTreeSet<String>,
+    pub(super) uses: Vec<Dependency>,
+    /// Its transitive dependencies. Filled in only if a rule restricts them.
+    pub(super) transitive: BTreeSet<String>,
     pub(super) manifest: toml::Table,
 }
 
 /// A direct dependency.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Used {
-    /// Of the package, whatever the user calls it.
+pub(super) struct Dependency {
+    /// The package name, even if the dependency is renamed.
     pub(super) name: String,
-    pub(super) kind: Use,
+    pub(super) kind: DependencyKind,
 }
 
 /// What a dependency is used for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Use {
+pub(super) enum DependencyKind {
     Normal,
     Build,
     Development,
 }
 
 impl Workspace {
-    /// Reads what `cargo metadata --no-deps` printed; `read` gives the text of a manifest.
+    /// Parses the output of `cargo metadata --no-deps`. `read` returns the text of a manifest.
     pub(super) fn parse(metadata: &str, read: impl Fn(&Path) -> anyhow::Result<String>) -> anyhow::Result<Self> {
         let metadata: Metadata = serde_json::from_str(metadata).context("cargo metadata is not as expected")?;
         let top = metadata.workspace_root;
         let mut packages = Vec::new();
         let mut license = None;
-        for described in metadata.packages {
-            let text = read(&described.manifest_path)?;
+        for entry in metadata.packages {
+            let text = read(&entry.manifest_path)?;
             let manifest = text
                 .parse::<toml::Table>()
-                .with_context(|| format!("{} is no TOML", described.manifest_path.display()))?;
-            let folder = described.manifest_path.parent().unwrap_or(&top).to_owned();
+                .with_context(|| format!("{} is not valid TOML", entry.manifest_path.display()))?;
+            let folder = entry.manifest_path.parent().unwrap_or(&top).to_owned();
             let relative = folder.strip_prefix(&top).unwrap_or(&folder).to_string_lossy().into_owned();
             if relative.is_empty() {
-                license.clone_from(&described.license);
+                license.clone_from(&entry.license);
             }
-            let library = described.targets.iter().find(|target| target.kind.iter().any(|kind| kind == "lib"));
+            let library = entry.targets.iter().find(|target| target.kind.iter().any(|kind| kind == "lib"));
             packages.push(Package {
-                name: described.name,
+                name: entry.name,
                 library: library
                     .map(|target| target.src_path.strip_prefix(&folder).unwrap_or(&target.src_path))
                     .map(|path| path.to_string_lossy().into_owned()),
                 folder: relative,
-                uses: described.dependencies.into_iter().map(Used::from).collect(),
-                reaches: BTreeSet::new(),
+                uses: entry.dependencies.into_iter().map(Dependency::from).collect(),
+                transitive: BTreeSet::new(),
                 manifest,
             });
         }
@@ -80,10 +80,10 @@ impl Workspace {
     }
 }
 
-impl fmt::Display for Use {
+impl fmt::Display for DependencyKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Normal => "in what is shipped",
+            Self::Normal => "in production code",
             Self::Build => "in a build script",
             Self::Development => "in tests",
         })
@@ -92,38 +92,38 @@ impl fmt::Display for Use {
 
 #[derive(Deserialize)]
 struct Metadata {
-    packages: Vec<DescribedPackage>,
+    packages: Vec<MetadataPackage>,
     workspace_root: PathBuf,
 }
 
 #[derive(Deserialize)]
-struct DescribedPackage {
+struct MetadataPackage {
     name: String,
     license: Option<String>,
     manifest_path: PathBuf,
-    dependencies: Vec<DescribedDependency>,
-    targets: Vec<DescribedTarget>,
+    dependencies: Vec<MetadataDependency>,
+    targets: Vec<MetadataTarget>,
 }
 
 #[derive(Deserialize)]
-struct DescribedDependency {
+struct MetadataDependency {
     name: String,
     kind: Option<String>,
 }
 
 #[derive(Deserialize)]
-struct DescribedTarget {
+struct MetadataTarget {
     kind: Vec<String>,
     src_path: PathBuf,
 }
 
-impl From<DescribedDependency> for Used {
-    fn from(described: DescribedDependency) -> Self {
-        let kind = match described.kind.as_deref() {
-            Some("dev") => Use::Development,
-            Some("build") => Use::Build,
-            _ => Use::Normal,
+impl From<MetadataDependency> for Dependency {
+    fn from(entry: MetadataDependency) -> Self {
+        let kind = match entry.kind.as_deref() {
+            Some("dev") => DependencyKind::Development,
+            Some("build") => DependencyKind::Build,
+            _ => DependencyKind::Normal,
         };
-        Self { name: described.name, kind }
+        Self { name: entry.name, kind }
     }
 }

@@ -1,0 +1,491 @@
+//! The dependency rules, with one entry for each crate or group of crates.
+//!
+//! Third-party crates are allowed unless an entry bans them. A crate's name may end in the wildcard `*`.
+
+use std::fmt;
+
+/// The allowed and banned dependencies of a crate.
+#[derive(Debug)]
+pub(super) struct CrateRules {
+    /// Relative to the workspace root, and empty for the root package. A final `*` matches any one folder.
+    pub(super) folder: &'static str,
+    /// The workspace crates that its production code may use.
+    pub(super) may_use: CrateSet,
+    /// Additional workspace crates that its tests may use.
+    pub(super) tests_may_use: CrateSet,
+    pub(super) purpose: Purpose,
+    /// Crates that must not be direct dependencies.
+    pub(super) banned: &'static [Ban],
+    /// Crates that must not be dependencies at any depth.
+    pub(super) banned_transitively: &'static [Ban],
+    /// The reason for these rules.
+    pub(super) reason: &'static str,
+}
+
+/// A set of workspace crates, by folder.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum CrateSet {
+    All,
+    These(&'static [&'static str]),
+    /// The pure crates of [`PURE`], and these.
+    PureAnd(&'static [&'static str]),
+}
+
+/// Whether a crate is shipped, or only supports development.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Testing,
+    Product,
+}
+
+/// Banned third-party crates.
+#[derive(Debug)]
+pub(super) struct Ban {
+    pub(super) crates: &'static [&'static str],
+    pub(super) reason: &'static str,
+}
+
+/// The crates without I/O. Their top-level modules form no cycle either.
+pub(super) const PURE: [&str; 5] = ["src/dns", "src/model", "src/answer", "src/plan", "src/engine"];
+/// The released interface of the pure crates. Every test may use it, and the program must not.
+pub(super) const INTERFACE: &str = "src/core";
+
+const NONE: CrateSet = CrateSet::These(&[]);
+const SUPPORT: CrateSet = CrateSet::These(&["tests/support"]);
+const SUPPORT_AND_FUZZING: CrateSet = CrateSet::These(&["tests/support", "tests/fuzzing"]);
+
+const RUNTIME: Ban = Ban {
+    crates: &["tokio", "tokio-*", "async-std", "smol", "mio", "futures-executor"],
+    reason: "a pure crate has no runtime: it takes values and returns values",
+};
+const NETWORK: Ban = Ban {
+    crates: &[
+        "hyper",
+        "hyper-util",
+        "reqwest",
+        "axum",
+        "tonic",
+        "rustls",
+        "socket2",
+        "quinn",
+        "hickory-net",
+        "hickory-server",
+        "hickory-resolver",
+        "h2",
+        "tower-http",
+    ],
+    reason: "a pure crate opens no sockets",
+};
+const SYSTEM: Ban = Ban {
+    crates: &["rustix", "nix", "notify", "notify-*", "tempfile", "walkdir", "dirs", "which"],
+    reason: "a pure crate touches no files, no environment and no system calls",
+};
+const RANDOMNESS: Ban = Ban {
+    crates: &["rand", "rand_*", "getrandom", "fastrand", "uuid", "ulid"],
+    reason: "randomness and IDs are passed as arguments, so that the output is deterministic",
+};
+const KUBERNETES: Ban = Ban {
+    crates: &["kube", "kube-*", "k8s-openapi", "kubert", "schemars"],
+    reason: "Kubernetes is known to api, sources, control and authority alone",
+};
+const VENDORS: Ban = Ban {
+    crates: &["aws-*", "etcd-client", "google-*", "azure_*"],
+    reason: "a vendor is known to its provider alone (etcd to sources too)",
+};
+const PRESENTATION: Ban = Ban {
+    crates: &["clap", "indicatif", "anyhow", "tracing-subscriber"],
+    reason: "it belongs to the root package; a library returns typed errors and prints nothing",
+};
+
+const fn pure(folder: &'static str, may_use: CrateSet) -> CrateRules {
+    CrateRules {
+        folder,
+        may_use,
+        tests_may_use: CrateSet::These(&["tests/fuzzing"]),
+        purpose: Purpose::Product,
+        banned: &[RUNTIME, NETWORK, SYSTEM, RANDOMNESS, KUBERNETES, VENDORS, PRESENTATION],
+        banned_transitively: &[RUNTIME, NETWORK, KUBERNETES, VENDORS],
+        reason: "the pure crates depend on each other in one direction, and on no other crate of mcdns",
+    }
+}
+
+pub(super) const RULES: &[CrateRules] = &[
+    CrateRules {
+        folder: "",
+        may_use: CrateSet::All,
+        tests_may_use: CrateSet::These(&["tests/support", "tests/conformance"]),
+        purpose: Purpose::Product,
+        banned: &[],
+        banned_transitively: &[],
+        reason: "the root package wires all crates together",
+    },
+    pure("src/dns", NONE),
+    pure("src/model", CrateSet::These(&["src/dns"])),
+    pure("src/answer", CrateSet::These(&["src/dns", "src/model"])),
+    pure("src/plan", CrateSet::These(&["src/dns", "src/model"])),
+    pure("src/engine", CrateSet::These(&["src/dns", "src/model", "src/answer", "src/plan"])),
+    pure(INTERFACE, CrateSet::PureAnd(&[])),
+    CrateRules {
+        folder: "src/api",
+        may_use: NONE,
+        tests_may_use: NONE,
+        purpose: Purpose::Product,
+        banned: &[RUNTIME, NETWORK, SYSTEM, VENDORS, PRESENTATION],
+        banned_transitively: &[
+            RUNTIME,
+            NETWORK,
+            VENDORS,
+            Ban { crates: &["kube-client", "kube-runtime"], reason: "types of objects need no client and no runtime" },
+        ],
+        reason: "it only defines the types of Kubernetes objects",
+    },
+    CrateRules {
+        folder: "src/report",
+        may_use: CrateSet::PureAnd(&["src/api"]),
+        tests_may_use: NONE,
+        purpose: Purpose::Product,
+        banned: &[RUNTIME, NETWORK, SYSTEM, RANDOMNESS, KUBERNETES, VENDORS, PRESENTATION],
+        banned_transitively: &[RUNTIME, NETWORK, VENDORS],
+        reason: "the format of reports is pure, and shared by their reader and their writer",
+    },
+    CrateRules {
+        folder: "src/sites",
+        may_use: CrateSet::PureAnd(&["src/report"]),
+        tests_may_use: NONE,
+        purpose: Purpose::Product,
+        banned: &[RUNTIME, NETWORK, SYSTEM, RANDOMNESS, KUBERNETES, VENDORS, PRESENTATION],
+        banned_transitively: &[RUNTIME, NETWORK, VENDORS],
+        reason: "decisions about linked sites are pure, so that a simulation can drive them",
+    },
+    CrateRules {
+        folder: "src/sources",
+        may_use: CrateSet::PureAnd(&[
+            "src/api",
+            "src/report",
+            "src/skydns",
+            "src/aws",
+            "src/backoff",
+            "src/etcd",
+            "src/catalog",
+            "src/config",
+            "src/runtime",
+            "src/state",
+            "src/sites",
+        ]),
+        tests_may_use: SUPPORT,
+        purpose: Purpose::Product,
+        banned: &[
+            PRESENTATION,
+            Ban { crates: &["aws-*", "hickory-server"], reason: "a source sees no provider and no server" },
+        ],
+        banned_transitively: &[],
+        reason: "sources hand facts to the core and see neither a provider nor the server",
+    },
+    CrateRules {
+        folder: "src/control",
+        may_use: CrateSet::PureAnd(&[
+            "src/api",
+            "src/backoff",
+            "src/config",
+            "src/publish",
+            "src/report",
+            "src/runtime",
+            "src/sites",
+        ]),
+        tests_may_use: SUPPORT,
+        purpose: Purpose::Product,
+        banned: &[
+            VENDORS,
+            PRESENTATION,
+            Ban { crates: &["axum", "hickory-*"], reason: "it writes to Kubernetes only" },
+        ],
+        banned_transitively: &[],
+        reason: "control writes to Kubernetes and sees neither a provider nor the server",
+    },
+    CrateRules {
+        folder: "src/skydns",
+        may_use: CrateSet::PureAnd(&[]),
+        tests_may_use: NONE,
+        purpose: Purpose::Product,
+        banned: &[RUNTIME, NETWORK, SYSTEM, RANDOMNESS, KUBERNETES, VENDORS, PRESENTATION],
+        banned_transitively: &[RUNTIME, NETWORK, KUBERNETES, VENDORS],
+        reason: "SkyDNS keys and values are pure",
+    },
+    CrateRules {
+        folder: "src/publish",
+        may_use: CrateSet::PureAnd(&["src/backoff"]),
+        tests_may_use: SUPPORT,
+        purpose: Purpose::Product,
+        banned: &[
+            KUBERNETES,
+            VENDORS,
+            PRESENTATION,
+            Ban { crates: &["axum", "hickory-*"], reason: "it runs no server" },
+        ],
+        banned_transitively: &[],
+        reason: "publishing knows plans and the trait, and no vendor",
+    },
+    CrateRules {
+        folder: "src/serve",
+        may_use: CrateSet::PureAnd(&["src/skydns", "src/backoff"]),
+        tests_may_use: SUPPORT_AND_FUZZING,
+        purpose: Purpose::Product,
+        banned: &[
+            KUBERNETES,
+            VENDORS,
+            PRESENTATION,
+            Ban { crates: &["notify", "notify-*"], reason: "it is given snapshots" },
+        ],
+        banned_transitively: &[],
+        reason: "the server answers from a snapshot and does not know where it comes from",
+    },
+    CrateRules {
+        folder: "src/state",
+        may_use: CrateSet::PureAnd(&["src/backoff"]),
+        tests_may_use: SUPPORT_AND_FUZZING,
+        purpose: Purpose::Product,
+        banned: &[NETWORK, KUBERNETES, VENDORS, PRESENTATION],
+        banned_transitively: &[],
+        reason: "the state directory does not know who reads it",
+    },
+    CrateRules {
+        folder: "src/backoff",
+        may_use: NONE,
+        tests_may_use: NONE,
+        purpose: Purpose::Product,
+        banned: &[RUNTIME, NETWORK],
+        banned_transitively: &[],
+        reason: "it only computes delays",
+    },
+    CrateRules {
+        folder: "src/etcd",
+        may_use: CrateSet::PureAnd(&[]),
+        tests_may_use: NONE,
+        purpose: Purpose::Product,
+        banned: &[KUBERNETES, PRESENTATION, Ban { crates: &["aws-*"], reason: "it talks to etcd only" }],
+        banned_transitively: &[],
+        reason: "the SkyDNS source and the etcd provider share this client",
+    },
+    CrateRules {
+        folder: "src/aws",
+        may_use: CrateSet::PureAnd(&[]),
+        tests_may_use: NONE,
+        purpose: Purpose::Product,
+        banned: &[KUBERNETES, PRESENTATION],
+        banned_transitively: &[],
+        reason: "the Route 53 provider and IAM authentication to EKS share this client",
+    },
+    CrateRules {
+        folder: "src/config",
+        may_use: CrateSet::PureAnd(&["src/serve", "src/skydns", "src/state"]),
+        tests_may_use: NONE,
+        purpose: Purpose::Product,
+        banned: &[VENDORS, PRESENTATION],
+        banned_transitively: &[],
+        reason: "settings construct no source and no publisher",
+    },
+    CrateRules {
+        folder: "src/catalog",
+        may_use: CrateSet::PureAnd(&["src/serve", "src/state"]),
+        tests_may_use: NONE,
+        purpose: Purpose::Product,
+        banned: &[RUNTIME, KUBERNETES, VENDORS, PRESENTATION],
+        banned_transitively: &[],
+        reason: "the catalog does not know where zones come from",
+    },
+    CrateRules {
+        folder: "src/runtime",
+        may_use: CrateSet::PureAnd(&[
+            "src/catalog",
+            "src/config",
+            "src/publish",
+            "src/report",
+            "src/serve",
+            "src/state",
+            "src/sites",
+        ]),
+        tests_may_use: CrateSet::These(&["providers/*", "tests/support"]),
+        purpose: Purpose::Product,
+        banned: &[KUBERNETES, VENDORS, PRESENTATION],
+        banned_transitively: &[],
+        reason: "the runtime names no source and no provider",
+    },
+    CrateRules {
+        folder: "src/probe",
+        may_use: CrateSet::PureAnd(&["src/config", "src/runtime", "src/sources"]),
+        tests_may_use: SUPPORT,
+        purpose: Purpose::Product,
+        banned: &[KUBERNETES, VENDORS, PRESENTATION],
+        banned_transitively: &[],
+        reason: "probes report to the runtime, and know neither Kubernetes nor a provider",
+    },
+    CrateRules {
+        folder: "src/authority",
+        may_use: CrateSet::PureAnd(&[
+            "src/api",
+            "src/config",
+            "src/control",
+            "src/runtime",
+            "src/serve",
+            "src/state",
+            "src/sites",
+        ]),
+        tests_may_use: SUPPORT_AND_FUZZING,
+        purpose: Purpose::Product,
+        banned: &[VENDORS, PRESENTATION],
+        banned_transitively: &[],
+        reason: "it stores dynamic records and keys in the host, and hands them to the runtime",
+    },
+    CrateRules {
+        folder: "src/admin",
+        may_use: CrateSet::PureAnd(&[
+            "src/authority",
+            "src/probe",
+            "src/config",
+            "src/control",
+            "src/publish",
+            "src/runtime",
+            "src/serve",
+            "src/sources",
+            "src/state",
+            "src/sites",
+        ]),
+        tests_may_use: CrateSet::These(&["src/catalog"]),
+        purpose: Purpose::Product,
+        banned: &[KUBERNETES, VENDORS, PRESENTATION],
+        banned_transitively: &[],
+        reason: "the admin port reads the runtime through its handle, and renders reports as metrics",
+    },
+    CrateRules {
+        folder: "providers/*",
+        may_use: CrateSet::PureAnd(&["src/aws", "src/etcd", "src/publish", "src/skydns", "src/backoff"]),
+        tests_may_use: SUPPORT,
+        purpose: Purpose::Product,
+        banned: &[KUBERNETES, PRESENTATION],
+        banned_transitively: &[],
+        reason: "a provider knows its vendor, and neither another provider nor where plans come from",
+    },
+    CrateRules {
+        folder: "deploy/xtask",
+        may_use: CrateSet::These(&["src/api", "tests/tools"]),
+        tests_may_use: SUPPORT,
+        purpose: Purpose::Testing,
+        banned: &[],
+        banned_transitively: &[RUNTIME, NETWORK],
+        reason: "xtask must build in seconds; it generates from types and runs the program for the rest",
+    },
+    CrateRules {
+        folder: "tests/support",
+        may_use: CrateSet::PureAnd(&["src/api", "tests/tools"]),
+        tests_may_use: NONE,
+        purpose: Purpose::Testing,
+        banned: &[],
+        banned_transitively: &[],
+        reason: "tests of every crate use it, so it may use only what all of them may",
+    },
+    CrateRules {
+        folder: "providers/etcd/codegen",
+        may_use: NONE,
+        tests_may_use: NONE,
+        purpose: Purpose::Product,
+        banned: &[RUNTIME, NETWORK],
+        banned_transitively: &[],
+        reason: "it runs only in the build script of etcd-client",
+    },
+    CrateRules {
+        folder: "tests/tools",
+        may_use: NONE,
+        tests_may_use: NONE,
+        purpose: Purpose::Testing,
+        banned: &[RUNTIME, NETWORK],
+        banned_transitively: &[],
+        reason: "xtask depends on it and must build quickly",
+    },
+    CrateRules {
+        folder: "tests/fuzzing",
+        may_use: NONE,
+        tests_may_use: NONE,
+        purpose: Purpose::Testing,
+        banned: &[],
+        banned_transitively: &[RUNTIME, NETWORK],
+        reason: "it only generates input, also for the fuzz targets of pure crates",
+    },
+    CrateRules {
+        folder: "tests/conformance",
+        may_use: SUPPORT,
+        tests_may_use: NONE,
+        purpose: Purpose::Testing,
+        banned: &[Ban {
+            crates: &["hickory-*"],
+            reason: "it has its own message codec, independent of the code under test",
+        }],
+        banned_transitively: &[],
+        reason: "the cases use only the network, so that they can test any name server",
+    },
+    CrateRules {
+        folder: "tests/compatibility/interface",
+        may_use: CrateSet::All,
+        tests_may_use: NONE,
+        purpose: Purpose::Testing,
+        banned: &[],
+        banned_transitively: &[],
+        reason: "it names every public item of the released crates",
+    },
+    CrateRules {
+        folder: "tests/*",
+        may_use: CrateSet::All,
+        tests_may_use: CrateSet::All,
+        purpose: Purpose::Testing,
+        banned: &[],
+        banned_transitively: &[],
+        reason: "tests may use anything",
+    },
+];
+
+/// The rules for the package in `folder`.
+pub(super) fn rules_for(folder: &str) -> Option<&'static CrateRules> {
+    RULES.iter().find(|rules| match rules.folder.strip_suffix('*') {
+        Some(parent) => folder.strip_prefix(parent).is_some_and(|rest| !rest.is_empty() && !rest.contains('/')),
+        None => folder == rules.folder,
+    })
+}
+
+impl CrateRules {
+    /// The name of this entry in messages.
+    pub(super) fn display_name(&self) -> &'static str {
+        if self.folder.is_empty() { "the root package" } else { self.folder }
+    }
+}
+
+impl CrateSet {
+    /// Whether the set contains the crate. [`CrateSet::All`] includes test-only crates, which a separate check keeps
+    /// out of production code.
+    pub(super) fn allows(self, rules: &CrateRules) -> bool {
+        match self {
+            Self::All => true,
+            Self::These(folders) => folders.contains(&rules.folder),
+            Self::PureAnd(folders) => PURE.contains(&rules.folder) || folders.contains(&rules.folder),
+        }
+    }
+}
+
+impl Ban {
+    /// Whether the ban covers this crate.
+    pub(super) fn matches(&self, name: &str) -> bool {
+        self.crates.iter().any(|pattern| match pattern.strip_suffix('*') {
+            Some(start) => name.starts_with(start),
+            None => name == *pattern,
+        })
+    }
+}
+
+impl fmt::Display for CrateSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::All => f.write_str("every crate"),
+            Self::These([]) => f.write_str("no other crate"),
+            Self::These(folders) => f.write_str(&folders.join(", ")),
+            Self::PureAnd(folders) => f.write_str(&[&PURE[..], folders].concat().join(", ")),
+        }
+    }
+}
