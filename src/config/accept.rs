@@ -1,8 +1,8 @@
-//! `findings.accept`.
+//! `findings.accept`: warnings that the operator has accepted, which then count as information.
 
 use mcdns_model::check::{Diagnostic, FindingCode, Reason, Severity, nearest};
 
-use super::{Settings, layers::Layers, parse::Misfit, schema};
+use super::{Settings, layers::Layers, parse::ParseError, schema};
 
 /// An entry of `findings.accept`.
 #[derive(Debug, Clone)]
@@ -12,7 +12,7 @@ pub struct AcceptedWarning {
 }
 
 impl AcceptedWarning {
-    /// Whether it accepts a finding. It never accepts an error.
+    /// Whether this entry accepts a finding. Errors are never accepted.
     pub fn matches(&self, finding: &Diagnostic) -> bool {
         let subject =
             finding.object.as_deref().or(finding.place.as_ref().map(|place| &*place.file)).unwrap_or_default();
@@ -23,7 +23,7 @@ impl AcceptedWarning {
 }
 
 impl Settings {
-    /// `findings.accept`. It is no interface.
+    /// `findings.accept`. Not part of the stable API.
     #[doc(hidden)]
     pub fn accepted_warnings(&self) -> &[AcceptedWarning] {
         &self.accepted_warnings
@@ -39,7 +39,7 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Findings) -> Vec<A
         let Some(reason) = layers.parse_with(&entry.code, parse_reason) else { continue };
         layers.row(&entry.code, reason.as_str().to_owned());
         let subject = layers.file_value(&entry.subject).unwrap_or_else(|| "*".to_owned());
-        // The host of a subject may be a wildcard.
+        // A subject may contain a wildcard host name, whose `*` is literal.
         if subject.trim_end_matches('*').replace("(*.", "").contains('*') {
             layers.refuse(&entry.subject, "has a * before its end", "write a prefix, such as `Service blog/*`");
         }
@@ -48,13 +48,13 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Findings) -> Vec<A
     accepted
 }
 
-fn parse_reason(text: &str) -> Result<Reason, Misfit> {
+fn parse_reason(text: &str) -> Result<Reason, ParseError> {
     Reason::parse(text).ok_or_else(|| {
         let codes = FindingCode::ALL.iter().map(|code| code.as_str());
         let help = match nearest(text, codes.chain(Reason::ALL.iter().map(|reason| reason.as_str()))) {
             Some(known) => format!("did you mean `{known}`?"),
             None => "`mcdns findings -o json` shows the code and the reason of each finding".to_owned(),
         };
-        Misfit { message: "is neither the code nor the reason of a finding".to_owned(), help }
+        ParseError { message: "is neither the code nor the reason of a finding".to_owned(), help }
     })
 }

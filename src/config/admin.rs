@@ -7,7 +7,7 @@ use mcdns_serve::CertificateFiles;
 use super::{
     layers::{Layers, Setting},
     schema,
-    server::refuse_alone,
+    server::refuse_without,
 };
 
 /// `admin`, without `listen`.
@@ -26,7 +26,7 @@ pub struct AdminSettings {
     pub key: Setting<Option<PathBuf>>,
     /// `clientTokenFile`: the token that commands send.
     pub client_token_file: Setting<Option<PathBuf>>,
-    /// `clientCa`: the certificate authorities that commands trust; none: those of the system.
+    /// `clientCa`: the CA bundle that commands trust; by default the system's roots.
     pub client_ca: Setting<Option<PathBuf>>,
 }
 
@@ -48,9 +48,9 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Admin) -> AdminSet
         client_ca: layers.optional(&section.client_ca, None),
     };
     if !settings.key.is_set() {
-        refuse_alone(layers, &section.certificate, &settings.certificate, &section.key);
+        refuse_without(layers, &section.certificate, &settings.certificate, &section.key);
     } else if !settings.certificate.is_set() {
-        refuse_alone(layers, &section.key, &settings.key, &section.certificate);
+        refuse_without(layers, &section.key, &settings.key, &section.certificate);
     }
     settings
 }

@@ -1,4 +1,4 @@
-//! `clients`: where clients are, for proximity.
+//! `clients`: the locations of clients, for proximity routing.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,7 +11,7 @@ use mcdns_model::level_label;
 use super::{
     field::Field,
     layers::{Layers, Setting},
-    parse::Misfit,
+    parse::ParseError,
     schema,
 };
 
@@ -63,18 +63,18 @@ fn read_network(layers: &mut Layers<'_>, entry: &Field<schema::ClientNetwork>) -
 }
 
 /// A region or availability zone, in normal form.
-pub(super) fn level(text: &str) -> Result<Box<str>, Misfit> {
+pub(super) fn level(text: &str) -> Result<Box<str>, ParseError> {
     level_label(text).ok_or_else(|| {
         let help = "write up to 63 letters, digits and inner hyphens, such as us-east-2";
-        Misfit::new(format!("`{text}` is not a valid region or availability zone"), help)
+        ParseError::new(format!("`{text}` is not a valid region or availability zone"), help)
     })
 }
 
 /// Decimal degrees from `-limit` to `limit`.
-pub(super) fn degrees(text: &str, limit: f64) -> Result<f64, Misfit> {
+pub(super) fn degrees(text: &str, limit: f64) -> Result<f64, ParseError> {
     text.parse().ok().filter(|degrees: &f64| degrees.abs() <= limit).ok_or_else(|| {
         let help = format!("write decimal degrees from -{limit} to {limit}; south and west are negative");
-        Misfit::new(format!("`{text}` is not a valid coordinate"), help)
+        ParseError::new(format!("`{text}` is not a valid coordinate"), help)
     })
 }
 
@@ -84,7 +84,7 @@ mod tests {
 
     use crate::{
         Flags,
-        tests::{refused, resolve_beside},
+        tests::{refused, resolve_with_files},
     };
 
     #[rstest]
@@ -108,7 +108,7 @@ mod tests {
     fn regions_are_normalized_and_entries_are_printed() {
         let text = "version: 1\nclients:\n  networks: [{cidr: 10.0.0.0/8, region: Lima}]\n  \
                     regions: {LIMA: {latitude: -12.05, longitude: -77}}\n";
-        let settings = resolve_beside(&[], text, &[], &Flags::default()).expect("valid");
+        let settings = resolve_with_files(&[], text, &[], &Flags::default()).expect("valid");
         assert_eq!(settings.clients.networks[0].region.as_deref(), Some("lima"));
         assert_eq!(
             settings.client_options().regions["lima"],

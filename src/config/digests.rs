@@ -1,7 +1,7 @@
 //! Digests of the settings that must be equal at all linked sites.
 //!
-//! Sites with different releases compare them, so the hashed lines are a stored format. A further setting needs a new
-//! topic, or a line that is absent at its default.
+//! Sites with different releases compare the digests, so the hashed lines must not change. A new setting needs a new
+//! topic, or a line that is omitted at its default value.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,13 +16,15 @@ type Lines = BTreeSet<String>;
 /// Returns the digest of each topic.
 pub(super) fn of(settings: &Settings) -> BTreeMap<String, String> {
     // Sites compare only the topics that both have, and may have different publishers.
-    let publishers = settings.publish.value.to.iter().filter_map(|one| {
-        Some((format!("view of publisher {}", one.name), [settings.publisher_view(&one.name)?.to_owned()].into()))
+    let publishers = settings.publish.value.to.iter().filter_map(|publisher| {
+        Some((
+            format!("view of publisher {}", publisher.name),
+            [settings.publisher_view(&publisher.name)?.to_owned()].into(),
+        ))
     });
-    let levels =
-        settings.publish.value.to.iter().map(|one| {
-            (format!("levels of publisher {}", one.name), [set(settings.publisher_levels(&one.name))].into())
-        });
+    let levels = settings.publish.value.to.iter().map(|publisher| {
+        (format!("levels of publisher {}", publisher.name), [set(settings.publisher_levels(&publisher.name))].into())
+    });
     let topics = topics(settings).into_iter().map(|(topic, lines)| (topic.to_owned(), lines));
     topics.chain(publishers).chain(levels).map(|(topic, lines)| (topic, digest(&lines))).collect()
 }
@@ -46,7 +48,7 @@ fn topics(settings: &Settings) -> Vec<(&'static str, Lines)> {
         ("zones", settings.zones.iter().flat_map(zone).collect()),
         ("signing", signing.collect()),
         ("updates", updates.collect()),
-        // A release without views lacks their topic.
+        // An older release has no topic `views`, so it detects the difference through this topic.
         ("answers", answers.into_iter().chain(settings.views().first().map(|_| "views".to_owned())).collect()),
         ("views", definitions(settings.views()).collect()),
     ]
@@ -99,11 +101,11 @@ mod tests {
     use rstest::rstest;
 
     use super::*;
-    use crate::{Flags, tests::resolve_beside};
+    use crate::{Flags, tests::resolve_with_files};
 
     fn settings(text: &str) -> Settings {
         let files = [("secret", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=")];
-        resolve_beside(&files, &format!("version: 1\n{text}\n"), &[], &Flags::default()).unwrap()
+        resolve_with_files(&files, &format!("version: 1\n{text}\n"), &[], &Flags::default()).unwrap()
     }
 
     #[rstest]
@@ -135,7 +137,8 @@ mod tests {
         let text = "serve: {views: [{name: a, clients: [private, 192.0.2.0/24]}, {name: b, addresses: [public]}]}
 publish: {manager: prod, to: [{name: vpc, view: a, zones: [example.com], memory: {}}]}";
         let (own, other) = (of(&settings(text)), of(&settings(&text.replace(from, to))));
-        let topics: Vec<_> = own.keys().filter(|key| other.get(*key).is_some_and(|one| *one != own[*key])).collect();
+        let topics: Vec<_> =
+            own.keys().filter(|key| other.get(*key).is_some_and(|digest| *digest != own[*key])).collect();
         assert_eq!(topics, expected);
         assert_ne!(own["answers"], of(&settings(""))["answers"]);
     }

@@ -1,4 +1,4 @@
-//! The sources of discovered names.
+//! Settings of the sources that discover names: `sources.discovery`, `clusterSet`, `karmada`, `argocd` and `eks`.
 
 use std::path::PathBuf;
 
@@ -13,7 +13,7 @@ use super::{
     field::Field,
     layers::{Layers, Origin, Row, Setting},
     nacos::{self, NacosSettings},
-    parse::Misfit,
+    parse::ParseError,
     schema, selector,
 };
 
@@ -50,13 +50,13 @@ impl Settings {
     }
 }
 
-pub(super) fn annotation_prefix(text: &str) -> Result<String, Misfit> {
+pub(super) fn annotation_prefix(text: &str) -> Result<String, ParseError> {
     let domain = text.strip_suffix('/').unwrap_or_default();
     if OwnerName::parse_host(domain, false).is_ok_and(|name| name.to_string() == domain) {
         return Ok(text.to_owned());
     }
     let help = "write a lower-case domain and a slash, such as dns.example.com/";
-    Err(Misfit::new(format!("`{text}` is not a prefix of annotations"), help))
+    Err(ParseError::new(format!("`{text}` is not a prefix of annotations"), help))
 }
 
 impl DiscoverySettings {
@@ -75,7 +75,7 @@ impl DiscoverySettings {
         }
     }
 
-    /// Resets everything to `running`, because watches and adapters are chosen at the start. Returns what differed.
+    /// Restores the `running` values, because watches and adapters are chosen at startup. Returns the changed settings.
     pub(super) fn keep_fixed(&mut self, running: &Self, rows: &[Row]) -> Vec<Fixed> {
         let changed = self.values().into_iter().zip(running.values()).filter(|(new, old)| new != old);
         let fixed =
@@ -164,7 +164,7 @@ pub(super) fn check(layers: &mut Layers<'_>, sources: &schema::Sources, settings
     }
 }
 
-/// Reports an error about a key or a section, at the place that sets it.
+/// Reports an error about a key or a section, at the flag, variable or line that sets it.
 fn refuse<T>(layers: &mut Layers<'_>, field: &Field<T>, message: &str, help: &str) {
     let origin = origin_in(&layers.rows, layers.path(field)).unwrap_or_else(|| layers.origin(field));
     layers.refuse_from(field, &origin, message, help);

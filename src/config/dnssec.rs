@@ -10,7 +10,7 @@ use super::{
     Settings,
     formats::{Format as _, ParentServer},
     layers::{Layers, join},
-    parse::{self, Misfit},
+    parse::{self, ParseError},
     schema,
 };
 
@@ -23,7 +23,7 @@ pub struct DnssecSettings {
     pub algorithm: KeyType,
     /// The upper limit of TTLs in signed answers.
     pub max_ttl: Ttl,
-    /// The servers that a rollover asks for the DS; empty for those of the parent zone.
+    /// The servers that a key rollover queries for the DS record; empty means the parent zone's servers.
     pub parent_servers: Vec<SocketAddr>,
 }
 
@@ -47,8 +47,8 @@ impl KeyType {
     }
 }
 
-pub(super) fn max_ttl(text: &str) -> Result<Ttl, Misfit> {
-    let out_of_range = || Misfit::new(format!("`{text}` is out of range"), "write a time from 1s to 1d");
+pub(super) fn max_ttl(text: &str) -> Result<Ttl, ParseError> {
+    let out_of_range = || ParseError::new(format!("`{text}` is out of range"), "write a time from 1s to 1d");
     Some(parse::seconds(text)?).filter(|ttl| (1..=DAY).contains(ttl)).ok_or_else(out_of_range)
 }
 
@@ -68,7 +68,7 @@ pub(super) fn read(layers: &mut Layers<'_>, zone: &schema::Zone) -> Option<Dnsse
 
 /// Refuses secondaries of signed zones, and returns warnings about their publishers.
 pub(super) fn check(layers: &mut Layers<'_>, serve: &schema::Serve, settings: &Settings) -> Vec<Finding> {
-    // The default admits only this machine, which is no sign of a secondary.
+    // The default rule allows only loopback, which does not indicate a secondary.
     let is_open =
         |rule: &mcdns_serve::AccessRule| rule.networks != mcdns_serve::Network::LOOPBACK || !rule.keys.is_empty();
     let mut warnings = Vec::new();
@@ -86,7 +86,7 @@ pub(super) fn check(layers: &mut Layers<'_>, serve: &schema::Serve, settings: &S
                  signed master file, which can be transferred",
             );
         }
-        for destination in settings.publish.value.to.iter().filter(|one| one.zones.contains(&apex)) {
+        for destination in settings.publish.value.to.iter().filter(|publisher| publisher.zones.contains(&apex)) {
             let message = format!("{apex} is signed here, but published to {} without signatures", destination.name);
             let finding = Finding::new(FindingCode::UnsignedCopy, message).field(layers.path(&entry.dnssec.enabled));
             let finding = finding.help("do not list the servers of that publisher in the delegation of the zone");

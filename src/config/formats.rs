@@ -27,7 +27,7 @@ use serde::Deserialize;
 use crate::{
     HealthMode, KeyType, LOG_FORMATS, NamePattern, OWN_GROUP, SkyDnsZones, UserSettings, clients, discovery, dnssec,
     keys, kubernetes, listeners,
-    parse::{self, Misfit},
+    parse::{self, ParseError},
     probes, publish, server, site, skydns, traces, transfer, updates, views,
 };
 
@@ -35,7 +35,7 @@ use crate::{
 pub(crate) trait Format {
     type Value;
 
-    fn parse(text: &str) -> Result<Self::Value, Misfit>;
+    fn parse(text: &str) -> Result<Self::Value, ParseError>;
 
     /// The value as `mcdns settings` prints it.
     fn show(value: &Self::Value) -> String;
@@ -49,7 +49,7 @@ macro_rules! formats {
 
         impl Format for $name {
             type Value = $value;
-            fn parse(text: &str) -> Result<$value, Misfit> { apply(text, $parse) }
+            fn parse(text: &str) -> Result<$value, ParseError> { apply(text, $parse) }
             fn show(value: &$value) -> String { apply(value, $show) }
         }
 
@@ -60,7 +60,7 @@ macro_rules! formats {
     )*};
 }
 
-/// Declares formats from tables of words and their values.
+/// Declares enum formats from tables of keywords and their values.
 macro_rules! choices {
     ($($name:ident: $value:ty = $words:expr;)*) => {
         formats! {$(
@@ -94,7 +94,7 @@ formats! {
     Size: u64 = quantity(r"^[0-9]+((\.[0-9]+)?\s*([KMG]iB|[KMGT]i|[kMGT]))?\s*$"), parse::size, |size| parse::show_size(*size);
 
     Time: Duration = duration(), parse::duration, |time| parse::show_duration(*time);
-    Interval: Duration = duration(), kubernetes::some_time, Time::show;
+    Interval: Duration = duration(), kubernetes::nonzero_duration, Time::show;
     WriteRate: u32 = at_least(kubernetes::LOWEST_WRITE_RATE), kubernetes::write_rate, display;
     LeaseTime: Duration = duration(), kubernetes::lease_duration, Time::show;
     IdleTime: Duration = duration(), listeners::idle_time, Time::show;

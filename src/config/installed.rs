@@ -1,4 +1,4 @@
-//! Reads the settings of an installation elsewhere, whose files are not on this machine.
+//! Reads the settings of an installation in a cluster, whose referenced files are not on this machine.
 
 use std::{ffi::OsString, sync::Arc};
 
@@ -32,8 +32,8 @@ impl Settings {
         self.source.file.is_some()
     }
 
-    /// Reads the text of an installation's file, which `name` stands for in origins. The values are not checked, because
-    /// the files that they name exist only in the Pods.
+    /// Parses an installation's settings file; `name` is the file name in origins. The values are not validated,
+    /// because the files that they refer to exist only in the Pods.
     #[doc(hidden)]
     pub fn installed(
         text: &str,
@@ -49,8 +49,8 @@ impl Settings {
         Ok(Self { rows: layers.rows, ..settings })
     }
 
-    /// Takes the settings that change answers from the text of an installation's file, apart from its master files.
-    /// Variables still override them. Returns `None` if the text is not YAML.
+    /// Overlays the settings that affect answers, except master files, from an installation's settings file.
+    /// Environment variables still override them. Returns `None` if the text is not YAML.
     #[doc(hidden)]
     pub fn with_installed(&self, text: &str) -> Option<Self> {
         let installed = Self::installed(text, "settings.yaml", self.source.environment.iter().cloned()).ok()?;
@@ -88,7 +88,7 @@ impl Settings {
     }
 }
 
-/// What a link needs to know of the settings of a site. It is no interface.
+/// The settings of a site that `mcdns link` needs. Not part of the stable API.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstalledSite {
     /// `site.name`.

@@ -1,8 +1,8 @@
 //! `serve.keys`: TSIG keys (RFC 8945), which transfers and notifications are signed with.
 //!
-//! A secret is written in the settings file or, better, in a file of its own that fewer people can read: base64 alone,
-//! or a `key` statement as tsig-keygen(8) writes it, which gives the name and algorithm too. A secret is never shown:
-//! neither in a message nor in the table of settings.
+//! A secret is either inline or, preferably, in a separate file with stricter permissions. That file contains plain
+//! base64, or a tsig-keygen(8) `key` statement, which also gives the name and algorithm. Secrets never appear in
+//! messages or in the output of `mcdns settings`.
 
 use std::{collections::BTreeSet, fs};
 
@@ -17,7 +17,7 @@ use mcdns_serve::{Algorithm, Key};
 use super::{
     field::Field,
     layers::Layers,
-    parse::{self, Misfit},
+    parse::{self, ParseError},
     schema,
 };
 
@@ -39,14 +39,14 @@ const DEFAULT: &str = "hmac-sha256";
 const SECRET_HELP: &str = "write base64, as `tsig-keygen` prints it";
 const EXAMPLE: &str = "write {name: transfer-key, algorithm: hmac-sha256, secretFile: FILE}";
 
-/// What `serve.keys` holds.
+/// The parsed `serve.keys`.
 #[derive(Default)]
 pub(super) struct Keys {
-    /// The keys without faults.
-    pub(super) whole: Vec<Key>,
-    /// Names of all keys, including those with faults.
+    /// The keys without errors.
+    pub(super) valid: Vec<Key>,
+    /// The names of all keys, including invalid keys.
     pub(super) names: BTreeSet<OwnerName>,
-    /// Warnings about them.
+    /// Warnings about weak secrets.
     pub(super) warnings: Vec<Finding>,
 }
 
@@ -65,7 +65,7 @@ pub(super) fn read(layers: &mut Layers<'_>, entries: &[Field<schema::TsigKey>]) 
         if layers.is_mapping(entry)
             && let Some(key) = read_key(layers, entry, &mut found)
         {
-            found.whole.push(key);
+            found.valid.push(key);
         }
     }
     found
@@ -74,7 +74,7 @@ pub(super) fn read(layers: &mut Layers<'_>, entries: &[Field<schema::TsigKey>]) 
 fn read_key(layers: &mut Layers<'_>, entry: &schema::TsigKey, found: &mut Keys) -> Option<Key> {
     let file = &entry.secret_file;
     let mut name = layers.parse(&entry.name);
-    let given = layers.parse(&entry.algorithm);
+    let configured = layers.parse(&entry.algorithm);
     let statement = read_secret(layers, entry, name.as_ref());
     if let Some(name) = &name {
         layers.row(&entry.name, name.to_string());
@@ -93,15 +93,15 @@ fn read_key(layers: &mut Layers<'_>, entry: &schema::TsigKey, found: &mut Keys) 
         return None;
     }
     let statement = statement?;
-    let stated = statement.algorithm.as_ref().and_then(|text| layers.check(file, algorithm(text)));
-    let (word, algorithm, hash_size) = match (given, stated) {
-        (Some(given), Some(stated)) if given != stated => {
-            let message = format!("is not the algorithm of the secret file, which is {}", stated.0);
+    let in_file = statement.algorithm.as_ref().and_then(|text| layers.check(file, algorithm(text)));
+    let (word, algorithm, hash_size) = match (configured, in_file) {
+        (Some(configured), Some(in_file)) if configured != in_file => {
+            let message = format!("is not the algorithm of the secret file, which is {}", in_file.0);
             layers.refuse(&entry.algorithm, &message, "remove it here");
             return None;
         }
         (None, None) if !layers.has(&entry.algorithm) && statement.algorithm.is_none() => algorithm(DEFAULT).ok()?,
-        _ => given.or(stated)?,
+        _ => configured.or(in_file)?,
     };
     layers.row(&entry.algorithm, word.to_owned());
     let (path, (line, column), invalid) = if layers.has(file) {
@@ -110,7 +110,7 @@ fn read_key(layers: &mut Layers<'_>, entry: &schema::TsigKey, found: &mut Keys) 
         (layers.path(&entry.secret).to_owned(), layers.position(&entry.secret), "is not base64")
     };
     let Some(secret) = decode(&statement.secret) else {
-        layers.refuse_path(path, (line, column), Misfit::new(invalid, SECRET_HELP));
+        layers.refuse_path(path, (line, column), ParseError::new(invalid, SECRET_HELP));
         return None;
     };
     let mac_size = layers.file_value(&entry.mac_size);
@@ -126,7 +126,8 @@ fn read_key(layers: &mut Layers<'_>, entry: &schema::TsigKey, found: &mut Keys) 
     let key = Key::new(name, algorithm, secret);
     let Some(size) = mac_size else { return Some(key) };
     let help = "write at least half the length of the MAC (RFC 8945 section 5.2.2.1), or remove it for whole MACs";
-    let key = key.with_mac_length(size).map_err(|error| Misfit::new(format!("is not a valid length: {error}"), help));
+    let key =
+        key.with_mac_length(size).map_err(|error| ParseError::new(format!("is not a valid length: {error}"), help));
     layers.check(&entry.mac_size, key)
 }
 
@@ -138,9 +139,10 @@ fn read_secret(layers: &mut Layers<'_>, entry: &schema::TsigKey, name: Option<&O
         (true, false) => return Some(Statement { secret: layers.file_value(&entry.secret)?, ..Statement::default() }),
         (false, true) => {
             let path = layers.file_value(&entry.secret_file)?;
-            let text = layers.check(&entry.secret_file, read_small(&path))?;
+            let text = layers.check(&entry.secret_file, read_secret_file(&path))?;
             let help = "write base64 alone, or one key \"NAME\" { algorithm …; secret \"…\"; };";
-            let statement = statement_in(&text, name).map_err(|problem| Misfit::new(format!("{path} {problem}"), help));
+            let statement =
+                parse_secret_file(&text, name).map_err(|problem| ParseError::new(format!("{path} {problem}"), help));
             return layers.check(&entry.secret_file, statement);
         }
     }
@@ -148,17 +150,19 @@ fn read_secret(layers: &mut Layers<'_>, entry: &schema::TsigKey, name: Option<&O
 }
 
 /// Reads a secret file.
-pub(super) fn read_small(path: &str) -> Result<String, Misfit> {
+pub(super) fn read_secret_file(path: &str) -> Result<String, ParseError> {
     let path = parse::not_empty(path)?;
     fs::File::open(&path).and_then(|file| bounded::text(file, bounded::SECRET_LIMIT)).map_err(|error| {
-        Misfit::new(format!("the secret file {path} cannot be read: {error}"), "name a file that this user can read")
+        ParseError::new(
+            format!("the secret file {path} cannot be read: {error}"),
+            "name a file that this user can read",
+        )
     })
 }
 
-/// The key statement of that name in the text of a secret file, or its base64 alone. The error says what is wrong and
-/// never quotes the text.
-fn statement_in(text: &str, name: Option<&OwnerName>) -> Result<Statement, String> {
-    // First, because base64 may begin like a comment. Long base64 may be wrapped.
+/// Parses a secret file: the key statement with this name, or plain base64. Errors never quote the file's content.
+fn parse_secret_file(text: &str, name: Option<&OwnerName>) -> Result<Statement, String> {
+    // Base64 is tried first, because it may begin with `//` like a comment. It may span several lines.
     if decode(text).is_some() {
         return Ok(Statement { secret: text.to_owned(), ..Statement::default() });
     }
@@ -194,8 +198,8 @@ fn statement_in(text: &str, name: Option<&OwnerName>) -> Result<Statement, Strin
         rest = rest.strip_prefix(&[";".to_owned()]).unwrap_or(rest);
     }
     let is_named = |statement: &Statement| {
-        let theirs = statement.name.as_deref().and_then(|theirs| OwnerName::parse(theirs).ok());
-        name.is_none_or(|name| theirs.as_ref() == Some(name))
+        let declared = statement.name.as_deref().and_then(|declared| OwnerName::parse(declared).ok());
+        name.is_none_or(|name| declared.as_ref() == Some(name))
     };
     statements.retain(is_named);
     match (statements.pop(), statements.is_empty(), name) {
@@ -206,7 +210,7 @@ fn statement_in(text: &str, name: Option<&OwnerName>) -> Result<Statement, Strin
     }
 }
 
-/// Words, strings without their quotes, and `{`, `}` and `;`; comments as in named.conf(5) are skipped.
+/// Splits named.conf(5) syntax into keywords, unquoted strings, `{`, `}` and `;`. Skips comments.
 fn tokens(text: &str) -> Result<Vec<String>, String> {
     let mut tokens = Vec::new();
     let mut rest = text.trim_start();
@@ -239,18 +243,18 @@ fn decode(text: &str) -> Option<Vec<u8>> {
 }
 
 /// The name of a key, which is a domain name (RFC 8945 section 4.2).
-pub(super) fn key_name(text: &str) -> Result<OwnerName, Misfit> {
+pub(super) fn key_name(text: &str) -> Result<OwnerName, ParseError> {
     let help = "write a name such as transfer-key";
-    let name =
-        OwnerName::parse(text).map_err(|error| Misfit::new(format!("`{text}` is not a valid name: {error}"), help))?;
-    if name.is_root() { Err(Misfit::new("is not a valid key name", help)) } else { Ok(name) }
+    let name = OwnerName::parse(text)
+        .map_err(|error| ParseError::new(format!("`{text}` is not a valid name: {error}"), help))?;
+    if name.is_root() { Err(ParseError::new("is not a valid key name", help)) } else { Ok(name) }
 }
 
-pub(super) fn algorithm(text: &str) -> Result<(&'static str, Algorithm, usize), Misfit> {
+pub(super) fn algorithm(text: &str) -> Result<(&'static str, Algorithm, usize), ParseError> {
     let lower = text.trim_end_matches('.').to_ascii_lowercase();
     if lower.starts_with("hmac-md5") {
         let message = format!("`{text}` must not be used (RFC 8945 section 6)");
-        return Err(Misfit::new(message, format!("make a new key: tsig-keygen -a {DEFAULT}")));
+        return Err(ParseError::new(message, format!("make a new key: tsig-keygen -a {DEFAULT}")));
     }
     parse::word(&lower, &ALGORITHMS.map(|row| (row.0, row)))
 }
@@ -264,7 +268,7 @@ mod tests {
 
     #[test]
     fn a_key_statement_is_read_as_bind_writes_it() {
-        let statement = statement_in(GENERATED, None).expect("a statement");
+        let statement = parse_secret_file(GENERATED, None).expect("a statement");
         let expected = Statement {
             name: Some("transfer-key".to_owned()),
             algorithm: Some("hmac-sha256".to_owned()),
@@ -273,23 +277,23 @@ mod tests {
         assert_eq!(statement, expected);
         let examples = "update-policy { grant transfer-key zonesub ANY; };\nnsupdate -k <keyfile>";
         let commented = format!("# made today\n/* by\nhand */ // really\n{GENERATED}{examples}");
-        assert_eq!(statement_in(&commented, None), Ok(expected));
-        let wrapped = statement_in("c2Vj\ncmV0\n", None).expect("base64");
+        assert_eq!(parse_secret_file(&commented, None), Ok(expected));
+        let wrapped = parse_secret_file("c2Vj\ncmV0\n", None).expect("base64");
         assert_eq!((wrapped.name, decode(&wrapped.secret)), (None, Some(b"secret".to_vec())));
     }
 
     #[test]
-    fn of_several_keys_the_one_that_is_named_counts() {
+    fn the_name_selects_one_of_several_keys() {
         let two = format!("{GENERATED}key other {{ algorithm hmac-sha512; secret \"b3RoZXI=\"; }};");
-        let named = |name: &str| statement_in(&two, Some(&name.parse().expect("a name")));
+        let named = |name: &str| parse_secret_file(&two, Some(&name.parse().expect("a name")));
         assert_eq!(named("other").map(|statement| statement.secret), Ok("b3RoZXI=".to_owned()));
         assert_eq!(named("Transfer-Key.").map(|statement| statement.secret), Ok("c2VjcmV0".to_owned()));
         assert_eq!(named("third"), Err("has no key `third`".to_owned()));
-        assert_eq!(statement_in(&two, None), Err("has several keys, and no name says which to use".to_owned()));
+        assert_eq!(parse_secret_file(&two, None), Err("has several keys, and no name says which to use".to_owned()));
     }
 
     #[test]
-    fn what_is_no_secret_file_is_told_without_its_text() {
+    fn errors_do_not_quote_the_secret_file() {
         for text in [
             "",
             "# nothing\n",
@@ -300,7 +304,7 @@ mod tests {
             "server 192.0.2.1 { keys hush; };",
             "/* hush",
         ] {
-            let problem = statement_in(text, None).expect_err(text);
+            let problem = parse_secret_file(text, None).expect_err(text);
             assert!(!problem.contains("hush"), "{problem}");
         }
     }

@@ -6,7 +6,7 @@ use super::{
     Flags,
     field::Field,
     layers::{Layers, Setting, flag},
-    parse::{self, Misfit},
+    parse::{self, ParseError},
     schema,
 };
 
@@ -28,16 +28,16 @@ pub enum HealthMode {
     Observe,
 }
 
-/// `sources.kubernetes`, except what a federation directory needs too.
+/// `sources.kubernetes`, except the settings that also apply to a federation directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KubernetesSettings {
-    /// Whether anything was said about `sources.kubernetes`, if only `{}`.
+    /// Whether the section is present, even as `{}`, or a flag or variable sets one of its keys.
     pub is_mentioned: bool,
     /// `enabled`: whether Kubernetes is observed. If unset, this depends on the other sources.
     pub enabled: Setting<Option<bool>>,
-    /// `kubeconfig`: how the host is reached; none: as one of its pods, or as `kubectl` would reach it.
+    /// `kubeconfig`: credentials for the host; by default the in-cluster configuration, or that of `kubectl`.
     pub kubeconfig: Setting<Option<PathBuf>>,
-    /// `context`: context of the kubeconfig; none: its current one.
+    /// `context`: the kubeconfig context; by default the current context.
     pub context: Setting<Option<String>>,
     /// `hostOnly`: members are not contacted and nothing is written; targets come from the status of records.
     pub host_only: Setting<bool>,
@@ -47,27 +47,27 @@ pub struct KubernetesSettings {
     pub period: Setting<Duration>,
     /// `health.timeout`: longest time one probe may take.
     pub timeout: Setting<Duration>,
-    /// `health.failureThreshold`: number of bad results in a row that make a member unready.
+    /// `health.failureThreshold`: consecutive failed probes that make a member unready.
     pub failure_threshold: Setting<u32>,
-    /// `health.successThreshold`: number of good results in a row that make it ready again.
+    /// `health.successThreshold`: consecutive successful probes that make it ready again.
     pub success_threshold: Setting<u32>,
-    /// `lease.name`: name of the Lease in the system namespace that says which replica writes.
+    /// `lease.name`: name of the leader election Lease in the system namespace.
     pub lease_name: Setting<String>,
-    /// `lease.identity`: name of this replica in the Lease, followed by a random number; none: the host name.
+    /// `lease.identity`: name of this replica in the Lease, followed by a random number; `None` means the host name.
     pub lease_identity: Setting<Option<String>>,
     /// `lease.duration`: time without a renewal after which another replica takes over.
     pub lease_duration: Setting<Duration>,
 }
 
 impl KubernetesSettings {
-    /// The longest time that probes take to make a failed member unready. It is no interface.
+    /// The longest time that probes take to make a failed member unready. Not part of the stable API.
     #[doc(hidden)]
     pub fn until_unready(&self) -> Duration {
         self.period.value.saturating_mul(self.failure_threshold.value).saturating_add(self.timeout.value)
     }
 }
 
-/// Reads what [`KubernetesSettings`] holds.
+/// Reads `sources.kubernetes`.
 pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Kubernetes>, flags: &Flags) -> KubernetesSettings {
     let (health, lease) = (&section.health, &section.lease);
     KubernetesSettings {
@@ -92,32 +92,32 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Kubernetes>,
     }
 }
 
-pub(super) fn some_time(text: &str) -> Result<Duration, Misfit> {
+pub(super) fn nonzero_duration(text: &str) -> Result<Duration, ParseError> {
     let time = parse::duration(text)?;
     if time.is_zero() {
-        return Err(Misfit::new("must be longer than 0", "write a duration such as 10s"));
+        return Err(ParseError::new("must be longer than 0", "write a duration such as 10s"));
     }
     Ok(time)
 }
 
-pub(super) fn lease_duration(text: &str) -> Result<Duration, Misfit> {
+pub(super) fn lease_duration(text: &str) -> Result<Duration, ParseError> {
     let time = parse::duration(text)?;
     if time < SHORTEST_LEASE {
         let message = format!("`{text}` is too short: a replica that is merely busy would lose the lease");
-        return Err(Misfit::new(message, "write 3s or more; the default is 15s"));
+        return Err(ParseError::new(message, "write 3s or more; the default is 15s"));
     }
     if time > LONGEST_LEASE {
         let message = format!("`{text}` is too long: nobody would write for all that time after the holder is gone");
-        return Err(Misfit::new(message, "write 2m or less; the default is 15s"));
+        return Err(ParseError::new(message, "write 2m or less; the default is 15s"));
     }
     Ok(time)
 }
 
-pub(super) fn write_rate(text: &str) -> Result<u32, Misfit> {
+pub(super) fn write_rate(text: &str) -> Result<u32, ParseError> {
     let rate = parse::small(parse::positive(text)?)?;
     if rate < LOWEST_WRITE_RATE {
         let message = format!("`{text}` is too low to keep the health of members current");
-        return Err(Misfit::new(message, "write 10 or more; the default is 50"));
+        return Err(ParseError::new(message, "write 10 or more; the default is 50"));
     }
     Ok(rate)
 }

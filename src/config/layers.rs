@@ -1,6 +1,6 @@
-//! One setting from four places, the first of which wins: flag, environment, file, default.
+//! Resolves each setting from four layers, in order of precedence: flag, environment, file, default.
 //!
-//! A value that is overridden is parsed all the same, so that its faults show before it is ever used.
+//! Overridden values are parsed too, so that their errors are reported before they ever take effect.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,13 +14,13 @@ use mcdns_model::check::{Finding, FindingCode, nearest};
 use super::{
     field::{Field, Location, Values},
     formats::Format,
-    parse::{self, Misfit},
+    parse::{self, ParseError},
     tree::{Content, Node},
 };
 
 /// Prefix of every environment variable that is read.
-const VARIABLE: &str = "MCDNS_";
-/// Read by the arguments: where the file is.
+const VARIABLE_PREFIX: &str = "MCDNS_";
+/// The path of the settings file. The command-line parser reads this variable.
 const SETTINGS_VARIABLE: &str = "MCDNS_SETTINGS";
 /// The default of `site.name`. It lacks the prefix, so that releases without that setting ignore it.
 pub(super) const SITE_VARIABLE: &str = "DEFAULT_MCDNS_SITE_NAME";
@@ -49,7 +49,7 @@ pub enum Origin {
     Flag(&'static str),
 }
 
-/// A value that knows where it comes from.
+/// A value and its origin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Setting<T> {
     /// The value.
@@ -88,7 +88,7 @@ pub(super) struct Row {
     pub(super) origin: Origin,
 }
 
-/// The places that settings come from, and what was found while reading them.
+/// The file and the environment, with the errors and resolved values that have been collected from them.
 pub(super) struct Layers<'a> {
     pub(super) file: Arc<str>,
     locations: Vec<Location<'a>>,
@@ -108,14 +108,14 @@ impl<'a> Layers<'a> {
         let mut layers =
             Self { file, locations, environment: BTreeMap::new(), used, findings: Vec::new(), rows: Vec::new() };
         for (name, value) in environment {
-            let Some(name) = name.to_str().filter(|_| is_ours(&name)) else { continue };
+            let Some(name) = name.to_str().filter(|_| is_settings_variable(&name)) else { continue };
             match value.into_string() {
-                // Scripts and manifests set a variable to nothing to leave it out.
+                // Scripts and manifests use an empty value to unset a variable.
                 Ok(value) if value.is_empty() => {}
                 Ok(value) => {
                     layers.environment.insert(name.to_owned(), value);
                 }
-                Err(_) => layers.refuse_variable(name, Misfit::new("is not UTF-8", "write it in UTF-8")),
+                Err(_) => layers.refuse_variable(name, ParseError::new("is not UTF-8", "write it in UTF-8")),
             }
         }
         layers
@@ -185,7 +185,7 @@ impl<'a> Layers<'a> {
     }
 
     fn parse_variable<F: Format>(&mut self, name: String, text: &str) -> Option<Setting<F::Value>> {
-        let value = F::parse(text).map_err(|misfit| self.refuse_variable(&name, misfit)).ok()?;
+        let value = F::parse(text).map_err(|error| self.refuse_variable(&name, error)).ok()?;
         Some(Setting { value, origin: Origin::Environment(name) })
     }
 
@@ -199,14 +199,14 @@ impl<'a> Layers<'a> {
         &mut self,
         field: &Field<T>,
         in_file: Option<Vec<V>>,
-        parse: impl Fn(&str) -> Result<V, Misfit>,
+        parse: impl Fn(&str) -> Result<V, ParseError>,
     ) -> Option<Setting<Vec<V>>> {
         let Some((name, text)) = self.variable(field) else {
             return in_file.map(|value| Setting { value, origin: self.origin(field) });
         };
         // A variable of separators alone sets an empty list.
         let items = parse::items(&text).into_iter().filter(|item| !item.replace(',', "").trim().is_empty());
-        let value = items.filter_map(|item| parse(item).map_err(|misfit| self.refuse_variable(&name, misfit)).ok());
+        let value = items.filter_map(|item| parse(item).map_err(|error| self.refuse_variable(&name, error)).ok());
         Some(Setting { value: value.collect(), origin: Origin::Environment(name) })
     }
 
@@ -237,7 +237,7 @@ impl<'a> Layers<'a> {
     pub(super) fn parse_with<T, V>(
         &mut self,
         field: &Field<T>,
-        parse: impl Fn(&str) -> Result<V, Misfit>,
+        parse: impl Fn(&str) -> Result<V, ParseError>,
     ) -> Option<V> {
         self.check(field, parse(self.text(field)?))
     }
@@ -247,7 +247,7 @@ impl<'a> Layers<'a> {
     pub(super) fn parse_list<F: Format>(
         &mut self,
         field: &Field<Values<F>>,
-        parse: impl Fn(&str) -> Result<F::Value, Misfit>,
+        parse: impl Fn(&str) -> Result<F::Value, ParseError>,
     ) -> Option<Vec<F::Value>> {
         let mut values = Vec::new();
         for item in field.items() {
@@ -291,27 +291,27 @@ impl<'a> Layers<'a> {
     }
 
     /// Reports the error, if any, at the field.
-    pub(super) fn check<T, V>(&mut self, field: &Field<T>, result: Result<V, Misfit>) -> Option<V> {
-        result.map_err(|misfit| self.refuse_at(field, field, misfit)).ok()
+    pub(super) fn check<T, V>(&mut self, field: &Field<T>, result: Result<V, ParseError>) -> Option<V> {
+        result.map_err(|error| self.refuse_at(field, field, error)).ok()
     }
 
     /// Reports an error at the field.
     pub(super) fn refuse<T>(&mut self, field: &Field<T>, message: &str, help: &str) {
-        self.refuse_at(field, field, Misfit::new(message, help));
+        self.refuse_at(field, field, ParseError::new(message, help));
     }
 
-    /// Reports an error about `field` at the position of `place`.
-    pub(super) fn refuse_at<T, U>(&mut self, field: &Field<T>, place: &Field<U>, misfit: Misfit) {
-        self.refuse_path(self.path(field).to_owned(), self.position(place), misfit);
+    /// Reports an error about `field` at the position of `anchor`.
+    pub(super) fn refuse_at<T, U>(&mut self, field: &Field<T>, anchor: &Field<U>, error: ParseError) {
+        self.refuse_path(self.path(field).to_owned(), self.position(anchor), error);
     }
 
-    pub(super) fn refuse_path(&mut self, path: String, (line, column): (u32, u32), misfit: Misfit) {
-        self.findings.push(refusal(misfit).field(path).at(&self.file, line, column));
+    pub(super) fn refuse_path(&mut self, path: String, (line, column): (u32, u32), error: ParseError) {
+        self.findings.push(refusal(error).field(path).at(&self.file, line, column));
     }
 
     /// Reports an error about a resolved setting, which may come from a flag or variable.
     pub(super) fn refuse_from<T>(&mut self, field: &Field<T>, origin: &Origin, message: &str, help: &str) {
-        let finding = refusal(Misfit::new(message, help));
+        let finding = refusal(ParseError::new(message, help));
         self.findings.push(match origin {
             Origin::File { .. } | Origin::Default => origin.place(finding.field(self.path(field))),
             other => other.place(finding),
@@ -329,9 +329,9 @@ impl<'a> Layers<'a> {
         self.row_at(field, field, value);
     }
 
-    /// Like [`Self::row`], with the line of `place`.
-    pub(super) fn row_at<T, U>(&mut self, field: &Field<T>, place: &Field<U>, value: String) {
-        self.row_path(self.path(field).to_owned(), self.position(place).0, value);
+    /// Like [`Self::row`], with the line of `anchor`.
+    pub(super) fn row_at<T, U>(&mut self, field: &Field<T>, anchor: &Field<U>, value: String) {
+        self.row_path(self.path(field).to_owned(), self.position(anchor).0, value);
     }
 
     pub(super) fn row_path(&mut self, path: String, line: u32, value: String) {
@@ -357,7 +357,7 @@ impl<'a> Layers<'a> {
                 (None, Some(nearest)) => format!("did you mean `{nearest}`?"),
                 (None, None) => "`mcdns settings --help` says how variables are named".to_owned(),
             };
-            self.refuse_variable(&name, Misfit::new("is not a known setting", help));
+            self.refuse_variable(&name, ParseError::new("is not a known setting", help));
         }
     }
 
@@ -368,13 +368,13 @@ impl<'a> Layers<'a> {
         Some((name, text))
     }
 
-    fn refuse_variable(&mut self, name: &str, misfit: Misfit) {
-        self.findings.push(Origin::Environment(name.to_owned()).place(refusal(misfit)));
+    fn refuse_variable(&mut self, name: &str, error: ParseError) {
+        self.findings.push(Origin::Environment(name.to_owned()).place(refusal(error)));
     }
 }
 
-fn refusal(misfit: Misfit) -> Finding {
-    Finding::new(FindingCode::RefusedSetting, misfit.message).help(misfit.help)
+fn refusal(error: ParseError) -> Finding {
+    Finding::new(FindingCode::RefusedSetting, error.message).help(error.help)
 }
 
 /// Prints a list with commas.
@@ -384,7 +384,7 @@ pub(super) fn join<T>(items: &[T], show: impl Fn(&T) -> String) -> String {
 
 /// `stateDir` is `MCDNS_STATE_DIR`, `admin.listen` is `MCDNS_ADMIN_LISTEN`.
 pub(super) fn variable_name(path: &str) -> String {
-    let mut name = VARIABLE.to_owned();
+    let mut name = VARIABLE_PREFIX.to_owned();
     for letter in path.chars() {
         match letter {
             '.' => name.push('_'),
@@ -399,13 +399,13 @@ pub(super) fn variable_name(path: &str) -> String {
 }
 
 /// True for variables that may be settings.
-pub(super) fn is_ours(name: &OsStr) -> bool {
-    name.as_encoded_bytes().starts_with(VARIABLE.as_bytes())
+pub(super) fn is_settings_variable(name: &OsStr) -> bool {
+    name.as_encoded_bytes().starts_with(VARIABLE_PREFIX.as_bytes())
         || [SITE_VARIABLE, LAME_DUCK_VARIABLE, SELF_CHECK_VARIABLE, SERVICE_VARIABLE].map(OsStr::new).contains(&name)
 }
 
-/// True for what Kubernetes sets in every pod beside a Service whose name starts with `mcdns` (`MCDNS_SERVICE_HOST`,
-/// `MCDNS_PORT_53_UDP_ADDR` …): nobody wrote these, so they are not faults.
+/// Whether Kubernetes injects this variable for a Service whose name starts with `mcdns`, such as `MCDNS_SERVICE_HOST`
+/// or `MCDNS_PORT_53_UDP_ADDR`. The user did not set it, so it is not an error.
 fn is_service_link(name: &str) -> bool {
     let protocols = ["_TCP", "_UDP", "_SCTP"];
     let of_port = |at: usize| {
@@ -449,7 +449,7 @@ mod tests {
     }
 
     #[test]
-    fn what_kubernetes_sets_for_a_service_is_no_setting() {
+    fn service_link_variables_are_recognized() {
         for name in [
             "MCDNS_SERVICE_HOST",
             "MCDNS_SERVICE_PORT",

@@ -4,9 +4,9 @@
 //!   flag  >  environment MCDNS_…  >  file  >  default
 //! ```
 //!
-//! Everything is read before anything is refused, so that one start shows every fault, each with its place and its
-//! remedy. Unknown keys are refused with the nearest known one: a setting that nothing acts on is worse than none.
-//! Relative paths are below the working directory, like those of flags.
+//! All settings are read before any error is returned, so one run reports every error with its location and a fix.
+//! Unknown keys are errors, because an ignored setting misleads; the nearest known key is suggested. Relative paths are
+//! resolved against the working directory, as for flags.
 
 mod accept;
 mod admin;
@@ -43,22 +43,6 @@ mod zones;
 
 #[cfg(test)]
 mod tests;
-#[cfg(test)]
-mod tests_discovery;
-#[cfg(test)]
-mod tests_faults;
-#[cfg(test)]
-mod tests_inputs;
-#[cfg(test)]
-mod tests_publish;
-#[cfg(test)]
-mod tests_schema;
-#[cfg(test)]
-mod tests_server;
-#[cfg(test)]
-mod tests_units;
-#[cfg(test)]
-mod tests_zones;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -85,7 +69,7 @@ use mcdns_model::{
 };
 use mcdns_serve::{Condition, Key, KeyRing, LineFormat, Listener, Policy, TransferLimits, ZonePolicy};
 use mcdns_state::HistoryLimits;
-use parse::Misfit;
+use parse::ParseError;
 use schema::Document;
 use thiserror::Error;
 use tree::Node;
@@ -126,10 +110,10 @@ const SYSTEM_NAMESPACE: &str = "kube-federation-system";
 /// The API group that DNSEndpoints are always read from, and written in by default.
 const OWN_GROUP: &str = "multiclusterdns.kubefed.io";
 
-/// Everything that can be set.
+/// All resolved settings.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// `stateDir`: where state is kept over restarts; none: nowhere.
+    /// `stateDir`: the directory for state that survives restarts, if any.
     pub state_dir: Setting<Option<PathBuf>>,
     /// `sources.directory`: the federation directory.
     pub directory: Setting<Option<PathBuf>>,
@@ -151,7 +135,7 @@ pub struct Settings {
     pub advertise: Setting<Vec<IpAddr>>,
     /// `serve.listen`: an entry with two encrypted transports is two listeners.
     pub listen: Setting<Vec<Listener>>,
-    /// The rest of `serve` that is about the server as a whole.
+    /// The remaining server-wide settings of `serve`.
     pub server: ServerSettings,
     /// `serve.lameDuck`: how long the server fails readiness and keeps answering after SIGTERM.
     pub lame_duck: Setting<Duration>,
@@ -189,7 +173,7 @@ pub struct Settings {
     pub deletion_guard: DeletionGuardSettings,
     /// `dnsEndpoints.groups`: API groups that DNSEndpoints are written in.
     pub dns_endpoint_groups: Setting<Vec<String>>,
-    /// `dnsEndpoints.read`: further API groups that DNSEndpoints of others are read from.
+    /// `dnsEndpoints.read`: additional API groups from which third-party DNSEndpoints are read.
     pub dns_endpoint_reads: Setting<Vec<String>>,
     /// `publish`: where records are published.
     pub publish: Setting<PublishSettings>,
@@ -205,11 +189,11 @@ pub struct Settings {
     pub log_format: Setting<LineFormat>,
     /// `log.level`: `error`, `warn`, `info`, `debug` or `trace`.
     pub log_level: Setting<String>,
-    /// `tracing`: where spans go.
+    /// `tracing`: trace export.
     pub tracing: TracingSettings,
     /// `site`: this installation among linked sites.
     pub site: SiteSettings,
-    /// What is doubtful about the settings but not refused.
+    /// Warnings about settings that are valid but questionable.
     pub warnings: Vec<Finding>,
     accepted_warnings: Vec<AcceptedWarning>,
     views: views::ViewSettings,
@@ -232,7 +216,7 @@ struct Source {
     check: Option<fn(&Settings) -> Vec<Finding>>,
 }
 
-/// Flags and arguments, which win over everything else.
+/// Command-line flags and arguments, which have the highest precedence.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Flags {
     /// The argument `DIR`.
@@ -261,10 +245,10 @@ pub struct Flags {
     pub log_format: Option<LineFormat>,
 }
 
-/// Everything that is wrong with refused settings, in the order of the file, then of variables.
+/// All errors in the settings: first those of the file in line order, then those of variables.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub struct SettingsError {
-    /// Each with its place and its remedy.
+    /// The errors, each with its location and a fix.
     pub findings: Vec<Finding>,
 }
 
@@ -299,7 +283,7 @@ impl Settings {
         flags: &Flags,
         check: fn(&Self) -> Vec<Finding>,
     ) -> Result<Self, SettingsError> {
-        let environment = environment.into_iter().filter(|(name, _)| layers::is_ours(name));
+        let environment = environment.into_iter().filter(|(name, _)| layers::is_settings_variable(name));
         let source = Source {
             file: file.map(Path::to_owned),
             environment: environment.collect(),
@@ -309,13 +293,13 @@ impl Settings {
         Self::read_from(source)
     }
 
-    /// Reads the same places again: the file may have changed since.
+    /// Reloads the settings file, with the same environment and flags.
     pub fn again(&self) -> Result<Self, SettingsError> {
         Self::read_from(self.source.clone())
     }
 
     fn read_from(source: Source) -> Result<Self, SettingsError> {
-        let one = |finding| SettingsError::new(vec![finding]);
+        let to_error = |finding| SettingsError::new(vec![finding]);
         let name: Arc<str> = source.file.as_ref().map(|path| path.to_string_lossy()).unwrap_or_default().into();
         let root = match &source.file {
             Some(path) => {
@@ -323,9 +307,9 @@ impl Settings {
                 let text = text.map_err(|error| {
                     let help = "give --settings a YAML file that this user can read";
                     let message = format!("the settings cannot be read: {error}");
-                    one(Finding::new(FindingCode::Unreadable, message).at(&name, 0, 0).help(help))
+                    to_error(Finding::new(FindingCode::Unreadable, message).at(&name, 0, 0).help(help))
                 })?;
-                Some(Node::parse(&text, &name).map_err(|finding| one(*finding))?)
+                Some(Node::parse(&text, &name).map_err(|finding| to_error(*finding))?)
             }
             None => None,
         };
@@ -355,14 +339,14 @@ impl Settings {
             })
         } else {
             layers.findings.sort_by(|left, right| {
-                let place = |finding: &Finding| (finding.place.is_none(), finding.place.clone());
-                place(left).cmp(&place(right))
+                let position = |finding: &Finding| (finding.place.is_none(), finding.place.clone());
+                position(left).cmp(&position(right))
             });
             Err(SettingsError::new(layers.findings))
         }
     }
 
-    /// API groups that DNSEndpoints are read from: our own, `dnsEndpoints.groups` and `dnsEndpoints.read`.
+    /// API groups that DNSEndpoints are read from: KubeFed's, `dnsEndpoints.groups` and `dnsEndpoints.read`.
     pub fn endpoint_groups(&self) -> Vec<String> {
         let mut groups = vec![OWN_GROUP.to_owned()];
         for group in self.dns_endpoint_groups.value.iter().chain(&self.dns_endpoint_reads.value) {
@@ -396,7 +380,7 @@ impl Settings {
         self.zones.iter().filter_map(|zone| Some((&zone.apex, zone.file.as_deref()?)))
     }
 
-    /// The server's policy for requests: everything but zones that decides how they are answered.
+    /// The server's request policy: everything that affects responses, except zone data.
     pub fn policy(&self) -> Policy {
         let zone = |zone: &ZoneSettings| {
             let TransferSettings { access, notify, sources } = &zone.transfer;
@@ -452,7 +436,7 @@ impl Settings {
         self.listen.value.clone()
     }
 
-    /// Resets what cannot change while the program runs to the values of `running`, and returns what was reset.
+    /// Resets the settings that need a restart to their `running` values. Returns those that had changed.
     pub fn keep_fixed(&mut self, running: &Self) -> Vec<Fixed> {
         static KEYS: LazyLock<(Field<Document>, Vec<Location<'static>>, Vec<Finding>)> =
             LazyLock::new(|| field::locate(&Arc::default(), None));
@@ -552,7 +536,7 @@ impl Settings {
             lame_duck: layers.optional_or_variable(&serve.lame_duck, LAME_DUCK_VARIABLE).map(Option::unwrap_or_default),
             keys: {
                 keys = keys::read(layers, &serve.keys);
-                keys.whole
+                keys.valid
             },
             transfer: transfer::read_default(layers, &serve.transfer, &keys.names),
             notify_sources: transfer::read_sources(layers, &serve.transfer),
@@ -603,7 +587,7 @@ impl Settings {
 /// A changed setting that takes effect at the next start.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fixed {
-    /// Its place in the file, with dots.
+    /// The dotted path of its key.
     pub path: &'static str,
     /// Where the new value comes from.
     pub origin: Origin,
@@ -629,7 +613,7 @@ fn keep_zones<T: Clone + PartialEq + fmt::Debug>(new: &mut T, running: &T, path:
     (value != *running).then(|| Fixed { path, origin: Origin::Default, value: format!("{value:?}") })
 }
 
-/// The words of `log.format` and `serve.queryLog.format`.
+/// The values of `log.format` and `serve.queryLog.format`.
 pub const LOG_FORMATS: [(&str, LineFormat); 2] = [("text", LineFormat::Text), ("json", LineFormat::Json)];
 
 impl fmt::Display for SettingsError {
@@ -642,18 +626,18 @@ impl fmt::Display for SettingsError {
 }
 
 /// Accepts only the supported version of the file format.
-fn version(text: &str) -> Result<String, Misfit> {
+fn version(text: &str) -> Result<String, ParseError> {
     if text == VERSION {
         return Ok(text.to_owned());
     }
-    Err(Misfit::new(format!("version {text} of the settings is not supported"), "this program reads `version: 1`"))
+    Err(ParseError::new(format!("version {text} of the settings is not supported"), "this program reads `version: 1`"))
 }
 
-fn advertised_address(text: &str) -> Result<IpAddr, Misfit> {
+fn advertised_address(text: &str) -> Result<IpAddr, ParseError> {
     let address = parse::address(text)?;
     if address.is_unspecified() || address.is_multicast() {
         let message = format!("`{text}` is not an address that clients can send queries to");
-        return Err(Misfit::new(message, "write addresses of this server that its clients can reach"));
+        return Err(ParseError::new(message, "write addresses of this server that its clients can reach"));
     }
     Ok(address)
 }
@@ -673,6 +657,6 @@ fn read_history(layers: &mut Layers<'_>, section: &schema::History) -> Setting<H
     Setting { value: limits, origin }
 }
 
-fn to_strings(words: Vec<&str>) -> Vec<String> {
-    words.into_iter().map(str::to_owned).collect()
+fn to_strings(values: Vec<&str>) -> Vec<String> {
+    values.into_iter().map(str::to_owned).collect()
 }

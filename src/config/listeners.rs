@@ -1,9 +1,8 @@
 //! `serve.listen`: the addresses that queries are answered on, and the transports of each.
 //!
-//! An entry is an address alone, or a mapping. `udp` and `tcp` go together (RFC 7766 section 5); `dot` and `doq` may
-//! share an entry, since one has the TCP port and the other the UDP port of the same number (RFC 9250 section 4.1.1).
-//! Encrypted transports need a certificate and a key; both files are read here, so that a wrong path is reported with
-//! its place in the settings and not when the socket opens.
+//! An entry is an address or a mapping. `udp` and `tcp` require each other (RFC 7766 section 5). `dot` and `doq` may
+//! share an entry, because they use the TCP and the UDP port of the same number (RFC 9250 section 4.1.1). Certificate
+//! and key files are read here, so that a wrong path is reported with its line and not when the socket opens.
 
 use std::{fs, net::SocketAddr, path::PathBuf, time::Duration};
 
@@ -13,7 +12,7 @@ use super::{
     field::{Entries, Field, Values},
     formats::{Format, Protocol},
     layers::{Layers, Setting, join, list_flag},
-    parse::{self, Misfit},
+    parse::{self, ParseError},
     schema,
 };
 
@@ -21,11 +20,11 @@ use super::{
 /// fragmented.
 const PAYLOADS: std::ops::RangeInclusive<u16> = 512..=4096;
 /// The keepalive option counts in units of 100 ms, in 16 bits (RFC 7828 section 3.1).
-const LONGEST_IDLE: Duration = Duration::from_millis(6_553_500);
-/// Where clients of DNS over HTTPS look by default (RFC 8484 section 4.1.1 has it as its example).
+const MAX_IDLE: Duration = Duration::from_millis(6_553_500);
+/// The default path for DNS over HTTPS, from the example in RFC 8484 section 4.1.1.
 const DOH_PATH: &str = "/dns-query";
 
-/// What may stand in `transports`.
+/// A value of `transports`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Transport {
     Udp,
@@ -62,10 +61,10 @@ pub(super) fn read(
     for (index, listener) in listen.value.iter().enumerate() {
         let address = listener.address;
         let taken = |other: &Listener| {
-            let (ours, theirs) = (ports(&listener.service), ports(&other.service));
-            other.address == address && (ours.0 && theirs.0 || ours.1 && theirs.1)
+            let (needed, used) = (ports(&listener.service), ports(&other.service));
+            other.address == address && (needed.0 && used.0 || needed.1 && used.1)
         };
-        // Port 0 is a free port, a new one each time.
+        // Port 0 selects a free port, so it may be repeated.
         if address.port() != 0 && listen.value[..index].iter().any(taken) {
             layers.refuse_from(field, &listen.origin, &format!("{address} is listed twice"), "name each address once");
         }
@@ -82,7 +81,7 @@ fn ports(service: &Service) -> (bool, bool) {
     }
 }
 
-fn plain_entry(text: &str) -> Result<Vec<Listener>, Misfit> {
+fn plain_entry(text: &str) -> Result<Vec<Listener>, ParseError> {
     Ok(vec![Listener::plain(parse::socket_address(text)?)])
 }
 
@@ -119,37 +118,37 @@ fn read_entry(layers: &mut Layers<'_>, entry: &Field<schema::Listen>) -> Option<
     Some(transports.iter().map(service).map(listener).collect())
 }
 
-/// The transports of an entry: each once, in a fixed order, in combinations that one address can have.
+/// Reads, sorts and deduplicates the transports of an entry, and checks that they can share an address.
 fn read_transports(layers: &mut Layers<'_>, field: &Field<Values<Protocol>>) -> Option<Vec<Transport>> {
     if !layers.has(field) {
         return Some(vec![Transport::Udp, Transport::Tcp]);
     }
-    let parse = |item| Protocol::parse(layers.text(item)?).map_err(|misfit| layers.refuse_at(field, item, misfit)).ok();
+    let parse = |item| Protocol::parse(layers.text(item)?).map_err(|error| layers.refuse_at(field, item, error)).ok();
     let mut transports: Vec<_> = field.items().iter().filter_map(parse).collect();
     if transports.len() < field.items().len() {
         return None;
     }
     transports.sort_unstable();
     transports.dedup();
-    let misfit = match &transports[..] {
+    let error = match &transports[..] {
         [Transport::Udp, Transport::Tcp]
         | [Transport::Dot | Transport::Doh | Transport::Doq]
         | [Transport::Dot | Transport::Doh, Transport::Doq] => return Some(transports),
-        [] => Misfit::new("is empty", "write [udp, tcp], [dot], [doh] or [doq], or leave it out"),
-        [Transport::Udp | Transport::Tcp] => Misfit::new(
+        [] => ParseError::new("is empty", "write [udp, tcp], [dot], [doh] or [doq], or leave it out"),
+        [Transport::Udp | Transport::Tcp] => ParseError::new(
             "must name both udp and tcp: a DNS server has both (RFC 7766 section 5)",
             "write [udp, tcp], or leave it out",
         ),
-        [Transport::Dot, Transport::Doh, ..] => Misfit::new(
+        [Transport::Dot, Transport::Doh, ..] => ParseError::new(
             "dot and doh would share one TCP port",
             "give each an entry of its own: port 853 for dot, port 443 for doh",
         ),
-        _ => Misfit::new(
+        _ => ParseError::new(
             "encrypted and unencrypted transports would share a port",
             "give each an entry of its own: one with [udp, tcp], one with [dot, doq]",
         ),
     };
-    layers.check(field, Err(misfit))
+    layers.check(field, Err(error))
 }
 
 /// Reads a key that encrypted transports require and others forbid.
@@ -164,15 +163,15 @@ fn read_pem<F: Format>(layers: &mut Layers<'_>, field: &Field<F>, encrypted: boo
     None
 }
 
-/// Path of a readable PEM file with at least one block of the wanted kind. The TLS library checks what is in the block.
-pub(super) fn pem_file(text: &str, mark: &str, what: &str) -> Result<PathBuf, Misfit> {
+/// Checks that a path is a readable PEM file with a block of the expected kind. The TLS library validates the content.
+pub(super) fn pem_file(text: &str, mark: &str, description: &str) -> Result<PathBuf, ParseError> {
     let path = PathBuf::from(parse::not_empty(text)?);
-    let help = format!("name a PEM file with a {what} that this user can read");
-    let octets = fs::File::open(&path)
-        .and_then(mcdns_model::bounded::pem)
-        .map_err(|error| Misfit::new(format!("the {what} file {text} cannot be read: {error}"), help.clone()))?;
+    let help = format!("name a PEM file with a {description} that this user can read");
+    let octets = fs::File::open(&path).and_then(mcdns_model::bounded::pem).map_err(|error| {
+        ParseError::new(format!("the {description} file {text} cannot be read: {error}"), help.clone())
+    })?;
     if !String::from_utf8_lossy(&octets).contains(mark) {
-        return Err(Misfit::new(format!("there is no {what} in {text}"), help));
+        return Err(ParseError::new(format!("there is no {description} in {text}"), help));
     }
     Ok(path)
 }
@@ -203,38 +202,38 @@ fn read_options(layers: &mut Layers<'_>, entry: &schema::Listen) -> Option<Liste
     (layers.findings.len() == errors).then_some(options)
 }
 
-pub(super) fn payload(text: &str) -> Result<u16, Misfit> {
+pub(super) fn payload(text: &str) -> Result<u16, ParseError> {
     text.parse().ok().filter(|octets| PAYLOADS.contains(octets)).ok_or_else(|| {
         let help = format!("write {} to {} octets; 1232 fits every path", PAYLOADS.start(), PAYLOADS.end());
-        Misfit::new(format!("`{text}` is not a valid size of a UDP answer"), help)
+        ParseError::new(format!("`{text}` is not a valid size of a UDP answer"), help)
     })
 }
 
-pub(super) fn idle_time(text: &str) -> Result<Duration, Misfit> {
+pub(super) fn idle_time(text: &str) -> Result<Duration, ParseError> {
     let time = parse::duration(text)?;
-    if time < Duration::from_millis(100) || time > LONGEST_IDLE {
+    if time < Duration::from_millis(100) || time > MAX_IDLE {
         let message = format!("`{text}` cannot be sent to clients as an idle timeout (RFC 7828 section 3.1)");
-        return Err(Misfit::new(message, "write 100ms to 1h49m13s"));
+        return Err(ParseError::new(message, "write 100ms to 1h49m13s"));
     }
     Ok(time)
 }
 
-pub(super) fn http_path(text: &str) -> Result<String, Misfit> {
+pub(super) fn http_path(text: &str) -> Result<String, ParseError> {
     if let Some(path) = text.strip_suffix("{?dns}") {
-        return Err(Misfit::new(format!("`{text}` is a URI template"), format!("write its path alone: {path}")));
+        return Err(ParseError::new(format!("`{text}` is a URI template"), format!("write its path alone: {path}")));
     }
     let plain = |letter: char| letter.is_ascii_graphic() && !matches!(letter, '?' | '#' | '{' | '}');
     if text.starts_with('/') && text.chars().all(plain) {
         return Ok(text.to_owned());
     }
-    Err(Misfit::new(format!("`{text}` is not the path of a URI"), format!("write one such as {DOH_PATH}")))
+    Err(ParseError::new(format!("`{text}` is not the path of a URI"), format!("write one such as {DOH_PATH}")))
 }
 
-/// An entry as the table of settings shows it: what differs from UDP and TCP with default options, in brackets.
+/// Formats an entry for `mcdns settings`, with non-default transports and options in parentheses.
 fn show(entry: &[Listener]) -> String {
     let Some(first) = entry.first() else { return String::new() };
     let mut parts = Vec::new();
-    let spoken: Vec<_> = entry
+    let transports: Vec<_> = entry
         .iter()
         .filter_map(|listener| match &listener.service {
             Service::Plain => None,
@@ -243,8 +242,8 @@ fn show(entry: &[Listener]) -> String {
             Service::Quic(_) => Some("doq".to_owned()),
         })
         .collect();
-    if !spoken.is_empty() {
-        parts.push(spoken.join(", "));
+    if !transports.is_empty() {
+        parts.push(transports.join(", "));
     }
     if let Service::Tls(files) | Service::Quic(files) | Service::Https { certificate: files, .. } = &first.service {
         parts.push(format!("certificate {}", files.certificate.display()));

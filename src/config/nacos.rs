@@ -1,4 +1,4 @@
-//! `sources.nacos`.
+//! `sources.nacos`: the Nacos registries whose services get names.
 
 use std::{fmt, net::Ipv6Addr, path::PathBuf};
 
@@ -7,7 +7,7 @@ use mcdns_model::level_label;
 use super::{
     field::{Field, List},
     layers::{Layers, join},
-    parse::Misfit,
+    parse::ParseError,
     schema,
 };
 
@@ -44,16 +44,17 @@ impl NacosServer {
     }
 
     /// The message does not repeat the text, which may be a URL with a password.
-    fn parse(text: &str) -> Result<Self, Misfit> {
+    fn parse(text: &str) -> Result<Self, ParseError> {
         let server = text.rsplit_once(':').and_then(|(host, port)| {
             let port = port.parse().ok().filter(|port| (1..=u16::MAX - GRPC_OFFSET).contains(port))?;
             let is_valid = match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
                 Some(address) => address.parse::<Ipv6Addr>().is_ok(),
-                None => !host.is_empty() && host.chars().all(|one| one.is_ascii_alphanumeric() || "-._".contains(one)),
+                None => !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c)),
             };
             is_valid.then(|| Self { host: host.to_owned(), port })
         });
-        server.ok_or_else(|| Misfit::new("is not HOST:PORT", "write the address of the HTTP API, such as nacos:8848"))
+        server
+            .ok_or_else(|| ParseError::new("is not HOST:PORT", "write the address of the HTTP API, such as nacos:8848"))
     }
 }
 
@@ -89,7 +90,8 @@ pub(super) fn read(layers: &mut Layers<'_>, list: &Field<List<schema::Nacos>>) -
         if layers.has(&entry.username) != layers.has(&entry.password_file) {
             layers.refuse(entry, "has only one of username and passwordFile", "set both, or neither");
         }
-        let identity = |one: &NacosSettings| [one.namespace.clone(), one.group.clone(), one.target_namespace.clone()];
+        let identity =
+            |nacos: &NacosSettings| [nacos.namespace.clone(), nacos.group.clone(), nacos.target_namespace.clone()];
         let settings = NacosSettings { servers, namespace, group, target_namespace, user };
         if entries.iter().any(|other| identity(other) == identity(&settings)) {
             let help =

@@ -14,7 +14,7 @@ use mcdns_model::{
 /// Longest duration that a setting may have: more than a hundred years is a typing error.
 const MAX_DURATION: Duration = Duration::from_hours(100 * 365 * 24);
 
-/// What is wrong with a text, and what to write instead.
+/// A parse error: why a value is invalid, and how to correct it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Misfit {
     /// What is wrong.
@@ -23,14 +23,17 @@ pub struct Misfit {
     pub help: String,
 }
 
-impl Misfit {
+/// The name that this crate uses for the released type.
+pub(crate) type ParseError = Misfit;
+
+impl ParseError {
     pub(crate) fn new(message: impl Into<String>, help: impl Into<String>) -> Self {
         Self { message: message.into(), help: help.into() }
     }
 }
 
 /// `ADDR:PORT`; IPv6 in brackets.
-pub fn socket_address(text: &str) -> Result<SocketAddr, Misfit> {
+pub fn socket_address(text: &str) -> Result<SocketAddr, ParseError> {
     if let Ok(address) = text.parse() {
         return Ok(address);
     }
@@ -48,37 +51,38 @@ pub fn socket_address(text: &str) -> Result<SocketAddr, Misfit> {
     } else {
         "write an IP address and a port from 0 to 65535: 127.0.0.1:5300 or [::1]:5300".to_owned()
     };
-    Err(Misfit::new(message, help))
+    Err(ParseError::new(message, help))
 }
 
 /// An IP address without a port.
-pub fn address(text: &str) -> Result<IpAddr, Misfit> {
+pub fn address(text: &str) -> Result<IpAddr, ParseError> {
     text.parse().map_err(|_| {
         let help = if text.parse::<SocketAddr>().is_ok() {
             "write it without the port"
         } else {
             "write an IPv4 or IPv6 address, such as 192.0.2.1 or 2001:db8::1"
         };
-        Misfit::new(format!("`{text}` is not an IP address"), help)
+        ParseError::new(format!("`{text}` is not an IP address"), help)
     })
 }
 
 /// `60s`, `5m`, `1h30m`, `500ms`; 0 without a unit.
-pub fn duration(text: &str) -> Result<Duration, Misfit> {
+pub fn duration(text: &str) -> Result<Duration, ParseError> {
     const HELP: &str = "write whole numbers with units: 500ms, 60s, 5m, 1h30m, 7d";
     let has_unit = text == "0" || text.ends_with(char::is_alphabetic);
     match text.parse() {
         Ok(TimeSpan(time)) if has_unit && time <= MAX_DURATION => Ok(time),
         _ if text.contains('.') && text.replace('.', "").parse::<TimeSpan>().is_ok() => {
-            Err(Misfit::new(format!("`{text}` is not a valid duration, because it has a fraction"), HELP))
+            Err(ParseError::new(format!("`{text}` is not a valid duration, because it has a fraction"), HELP))
         }
-        _ => Err(Misfit::new(format!("`{text}` is not a valid duration"), HELP)),
+        _ => Err(ParseError::new(format!("`{text}` is not a valid duration"), HELP)),
     }
 }
 
 /// A [`duration`] of at most `longest`.
-pub(crate) fn duration_up_to(text: &str, longest: Duration) -> Result<Duration, Misfit> {
-    let too_long = || Misfit::new(format!("`{text}` is too long"), format!("write {} or less", show_duration(longest)));
+pub(crate) fn duration_up_to(text: &str, longest: Duration) -> Result<Duration, ParseError> {
+    let too_long =
+        || ParseError::new(format!("`{text}` is too long"), format!("write {} or less", show_duration(longest)));
     Some(duration(text)?).filter(|time| *time <= longest).ok_or_else(too_long)
 }
 
@@ -88,25 +92,25 @@ pub fn show_duration(time: Duration) -> String {
 }
 
 /// Whole seconds, as a number or with units; a DNS timer (RFC 2181 section 8: up to 2147483647).
-pub fn seconds(text: &str) -> Result<u32, Misfit> {
+pub fn seconds(text: &str) -> Result<u32, ParseError> {
     const MAX: u32 = 0x7fff_ffff;
-    let misfit = || {
+    let error = || {
         let help = format!("write 0 to {MAX} seconds, as 3600 or with a unit: 1h");
-        Misfit::new(format!("`{text}` is not a valid number of seconds"), help)
+        ParseError::new(format!("`{text}` is not a valid number of seconds"), help)
     };
     let value = if let Ok(value) = text.parse::<u32>() {
         value
     } else {
-        let time = duration(text).ok().filter(|time| time.subsec_millis() == 0).ok_or_else(misfit)?;
-        u32::try_from(time.as_secs()).map_err(|_| misfit())?
+        let time = duration(text).ok().filter(|time| time.subsec_millis() == 0).ok_or_else(error)?;
+        u32::try_from(time.as_secs()).map_err(|_| error())?
     };
-    if value <= MAX { Ok(value) } else { Err(misfit()) }
+    if value <= MAX { Ok(value) } else { Err(error()) }
 }
 
 /// A number of octets: `16777216`, `16MiB`, `16Mi`.
-pub fn size(text: &str) -> Result<u64, Misfit> {
+pub fn size(text: &str) -> Result<u64, ParseError> {
     let help = "write octets, or a number with KiB, MiB, GiB or a Kubernetes suffix: 16MiB, 16Mi";
-    text.parse::<ByteSize>().map(|size| size.0).map_err(|error| Misfit::new(error.to_string(), help))
+    text.parse::<ByteSize>().map(|size| size.0).map_err(|error| ParseError::new(error.to_string(), help))
 }
 
 /// The shortest text that [`size`] reads as this number.
@@ -115,34 +119,35 @@ pub fn show_size(octets: u64) -> String {
 }
 
 /// A whole number from 0.
-pub fn count(text: &str) -> Result<usize, Misfit> {
-    text.parse().map_err(|_| Misfit::new(format!("`{text}` is not a whole number"), "write a number such as 10000"))
+pub fn count(text: &str) -> Result<usize, ParseError> {
+    text.parse().map_err(|_| ParseError::new(format!("`{text}` is not a whole number"), "write a number such as 10000"))
 }
 
 /// A whole number from 1.
-pub fn positive(text: &str) -> Result<usize, Misfit> {
+pub fn positive(text: &str) -> Result<usize, ParseError> {
     count(text)
         .ok()
         .filter(|count| *count > 0)
-        .ok_or_else(|| Misfit::new(format!("`{text}` is not a whole number above 0"), "write a number such as 100"))
+        .ok_or_else(|| ParseError::new(format!("`{text}` is not a whole number above 0"), "write a number such as 100"))
 }
 
 /// A whole number from 1 to 100.
-pub(crate) fn percent(text: &str) -> Result<u32, Misfit> {
+pub(crate) fn percent(text: &str) -> Result<u32, ParseError> {
     let percent = text.parse().ok().filter(|percent| (1..=100).contains(percent));
-    percent
-        .ok_or_else(|| Misfit::new(format!("`{text}` is not a valid percentage"), "write 1 to 100, without a % sign"))
+    percent.ok_or_else(|| {
+        ParseError::new(format!("`{text}` is not a valid percentage"), "write 1 to 100, without a % sign")
+    })
 }
 
 /// Narrows a number to 32 bits.
-pub fn small(number: usize) -> Result<u32, Misfit> {
-    u32::try_from(number).map_err(|_| Misfit::new(format!("{number} is too large"), "write a number such as 100"))
+pub fn small(number: usize) -> Result<u32, ParseError> {
+    u32::try_from(number).map_err(|_| ParseError::new(format!("{number} is too large"), "write a number such as 100"))
 }
 
 /// `true` or `false`, or one of their YAML 1.1 synonyms.
-pub fn switch(text: &str) -> Result<bool, Misfit> {
+pub fn switch(text: &str) -> Result<bool, ParseError> {
     mcdns_model::units::parse_switch(text)
-        .ok_or_else(|| Misfit::new(format!("`{text}` is neither true nor false"), "write true or false"))
+        .ok_or_else(|| ParseError::new(format!("`{text}` is neither true nor false"), "write true or false"))
 }
 
 /// The items of a comma-separated list. Text without any item is returned as it is, for its parser to refuse.
@@ -164,16 +169,20 @@ pub(crate) fn items(text: &str) -> Vec<&str> {
     if items.is_empty() { vec![text] } else { items }
 }
 
-/// Any text but an empty one.
-pub fn not_empty(text: &str) -> Result<String, Misfit> {
-    if text.is_empty() { Err(Misfit::new("is empty", "write a value, or remove the key")) } else { Ok(text.to_owned()) }
+/// Any non-empty text.
+pub fn not_empty(text: &str) -> Result<String, ParseError> {
+    if text.is_empty() {
+        Err(ParseError::new("is empty", "write a value, or remove the key"))
+    } else {
+        Ok(text.to_owned())
+    }
 }
 
 /// The apex of a zone. Unicode becomes punycode. Characters that no host name has must be escaped, as in `\044`.
-pub fn apex(text: &str) -> Result<OwnerName, Misfit> {
+pub fn apex(text: &str) -> Result<OwnerName, ParseError> {
     let text = text.trim();
     strict_apex(text).map_err(|problem| {
-        // What is left without a scheme, a port, quotes and brackets.
+        // Strip a scheme, port, quotes and brackets, to suggest the intended name.
         let bare = text.split_once("://").map_or(text, |(_, rest)| rest);
         let bare = bare.split([':', '/']).next().unwrap_or_default();
         let bare = bare.trim_matches(|character: char| !character.is_alphanumeric() && character != '_');
@@ -186,7 +195,7 @@ pub fn apex(text: &str) -> Result<OwnerName, Misfit> {
         } else {
             "write a name such as example.com".to_owned()
         };
-        Misfit::new(format!("`{text}` {problem}"), help)
+        ParseError::new(format!("`{text}` {problem}"), help)
     })
 }
 
@@ -204,7 +213,7 @@ fn strict_apex(text: &str) -> Result<OwnerName, String> {
     let is_usual = |character: char| {
         character.is_ascii_alphanumeric() || "-_.\\".contains(character) || character == '/' && is_reverse
     };
-    // Punycode of symbols, such as typographic quotes, is as unlikely as the symbols in ASCII.
+    // Symbols such as typographic quotes have a valid punycode form, but are almost certainly a mistake.
     let is_symbol = |character: char| matches!(character, '«' | '»' | '\u{2010}'..='\u{205e}');
     let mut unusual = text
         .chars()
@@ -213,33 +222,33 @@ fn strict_apex(text: &str) -> Result<OwnerName, String> {
     unusual.next().map_or(Ok(name), |character| Err(format!("is not a valid zone name: it contains {character:?}")))
 }
 
-/// A host name, as a name server has.
-pub fn host_name(text: &str) -> Result<OwnerName, Misfit> {
+/// A host name, such as that of a name server.
+pub fn host_name(text: &str) -> Result<OwnerName, ParseError> {
     OwnerName::parse_host(text, false).map_err(|error| {
-        Misfit::new(format!("`{text}` is not a valid host name: {error}"), "write a name such as ns1.example.com")
+        ParseError::new(format!("`{text}` is not a valid host name: {error}"), "write a name such as ns1.example.com")
     })
 }
 
-/// A mailbox as the SOA writes it (RFC 1035 section 3.3.13).
-pub fn mailbox(text: &str) -> Result<OwnerName, Misfit> {
+/// A mailbox in SOA RNAME format (RFC 1035 section 3.3.13).
+pub fn mailbox(text: &str) -> Result<OwnerName, ParseError> {
     if let Some((local, domain)) = text.split_once('@') {
         let help = format!("write it as a name: {}.{domain}", local.replace('.', "\\."));
-        return Err(Misfit::new(format!("`{text}` is a mail address"), help));
+        return Err(ParseError::new(format!("`{text}` is a mail address"), help));
     }
     OwnerName::parse(text).map_err(|error| {
-        Misfit::new(format!("`{text}` is not a valid name: {error}"), "write a name such as hostmaster.example.com")
+        ParseError::new(format!("`{text}` is not a valid name: {error}"), "write a name such as hostmaster.example.com")
     })
 }
 
-/// One of a few words.
-pub fn word<T: Copy>(text: &str, words: &[(&str, T)]) -> Result<T, Misfit> {
+/// A keyword from a fixed list.
+pub fn word<T: Copy>(text: &str, words: &[(&str, T)]) -> Result<T, ParseError> {
     words.iter().find(|(word, _)| *word == text).map(|(_, value)| *value).ok_or_else(|| {
         let known: Vec<_> = words.iter().map(|(word, _)| *word).collect();
         let help = match nearest(text, known.iter().copied()) {
             Some(nearest) => format!("did you mean {nearest}? Known values are {}", known.join(", ")),
             None => format!("write one of {}", known.join(", ")),
         };
-        Misfit::new(format!("`{text}` is not a known value"), help)
+        ParseError::new(format!("`{text}` is not a known value"), help)
     })
 }
 
@@ -283,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn each_half_right_address_gets_its_own_help() {
+    fn incomplete_addresses_get_specific_help() {
         for (text, help) in [
             ("127.0.0.1", "write 127.0.0.1:PORT"),
             ("::1", "write [::1]:PORT"),
@@ -293,8 +302,8 @@ mod tests {
             ("127.0.0.1:99999", "a port from 0 to 65535"),
             ("", "a port from 0 to 65535"),
         ] {
-            let misfit = socket_address(text).expect_err("refused");
-            assert!(misfit.help.contains(help), "{text}: {}", misfit.help);
+            let error = socket_address(text).expect_err("refused");
+            assert!(error.help.contains(help), "{text}: {}", error.help);
         }
     }
 }

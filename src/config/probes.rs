@@ -1,4 +1,4 @@
-//! `probes`: where health checks may go, and the exchange of their results with other servers.
+//! `probes`: the allowed targets of health checks, and the exchange of their results with other servers.
 
 use std::{net::SocketAddr, ops::RangeInclusive, path::PathBuf};
 
@@ -7,9 +7,9 @@ use ipnet::IpNet;
 
 use super::{
     layers::{Layers, Setting},
-    parse::Misfit,
+    parse::ParseError,
     schema,
-    server::refuse_alone,
+    server::refuse_without,
     transfer,
 };
 
@@ -19,9 +19,9 @@ const MAX_NAME: usize = 63;
 /// `probes`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProbeSettings {
-    /// `allowedNetworks`: the only networks that are probed; empty: all.
+    /// `allowedNetworks`: the only networks that are probed; empty means all.
     pub allowed_networks: Setting<Vec<IpNet>>,
-    /// `allowedPorts`: the only ports that are probed; empty: all.
+    /// `allowedPorts`: the only ports that are probed; empty means all.
     pub allowed_ports: Setting<Vec<RangeInclusive<u16>>>,
     /// `vantagePoint`: the name under which this server votes. It is set if there are peers or a listener.
     pub vantage_point: Setting<Option<String>>,
@@ -35,7 +35,7 @@ pub struct ProbeSettings {
     pub certificate: Setting<Option<PathBuf>>,
     /// `key`: the private key of the certificate, in PEM format. It is set if there is a listener.
     pub key: Setting<Option<PathBuf>>,
-    /// `ca`: the certificate authorities of the peers, in PEM format; none: those of the system.
+    /// `ca`: the certificate authorities of the peers, in PEM format; by default the system's roots.
     pub ca: Setting<Option<PathBuf>>,
 }
 
@@ -79,7 +79,7 @@ impl ProbeSettings {
         }
         for (field, file) in [(&section.certificate, &self.certificate), (&section.key, &self.key)] {
             if !listens {
-                refuse_alone(layers, field, file, &section.listen);
+                refuse_without(layers, field, file, &section.listen);
             } else if !file.is_set() {
                 let help = "peers connect with TLS; set probes.certificate and probes.key to PEM files";
                 layers.refuse_from(field, &self.listen.origin, "is missing, but listen is set", help);
@@ -97,18 +97,18 @@ pub fn is_vantage_point(text: &str) -> bool {
     (1..=MAX_NAME).contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
 }
 
-pub(super) fn vantage_point(text: &str) -> Result<String, Misfit> {
+pub(super) fn vantage_point(text: &str) -> Result<String, ParseError> {
     if is_vantage_point(text) {
         return Ok(text.to_owned());
     }
     let help = format!("write 1 to {MAX_NAME} ASCII letters, digits, `-`, `_` or `.`, such as ohio");
-    Err(Misfit::new(format!("`{text}` is not a valid name"), help))
+    Err(ParseError::new(format!("`{text}` is not a valid name"), help))
 }
 
 /// `https://HOST[:PORT]`.
-pub(super) fn peer(text: &str) -> Result<Uri, Misfit> {
+pub(super) fn peer(text: &str) -> Result<Uri, ParseError> {
     if text.contains('@') {
-        return Err(Misfit::new("contains credentials", "put the token into probes.tokenFile"));
+        return Err(ParseError::new("contains credentials", "put the token into probes.tokenFile"));
     }
     let is_valid = |uri: &Uri| {
         let (Some(host), Some(authority)) = (uri.host(), uri.authority()) else { return false };
@@ -119,7 +119,7 @@ pub(super) fn peer(text: &str) -> Result<Uri, Misfit> {
     };
     text.parse().ok().filter(is_valid).ok_or_else(|| {
         let help = "write https://HOST:PORT, with the port of the peer's probes.listen and without a path";
-        Misfit::new(format!("`{text}` is not the URL of a peer"), help)
+        ParseError::new(format!("`{text}` is not the URL of a peer"), help)
     })
 }
 
@@ -128,19 +128,19 @@ pub(super) fn show_peer(peer: &Uri) -> String {
 }
 
 /// An address or a prefix.
-pub(super) fn network(text: &str) -> Result<IpNet, Misfit> {
+pub(super) fn network(text: &str) -> Result<IpNet, ParseError> {
     let network = transfer::network(text)?;
     Ok(IpNet::new_assert(network.address, network.prefix))
 }
 
 /// `PORT` or `FIRST-LAST`.
-pub(super) fn ports(text: &str) -> Result<RangeInclusive<u16>, Misfit> {
+pub(super) fn ports(text: &str) -> Result<RangeInclusive<u16>, ParseError> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     match (first.trim().parse(), last.trim().parse()) {
         (Ok(first), Ok(last)) if 0 < first && first <= last => Ok(first..=last),
         _ => {
             let help = "write a port from 1 to 65535, or a range such as 8000-8999";
-            Err(Misfit::new(format!("`{text}` is neither a port nor a range of ports"), help))
+            Err(ParseError::new(format!("`{text}` is neither a port nor a range of ports"), help))
         }
     }
 }
@@ -156,7 +156,7 @@ mod tests {
 
     use crate::{
         Flags,
-        tests::{refused, resolve_beside},
+        tests::{refused, resolve_with_files},
     };
 
     #[rstest]
@@ -182,7 +182,7 @@ mod tests {
 
     #[test]
     fn the_limits_reach_the_engine_and_need_a_restart() {
-        let resolve = |text, environment| resolve_beside(&[], text, environment, &Flags::default()).expect("valid");
+        let resolve = |text, environment| resolve_with_files(&[], text, environment, &Flags::default()).expect("valid");
         let text = "version: 1\nprobes: {allowedNetworks: [127.0.0.0/8], allowedPorts: [80, 8000-8999]}\n";
         let mut settings = resolve(text, &[("MCDNS_ALLOW_LOOPBACK_TARGETS", "true")]);
         let options = settings.traffic_options();

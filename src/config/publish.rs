@@ -1,7 +1,7 @@
 //! `publish`: which systems records are published to, and under which name.
 //!
-//! The mapping under the name of a provider (`etcd`, `route53`, `rfc2136`, `webhook`) is read by that provider: it is handed over
-//! unread, with its place for error messages.
+//! Each provider (`etcd`, `route53`, `rfc2136`, `webhook`) parses its own section. This module passes the section on
+//! unparsed, with its location for error messages.
 
 use std::{
     cell::Cell,
@@ -20,7 +20,7 @@ use super::{
     field::Field,
     formats::{Format as _, NameLevel, PublishPolicy},
     layers::{Layers, Origin, Setting, join},
-    parse::{self, Misfit},
+    parse::{self, ParseError},
     schema,
     tree::{Content, Node},
 };
@@ -45,11 +45,11 @@ pub struct PublishSettings {
 pub struct DestinationSettings {
     /// Its name in logs, metrics, conditions and for `plan --to`.
     pub name: String,
-    /// Apexes of the zones that go there; empty if the entry only delegates.
+    /// Apexes of the zones to publish; empty if the entry only delegates.
     pub zones: Vec<OwnerName>,
     /// `policy` and `adopt`. A [dry run](Settings::is_dry_run) plans like `sync`.
     pub options: PlanOptions,
-    /// `emptyLevels`, where it differs from the setting of the program.
+    /// `emptyLevels`, if it overrides the top-level setting.
     pub empty_levels: Option<EmptyLevels>,
     /// The provider and its settings.
     pub provider: ProviderSection,
@@ -92,19 +92,19 @@ impl Settings {
         if let Some(zones) = &self.installed_provider_zones {
             return zones.clone();
         }
-        let entries = || self.publish.value.to.iter().filter(|one| one.provider.word != "memory");
+        let entries = || self.publish.value.to.iter().filter(|entry| entry.provider.word != "memory");
         let is_provider_zone = |zone: &&OwnerName| {
-            let own = || entries().filter(|one| one.zones.contains(zone));
-            let delegates = |one: &DestinationSettings| {
-                let has_parent = one.zones.iter().any(|parent| zone.is_below(parent));
-                self.delegated_zones(&one.name).contains(zone)
-                    || has_parent && own().all(|own| own.provider.word != one.provider.word)
+            let own = || entries().filter(|entry| entry.zones.contains(zone));
+            let delegates = |entry: &DestinationSettings| {
+                let has_parent = entry.zones.iter().any(|parent| zone.is_below(parent));
+                self.delegated_zones(&entry.name).contains(zone)
+                    || has_parent && own().all(|own| own.provider.word != entry.provider.word)
             };
-            self.views().iter().all(|view| own().any(|one| self.publisher_view(&one.name) == Some(&*view.name)))
+            self.views().iter().all(|view| own().any(|entry| self.publisher_view(&entry.name) == Some(&*view.name)))
                 && !self.signing.contains_key(*zone)
                 && !entries().any(delegates)
         };
-        entries().flat_map(|one| &one.zones).filter(is_provider_zone).cloned().collect()
+        entries().flat_map(|entry| &entry.zones).filter(is_provider_zone).cloned().collect()
     }
 
     /// `levels` of the entry of `publish.to` with this name.
@@ -119,10 +119,10 @@ impl Settings {
     }
 }
 
-/// A provider's own settings. Where they stand makes no difference between two of them.
+/// A provider's unparsed settings. Equality ignores their position in the file.
 #[derive(Debug, Clone)]
 pub struct ProviderSection {
-    /// One of [`PROVIDERS`], or `rfc2136`.
+    /// The provider's name: one of [`PROVIDERS`], or `rfc2136`.
     pub word: &'static str,
     /// The mapping as written: whole numbers, `true` and `false` without quotes are parsed, everything else is text.
     pub value: Value,
@@ -144,7 +144,7 @@ impl PartialEq for ProviderSection {
 
 impl Eq for ProviderSection {}
 
-/// Reads `publish`; entries with faults are reported and left out.
+/// Reads `publish`. Invalid entries are reported and skipped.
 pub(super) fn read(
     layers: &mut Layers<'_>,
     section: &Field<schema::Publish>,
@@ -162,7 +162,7 @@ pub(super) fn read(
             continue;
         };
         if settings.to.iter().any(|other| other.name == destination.name) {
-            layers.refuse_at(&entry.name, entry, Misfit::new("is used twice", "give each entry its own name"));
+            layers.refuse_at(&entry.name, entry, ParseError::new("is used twice", "give each entry its own name"));
         } else {
             scopes.insert(destination.name.clone(), scope);
             settings.to.push(destination);
@@ -228,15 +228,15 @@ fn read_levels(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) -> V
     levels
 }
 
-fn delegated_zone(text: &str) -> Result<OwnerName, Misfit> {
+fn delegated_zone(text: &str) -> Result<OwnerName, ParseError> {
     if parse::switch(text).is_ok() {
         let help = "list the zones to delegate, such as [gslb.example.com], or remove the key";
-        return Err(Misfit::new(format!("`{text}` is not a zone"), help));
+        return Err(ParseError::new(format!("`{text}` is not a zone"), help));
     }
     parse::apex(text)
 }
 
-/// Notes what a provider is told, as it was written. Secrets stand in files of their own, unless one is in a URL.
+/// Adds a provider's settings to the table as written. Secrets are in separate files, so only URLs need redacting.
 fn show(layers: &mut Layers<'_>, path: &str, node: &Node) {
     match &node.content {
         Content::Map(entries) if !entries.is_empty() => {
@@ -265,8 +265,8 @@ fn read_provider(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) ->
         return None;
     };
     if let Some((second, ..)) = found.next() {
-        let misfit = Misfit::new("is a second provider in one entry", "give it an entry of its own");
-        layers.refuse_at(second, entry, misfit);
+        let error = ParseError::new("is a second provider in one entry", "give it an entry of its own");
+        layers.refuse_at(second, entry, error);
         return None;
     }
     let path = layers.path(field).to_owned();
@@ -282,7 +282,7 @@ fn value(node: &Node) -> Value {
         Content::Scalar(text) if node.is_bare() => match text.as_str() {
             "true" => true.into(),
             "false" => false.into(),
-            // What a number would not keep, such as the zeros in front of an AWS account, is meant as text.
+            // A value that does not round-trip as a number, such as an AWS account with leading zeros, stays text.
             _ => match text.parse::<i64>() {
                 Ok(number) if number.to_string() == *text => number.into(),
                 _ => text.clone().into(),
@@ -298,18 +298,21 @@ fn value(node: &Node) -> Value {
     }
 }
 
-pub(super) fn manager(text: &str) -> Result<ManagerId, Misfit> {
+pub(super) fn manager(text: &str) -> Result<ManagerId, ParseError> {
     text.parse().map_err(|_| {
         let help = "write 1 to 63 letters, digits, `.`, `_`, `/`, `:` or `-`, such as prod";
-        Misfit::new(format!("`{text}` is not a valid manager name"), help)
+        ParseError::new(format!("`{text}` is not a valid manager name"), help)
     })
 }
 
-/// A word that fits into the type of a condition (`Published.<name>`) and in a label of a metric.
-pub(super) fn name(text: &str) -> Result<String, Misfit> {
-    let fits = |octet: u8| octet.is_ascii_alphanumeric() || octet == b'-';
-    if text.is_empty() || text.len() > 63 || !text.bytes().all(fits) {
-        return Err(Misfit::new(format!("`{text}` is not a valid name"), "write 1 to 63 letters, digits and hyphens"));
+/// Parses a publisher's name, which must be valid in a condition type (`Published.<name>`) and a metric label.
+pub(super) fn name(text: &str) -> Result<String, ParseError> {
+    let is_allowed = |octet: u8| octet.is_ascii_alphanumeric() || octet == b'-';
+    if text.is_empty() || text.len() > 63 || !text.bytes().all(is_allowed) {
+        return Err(ParseError::new(
+            format!("`{text}` is not a valid name"),
+            "write 1 to 63 letters, digits and hyphens",
+        ));
     }
     Ok(text.to_owned())
 }

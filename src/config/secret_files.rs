@@ -36,7 +36,7 @@ impl SecretSections {
     }
 }
 
-/// The sections can contain secrets.
+/// Omits the content, which may include secrets.
 impl fmt::Debug for SecretSections {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("SecretSections").finish_non_exhaustive()
@@ -57,7 +57,7 @@ impl Settings {
                 continue;
             }
             let Some(current) = self.keys.iter_mut().find(|key| key.name() == name) else { continue };
-            let Some(key) = keys::read(&mut layers, std::slice::from_ref(entry)).whole.pop() else { continue };
+            let Some(key) = keys::read(&mut layers, std::slice::from_ref(entry)).valid.pop() else { continue };
             if key.name() == current.name() {
                 changed |= key != *current;
                 *current = key;

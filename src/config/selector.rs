@@ -5,7 +5,7 @@ use mcdns_model::{LabelOperator, LabelRequirement, LabelSelector};
 use super::{
     field::Field,
     layers::{Layers, Setting, join},
-    parse::Misfit,
+    parse::ParseError,
     schema,
     tree::{Content, Node},
 };
@@ -28,7 +28,7 @@ pub(super) fn read(
                 requirements.push(equals(&key.text, text));
             } else {
                 let path = format!("{}.{}", layers.path(&section.match_labels), key.text);
-                layers.refuse_path(path, value.position(), Misfit::new("is not a single value", "write text"));
+                layers.refuse_path(path, value.position(), ParseError::new("is not a single value", "write text"));
             }
         }
     }

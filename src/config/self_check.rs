@@ -6,7 +6,7 @@ use mcdns_model::NamespacedName;
 
 use super::{
     layers::{Layers, SELF_CHECK_VARIABLE, SERVICE_VARIABLE, Setting},
-    parse::{Misfit, show_duration},
+    parse::{ParseError, show_duration},
     schema,
 };
 
@@ -22,12 +22,12 @@ pub struct SelfCheckSettings {
     pub service: Setting<Option<NamespacedName>>,
 }
 
-pub(super) fn service(text: &str) -> Result<NamespacedName, Misfit> {
+pub(super) fn service(text: &str) -> Result<NamespacedName, ParseError> {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     let is_label = |part: &str| !part.is_empty() && part.bytes().all(is_allowed);
     match text.split_once('/') {
         Some((namespace, name)) if is_label(namespace) && is_label(name) => Ok(NamespacedName::new(namespace, name)),
-        _ => Err(Misfit::new(
+        _ => Err(ParseError::new(
             format!("`{text}` does not name a Service"),
             "write NAMESPACE/NAME, such as kube-federation-system/mcdns",
         )),
@@ -48,13 +48,13 @@ mod tests {
     use super::*;
     use crate::{
         Flags,
-        tests::{refused, resolve_beside},
+        tests::{refused, resolve_with_files},
     };
 
     #[test]
     fn the_file_overrides_the_default_variable() {
         for (text, seconds) in [("version: 1", 0), ("version: 1\nselfCheck: {interval: 5s}", 5)] {
-            let settings = resolve_beside(&[], text, &[(SELF_CHECK_VARIABLE, "0s")], &Flags::default()).unwrap();
+            let settings = resolve_with_files(&[], text, &[(SELF_CHECK_VARIABLE, "0s")], &Flags::default()).unwrap();
             assert_eq!(settings.self_check.interval.value.as_secs(), seconds);
         }
     }

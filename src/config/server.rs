@@ -1,5 +1,4 @@
-//! `serve`, for the server as a whole: what it says about itself, cookies, rate limits, query logs, and how its process
-//! runs.
+//! The server-wide settings of `serve`: identity, cookies, rate limits, query logs and process options.
 
 use std::{
     fs,
@@ -12,23 +11,23 @@ use mcdns_serve::{COOKIE_SECRET, CookieSecrets, DnstapOutput, LineFormat, QueryL
 
 use super::{
     field::Field,
-    keys::read_small,
+    keys::read_secret_file,
     layers::{Layers, Setting},
-    parse::{self, Misfit},
+    parse::{self, ParseError},
     schema,
 };
 
-/// Longest NSID in octets: it is added to answers, the smallest of which have room for 512.
-const LONGEST_NSID: usize = 128;
+/// Maximum NSID length in octets. It must fit into a response of 512 octets.
+const MAX_NSID_LENGTH: usize = 128;
 /// A character-string (RFC 1035 section 3.3).
-const LONGEST_TEXT: usize = 255;
-/// More than any machine has cores; each worker has sockets and buffers of its own.
-const MOST_WORKERS: usize = 1024;
+const MAX_TEXT_LENGTH: usize = 255;
+/// An upper bound above any core count. Each worker has its own sockets and buffers.
+const MAX_WORKERS: usize = 1024;
 
 /// `serve`, except listeners, keys, zones and transfers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerSettings {
-    /// `serve.nsid`: what the NSID option says (RFC 5001).
+    /// `serve.nsid`: the value of the NSID option (RFC 5001).
     pub nsid: Setting<Option<Box<[u8]>>>,
     /// `serve.version`: answer to `version.bind`, CH TXT.
     pub version: Setting<Option<String>>,
@@ -36,19 +35,19 @@ pub struct ServerSettings {
     pub identity: Setting<Option<String>>,
     /// `serve.cookies`: whether server cookies are made (RFC 7873).
     pub cookies: Setting<bool>,
-    /// `serve.cookies.secret` or `serve.cookies.secretFile`; none: a random one for each process.
+    /// `serve.cookies.secret` or `serve.cookies.secretFile`; by default a random secret per process.
     pub cookie_secrets: Option<CookieSecrets>,
-    /// `serve.rateLimit`; none: off.
+    /// `serve.rateLimit`; `None` means off.
     pub rate_limit: Option<RateLimit>,
-    /// `serve.queryLog`; none: off.
+    /// `serve.queryLog`; `None` means off.
     pub query_log: Setting<Option<QueryLog>>,
-    /// `serve.dnstap`; none: off.
+    /// `serve.dnstap`; `None` means off.
     pub dnstap: Setting<Option<DnstapSettings>>,
     /// `serve.user`: user that the process runs as once its sockets are open.
     pub user: Setting<Option<UserSettings>>,
     /// `serve.handover`: UNIX socket over which a new process takes the listeners of this one.
     pub handover: Setting<Option<PathBuf>>,
-    /// `serve.workers`: UDP threads for each address; none: one for each core.
+    /// `serve.workers`: UDP threads for each address; `None` means one for each core.
     pub workers: Setting<Option<usize>>,
     /// `serve.rotateAddresses`: whether generated addresses change their order from answer to answer.
     pub rotate_addresses: Setting<bool>,
@@ -70,11 +69,11 @@ pub struct DnstapSettings {
 pub struct UserSettings {
     /// Name or number.
     pub user: String,
-    /// Name or number; none: the user's own.
+    /// Name or GID; by default the user's primary group.
     pub group: Option<String>,
 }
 
-/// Reads what [`ServerSettings`] holds.
+/// Reads the server-wide settings of `serve`.
 pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Serve) -> ServerSettings {
     ServerSettings {
         nsid: layers.optional(&section.nsid, None),
@@ -93,8 +92,7 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Serve) -> ServerSe
 }
 
 impl ServerSettings {
-    /// The secrets of server cookies: those that are set, else a random one for the life of the process. None if
-    /// cookies are off.
+    /// The configured cookie secrets, or else a random secret per process. `None` if cookies are off.
     pub(super) fn cookie_secrets(&self) -> Option<CookieSecrets> {
         if !self.cookies.value {
             return None;
@@ -134,7 +132,7 @@ fn read_cookie_secrets(layers: &mut Layers<'_>, section: &schema::Cookies) -> Op
 }
 
 fn read_rate_limit(layers: &mut Layers<'_>, section: &schema::RateLimit) -> Option<RateLimit> {
-    // Defaults: slip and prefixes as NSD and BIND have them; the /56 is what one site gets (RFC 6177).
+    // The defaults are those of NSD and BIND. A /56 is the usual assignment to an end site (RFC 6177).
     let limit = RateLimit {
         responses_per_second: layers.value(&section.responses_per_second, 0).value,
         slip: layers.value(&section.slip, 2).value,
@@ -149,15 +147,15 @@ fn read_query_log(layers: &mut Layers<'_>, section: &schema::QueryLog) -> Settin
     let format = layers.value(&section.format, LineFormat::Text);
     let sample = layers.value(&section.sample, NonZeroU32::MIN);
     if !file.is_set() {
-        refuse_alone(layers, &section.format, &format, &section.file);
-        refuse_alone(layers, &section.sample, &sample, &section.file);
+        refuse_without(layers, &section.format, &format, &section.file);
+        refuse_without(layers, &section.sample, &sample, &section.file);
     }
     let target = |path: PathBuf| (path.as_os_str() != "log").then_some(path);
     file.map(|file| Some(QueryLog { file: target(file?), format: format.value, sample: sample.value }))
 }
 
 /// `log` means the log of the program; a file of that name can be written as `./log`.
-pub(super) fn log_path(text: &str) -> Result<PathBuf, Misfit> {
+pub(super) fn log_path(text: &str) -> Result<PathBuf, ParseError> {
     if text == "log" { Ok(text.into()) } else { path(text) }
 }
 
@@ -170,8 +168,8 @@ fn read_dnstap(layers: &mut Layers<'_>, section: &schema::Dnstap) -> Setting<Opt
         layers.refuse_from(&section.file, &file.origin, "cannot be combined with a socket", "keep one of them");
     }
     if !socket.is_set() && !file.is_set() {
-        refuse_alone(layers, &section.sample, &sample, &section.socket);
-        refuse_alone(layers, &section.queries, &queries, &section.socket);
+        refuse_without(layers, &section.sample, &sample, &section.socket);
+        refuse_without(layers, &section.queries, &queries, &section.socket);
     }
     let output = if socket.value.is_some() {
         socket.map(|path| path.map(DnstapOutput::Socket))
@@ -181,40 +179,45 @@ fn read_dnstap(layers: &mut Layers<'_>, section: &schema::Dnstap) -> Setting<Opt
     output.map(|output| Some(DnstapSettings { output: output?, queries: queries.value, sample: sample.value }))
 }
 
-/// Refuses a setting without the one it depends on, since it would have no effect.
-pub(super) fn refuse_alone<T, U, V>(layers: &mut Layers<'_>, field: &Field<T>, setting: &Setting<V>, needs: &Field<U>) {
+/// Rejects a setting that has no effect because `needs` is unset.
+pub(super) fn refuse_without<T, U, V>(
+    layers: &mut Layers<'_>,
+    field: &Field<T>,
+    setting: &Setting<V>,
+    needs: &Field<U>,
+) {
     if setting.is_set() {
         let message = format!("has no effect without {}", layers.path(needs));
         layers.refuse_from(field, &setting.origin, &message, "set both, or remove it");
     }
 }
 
-pub(super) fn rate(text: &str) -> Result<u32, Misfit> {
+pub(super) fn rate(text: &str) -> Result<u32, ParseError> {
     let help = "write a whole number from 0 to 1000000";
     let number = text.parse::<u32>().ok().filter(|number| *number <= 1_000_000);
-    number.ok_or_else(|| Misfit::new(format!("`{text}` is not a valid number of answers"), help))
+    number.ok_or_else(|| ParseError::new(format!("`{text}` is not a valid number of answers"), help))
 }
 
 /// A sampling rate: one in this many.
-pub(super) fn sample(text: &str) -> Result<NonZeroU32, Misfit> {
+pub(super) fn sample(text: &str) -> Result<NonZeroU32, ParseError> {
     let number = parse::positive(text).and_then(parse::small)?;
-    // Nothing is below 1 here.
+    // `positive` has already rejected 0.
     Ok(NonZeroU32::new(number).unwrap_or(NonZeroU32::MIN))
 }
 
 /// Plain text, or hexadecimal digits after `0x`.
-pub(super) fn nsid(text: &str) -> Result<Box<[u8]>, Misfit> {
+pub(super) fn nsid(text: &str) -> Result<Box<[u8]>, ParseError> {
     let help = "write text, or 0x and an even number of hexadecimal digits";
     let octets = match text.strip_prefix("0x") {
         Some(digits) => data_encoding::HEXLOWER_PERMISSIVE
             .decode(digits.as_bytes())
-            .map_err(|_| Misfit::new(format!("`{text}` is not hexadecimal"), help))?,
+            .map_err(|_| ParseError::new(format!("`{text}` is not hexadecimal"), help))?,
         None => text.as_bytes().to_vec(),
     };
     match octets.len() {
-        0 => Err(Misfit::new("is empty", "write a value, or remove the key")),
-        1..=LONGEST_NSID => Ok(octets.into()),
-        length => Err(Misfit::new(format!("has {length} octets"), format!("write {LONGEST_NSID} at most"))),
+        0 => Err(ParseError::new("is empty", "write a value, or remove the key")),
+        1..=MAX_NSID_LENGTH => Ok(octets.into()),
+        length => Err(ParseError::new(format!("has {length} octets"), format!("write {MAX_NSID_LENGTH} at most"))),
     }
 }
 
@@ -225,70 +228,73 @@ pub(super) fn show_nsid(octets: &[u8]) -> String {
     }
 }
 
-pub(super) fn character_string(text: &str) -> Result<String, Misfit> {
+pub(super) fn character_string(text: &str) -> Result<String, ParseError> {
     let text = parse::not_empty(text)?;
-    if text.len() <= LONGEST_TEXT {
+    if text.len() <= MAX_TEXT_LENGTH {
         return Ok(text);
     }
-    let help = format!("write {LONGEST_TEXT} at most (RFC 1035 section 3.3)");
-    Err(Misfit::new(format!("has {} octets", text.len()), help))
+    let help = format!("write {MAX_TEXT_LENGTH} at most (RFC 1035 section 3.3)");
+    Err(ParseError::new(format!("has {} octets", text.len()), help))
 }
 
 /// 128 bits in hexadecimal. The error does not quote the text, which is secret.
-pub(super) fn cookie_secret(text: &str) -> Result<[u8; COOKIE_SECRET], Misfit> {
+pub(super) fn cookie_secret(text: &str) -> Result<[u8; COOKIE_SECRET], ParseError> {
     let decoded = data_encoding::HEXLOWER_PERMISSIVE.decode(text.trim().as_bytes()).ok();
     decoded.and_then(|secret| secret.try_into().ok()).ok_or_else(|| {
         let help = "write 32 hexadecimal digits, in quotes: `openssl rand -hex 16` makes them";
-        Misfit::new("is not a secret of 128 bits (RFC 9018 section 4.4)", help)
+        ParseError::new("is not a secret of 128 bits (RFC 9018 section 4.4)", help)
     })
 }
 
-/// One secret a line: new cookies are made with the first; those made with the second are valid too.
-pub(super) fn secret_file(path: &str) -> Result<CookieSecrets, Misfit> {
-    let text = read_small(path)?;
+/// Reads one secret per line. The first creates cookies; the second only validates them.
+pub(super) fn secret_file(path: &str) -> Result<CookieSecrets, ParseError> {
+    let text = read_secret_file(path)?;
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let help = "write one or two lines of 32 hexadecimal digits: the first makes cookies, the second is accepted too";
-    let misfit = |problem: &str| Misfit::new(format!("{path} {problem}"), help);
-    let first = lines.next().ok_or_else(|| misfit("is empty"))?;
-    let secret = |line: &str| cookie_secret(line).map_err(|_| misfit("has a line that is not a secret of 128 bits"));
+    let error = |problem: &str| ParseError::new(format!("{path} {problem}"), help);
+    let first = lines.next().ok_or_else(|| error("is empty"))?;
+    let secret = |line: &str| cookie_secret(line).map_err(|_| error("has a line that is not a secret of 128 bits"));
     let secrets = CookieSecrets { current: secret(first)?, other: lines.next().map(secret).transpose()? };
     if lines.next().is_some() {
-        return Err(misfit("has more than two secrets"));
+        return Err(error("has more than two secrets"));
     }
     Ok(secrets)
 }
 
-pub(super) fn prefix(text: &str, most: u8) -> Result<u8, Misfit> {
-    let bits = text.parse::<u8>().ok().filter(|bits| (1..=most).contains(bits));
-    bits.ok_or_else(|| Misfit::new(format!("`{text}` is not a valid prefix length"), format!("write 1 to {most}")))
+pub(super) fn prefix(text: &str, max: u8) -> Result<u8, ParseError> {
+    let bits = text.parse::<u8>().ok().filter(|bits| (1..=max).contains(bits));
+    bits.ok_or_else(|| ParseError::new(format!("`{text}` is not a valid prefix length"), format!("write 1 to {max}")))
 }
 
-pub(super) fn user(text: &str) -> Result<UserSettings, Misfit> {
+pub(super) fn user(text: &str) -> Result<UserSettings, ParseError> {
     let (user, group) = text.split_once(':').map_or((text, None), |(user, group)| (user, Some(group)));
     let is_name =
         |name: &str| !name.is_empty() && !name.contains(|letter: char| letter.is_whitespace() || letter == ':');
     if is_name(user) && group.is_none_or(is_name) {
         return Ok(UserSettings { user: user.to_owned(), group: group.map(ToOwned::to_owned) });
     }
-    Err(Misfit::new(format!("`{text}` is not a valid user"), "write a user, or a user and a group: mcdns, mcdns:dns"))
+    Err(ParseError::new(
+        format!("`{text}` is not a valid user"),
+        "write a user, or a user and a group: mcdns, mcdns:dns",
+    ))
 }
 
-pub(super) fn workers(text: &str) -> Result<usize, Misfit> {
-    let count = text.parse::<usize>().ok().filter(|count| (1..=MOST_WORKERS).contains(count));
+pub(super) fn workers(text: &str) -> Result<usize, ParseError> {
+    let count = text.parse::<usize>().ok().filter(|count| (1..=MAX_WORKERS).contains(count));
     count.ok_or_else(|| {
-        let help = format!("write 1 to {MOST_WORKERS}, or remove it for one worker per core");
-        Misfit::new(format!("`{text}` is not a valid number of workers"), help)
+        let help = format!("write 1 to {MAX_WORKERS}, or remove it for one worker per core");
+        ParseError::new(format!("`{text}` is not a valid number of workers"), help)
     })
 }
 
-pub(super) fn path(text: &str) -> Result<PathBuf, Misfit> {
+pub(super) fn path(text: &str) -> Result<PathBuf, ParseError> {
     let path = PathBuf::from(parse::not_empty(text)?);
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     if fs::metadata(folder).is_ok_and(|folder| folder.is_dir()) {
         return Ok(path);
     }
     let message = format!("{text} cannot be created, because there is no folder {}", folder.display());
-    Err(Misfit::new(message, "create the folder, or name another one"))
+    Err(ParseError::new(message, "create the folder, or name another one"))
 }
 
 /// Prints `user` or `user:group`.
@@ -306,23 +312,23 @@ mod tests {
         assert_eq!(nsid("0x00fF").as_deref(), Ok(&[0, 255][..]));
         assert_eq!(show_nsid(&[0, 255]), "0x00ff");
         assert_eq!(show_nsid(b"ns1"), "ns1");
-        for text in ["", "0x", "0x123", "0xzz", &"x".repeat(LONGEST_NSID + 1)] {
+        for text in ["", "0x", "0x123", "0xzz", &"x".repeat(MAX_NSID_LENGTH + 1)] {
             assert!(nsid(text).is_err(), "{text}");
         }
     }
 
     #[test]
-    fn a_cookie_secret_is_never_in_what_is_told() {
+    fn errors_do_not_quote_a_cookie_secret() {
         let good = cookie_secret("e5e973e5a6b2a43f48e7dc849e37bfcf").expect("a secret (RFC 9018 appendix A)");
         assert_eq!((good[0], good[15]), (0xe5, 0xcf));
         for text in ["", "hush", "e5e973e5a6b2a43f48e7dc849e37bf", "g5e973e5a6b2a43f48e7dc849e37bfcf"] {
-            let misfit = cookie_secret(text).expect_err("refused");
-            assert!(text.is_empty() || !format!("{misfit:?}").contains(text), "{misfit:?}");
+            let error = cookie_secret(text).expect_err("refused");
+            assert!(text.is_empty() || !format!("{error:?}").contains(text), "{error:?}");
         }
     }
 
     #[test]
-    fn users_have_groups_or_not() {
+    fn the_group_of_a_user_is_optional() {
         let parsed = |text: &str| user(text).map(|user| (user.user, user.group));
         assert_eq!(parsed("mcdns"), Ok(("mcdns".to_owned(), None)));
         assert_eq!(parsed("65534:dns"), Ok(("65534".to_owned(), Some("dns".to_owned()))));

@@ -8,7 +8,7 @@ use mcdns_model::{
 use super::{
     Settings, digests,
     layers::{Layers, SITE_VARIABLE, Setting},
-    parse::Misfit,
+    parse::ParseError,
     schema,
 };
 
@@ -37,7 +37,7 @@ impl Settings {
         self.site.role.value == SiteRole::Agent
     }
 
-    /// What this site tells the others about its settings. It is no interface.
+    /// The settings that this site reports to linked sites. Not part of the stable API.
     #[doc(hidden)]
     pub fn site_options(&self) -> SiteOptions {
         let registries = self.discovery.nacos.iter().enumerate().map(|(index, entry)| Registry {
@@ -57,20 +57,20 @@ impl Settings {
                 .value
                 .to
                 .iter()
-                .filter(|one| !self.is_dry_run(&one.name))
+                .filter(|destination| !self.is_dry_run(&destination.name))
                 .map(|destination| destination.name.clone())
                 .collect(),
         }
     }
 }
 
-pub(super) fn name(text: &str) -> Result<String, Misfit> {
+pub(super) fn name(text: &str) -> Result<String, ParseError> {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     if (1..=LONGEST_NAME).contains(&text.len()) && text.bytes().all(is_allowed) && text.trim_matches('-') == text {
         return Ok(text.to_owned());
     }
     let help = format!("write at most {LONGEST_NAME} lower-case letters, digits and inner hyphens, such as ohio");
-    Err(Misfit::new(format!("`{text}` is not a valid site name"), help))
+    Err(ParseError::new(format!("`{text}` is not a valid site name"), help))
 }
 
 pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Site, sources: &schema::Sources) -> SiteSettings {
@@ -126,11 +126,11 @@ mod tests {
 
     use crate::{
         Flags, Settings,
-        tests::{refused, resolve_beside},
+        tests::{refused, resolve_with_files},
     };
 
     fn settings(text: &str) -> Settings {
-        resolve_beside(&[], &format!("version: 1\n{text}\n"), &[], &Flags::default()).unwrap()
+        resolve_with_files(&[], &format!("version: 1\n{text}\n"), &[], &Flags::default()).unwrap()
     }
 
     #[rstest]
@@ -150,7 +150,7 @@ mod tests {
     #[test]
     fn a_variable_gives_the_default_name() {
         let name = |text, default| {
-            let settings = resolve_beside(&[], text, &[("DEFAULT_MCDNS_SITE_NAME", default)], &Flags::default());
+            let settings = resolve_with_files(&[], text, &[("DEFAULT_MCDNS_SITE_NAME", default)], &Flags::default());
             settings.map(|settings| settings.site.name.value.unwrap())
         };
         assert_eq!(name("version: 1", "a").unwrap(), "a");

@@ -9,7 +9,7 @@ use mcdns_skydns::{LeaseLimits, reverse_zones};
 use super::{
     Flags,
     layers::{Layers, Setting, join, list_flag},
-    parse::{self, Misfit},
+    parse::{self, ParseError},
     schema,
 };
 
@@ -20,7 +20,7 @@ pub struct SkyDnsSettings {
     pub endpoints: Setting<Vec<String>>,
     /// `zones`: apexes, or networks.
     pub zones: Setting<Vec<SkyDnsZones>>,
-    /// `prefix`: what keys start with.
+    /// `prefix`: the key prefix.
     pub prefix: Setting<String>,
     /// `minLeaseTtl`: lowest TTL of a key with a lease, in seconds.
     pub min_lease_ttl: Setting<u32>,
@@ -30,15 +30,15 @@ pub struct SkyDnsSettings {
     pub username: Setting<Option<String>>,
     /// `passwordFile`: a file that contains only the password.
     pub password_file: Setting<Option<PathBuf>>,
-    /// `ca`: trusted certificate authorities, in PEM format; none: those of the system.
+    /// `ca`: trusted certificate authorities, in PEM format; by default the system's roots.
     pub ca: Setting<Option<PathBuf>>,
-    /// `certificate`: our client certificate, in PEM format.
+    /// `certificate`: the client certificate, in PEM format.
     pub certificate: Setting<Option<PathBuf>>,
     /// `key`: private key of the certificate, in PEM format.
     pub key: Setting<Option<PathBuf>>,
 }
 
-/// Apexes, or networks with the zones of their addresses, as they were written.
+/// Zone apexes, or networks that expand to their reverse zones, with the original text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SkyDnsZones {
     text: String,
@@ -83,7 +83,7 @@ pub(super) fn read(
 }
 
 /// Parses a TTL limit. As in CoreDNS, 0 selects the default.
-pub(super) fn ttl(text: &str, default: u32) -> Result<u32, Misfit> {
+pub(super) fn ttl(text: &str, default: u32) -> Result<u32, ParseError> {
     parse::seconds(text).map(|seconds| if seconds == 0 { default } else { seconds })
 }
 
@@ -130,16 +130,16 @@ impl SkyDnsSettings {
 }
 
 /// A comma-separated list of apexes and networks, such as `example.org,10.0.0.0/24`.
-pub fn zones_of(text: &str) -> Result<SkyDnsZones, Misfit> {
+pub fn zones_of(text: &str) -> Result<SkyDnsZones, ParseError> {
     let items = parse::items(text).into_iter().map(zones_of_item).collect::<Result<Vec<_>, _>>()?;
     let text = join(&items, ToString::to_string);
     Ok(SkyDnsZones { text, apexes: items.into_iter().flat_map(|item| item.apexes).collect() })
 }
 
-fn zones_of_item(text: &str) -> Result<SkyDnsZones, Misfit> {
+fn zones_of_item(text: &str) -> Result<SkyDnsZones, ParseError> {
     let apexes = match reverse_zones(text) {
         Some(Ok(apexes)) => apexes,
-        Some(Err(error)) => return Err(Misfit::new(error.to_string(), "write a network such as 10.0.0.0/24")),
+        Some(Err(error)) => return Err(ParseError::new(error.to_string(), "write a network such as 10.0.0.0/24")),
         None => vec![parse::apex(text)?],
     };
     let text = if let [apex] = &apexes[..]
@@ -152,10 +152,13 @@ fn zones_of_item(text: &str) -> Result<SkyDnsZones, Misfit> {
     Ok(SkyDnsZones { text, apexes })
 }
 
-pub(super) fn endpoint(text: &str) -> Result<String, Misfit> {
+pub(super) fn endpoint(text: &str) -> Result<String, ParseError> {
     let rest = text.strip_prefix("http://").or_else(|| text.strip_prefix("https://"));
     match rest.map(|rest| rest.trim_end_matches('/')) {
         Some(rest) if !rest.is_empty() && !rest.contains('/') => Ok(text.trim_end_matches('/').to_owned()),
-        _ => Err(Misfit::new(format!("`{text}` is not an etcd endpoint"), "write http://127.0.0.1:2379 or https://…")),
+        _ => Err(ParseError::new(
+            format!("`{text}` is not an etcd endpoint"),
+            "write http://127.0.0.1:2379 or https://…",
+        )),
     }
 }

@@ -1,4 +1,4 @@
-//! `tracing`: where spans go.
+//! `tracing`: export of traces to an OpenTelemetry collector.
 
 use std::path::PathBuf;
 
@@ -6,16 +6,16 @@ use http::{Uri, uri::Scheme};
 
 use super::{
     layers::{Layers, Setting},
-    parse::Misfit,
+    parse::ParseError,
     schema,
 };
 
 /// `tracing`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TracingSettings {
-    /// `endpoint`: a collector that takes OTLP over gRPC; none: nothing is exported.
+    /// `endpoint`: a collector that takes OTLP over gRPC; `None` means nothing is exported.
     pub endpoint: Setting<Option<Uri>>,
-    /// `ca`: trusted certificate authorities, in PEM format; none: those of the system.
+    /// `ca`: trusted certificate authorities, in PEM format; by default the system's roots.
     pub ca: Setting<Option<PathBuf>>,
     /// `sample`: one of this many traces is exported; at least 1.
     pub sample: Setting<u32>,
@@ -23,30 +23,30 @@ pub struct TracingSettings {
 
 /// Reads everything under `tracing`.
 pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Tracing) -> TracingSettings {
-    let faults = layers.findings.len();
+    let errors = layers.findings.len();
     let endpoint = layers.optional(&section.endpoint, None);
     let ca = layers.optional(&section.ca, None);
     let is_encrypted = endpoint.value.as_ref().is_some_and(|endpoint| endpoint.scheme() == Some(&Scheme::HTTPS));
-    if ca.value.is_some() && !is_encrypted && layers.findings.len() == faults {
+    if ca.value.is_some() && !is_encrypted && layers.findings.len() == errors {
         let help = "begin tracing.endpoint with https://, or take this out";
         layers.refuse_from(&section.ca, &ca.origin, "is set, but no endpoint has TLS", help);
     }
     TracingSettings { endpoint, ca, sample: layers.value(&section.sample, 1) }
 }
 
-/// Scheme, host and port.
-pub(super) fn collector(text: &str) -> Result<Uri, Misfit> {
+/// Parses a collector's URL, which has a scheme, host and port, and no path.
+pub(super) fn collector(text: &str) -> Result<Uri, ParseError> {
     if text.contains('@') {
-        return Err(Misfit::new("has credentials in it", "give them in the variable OTEL_EXPORTER_OTLP_HEADERS"));
+        return Err(ParseError::new("has credentials in it", "give them in the variable OTEL_EXPORTER_OTLP_HEADERS"));
     }
-    let is_whole = |uri: &Uri| {
+    let is_valid = |uri: &Uri| {
         matches!(uri.scheme_str(), Some("http" | "https"))
             && uri.port().is_some()
             && uri.path_and_query().is_none_or(|path| path == "/")
     };
-    text.parse().ok().filter(is_whole).ok_or_else(|| {
+    text.parse().ok().filter(is_valid).ok_or_else(|| {
         let help = "write http://collector:4317 or https://…, with the port of OTLP over gRPC and without a path";
-        Misfit::new(format!("`{text}` is not the address of a collector"), help)
+        ParseError::new(format!("`{text}` is not the address of a collector"), help)
     })
 }
 
@@ -64,7 +64,7 @@ mod tests {
     #[case("endpoint: 'https://me:hush@collector:4317'", "OTEL_EXPORTER_OTLP_HEADERS")]
     #[case("endpoint: 'http://collector:4317', ca: ca.pem", "begin tracing.endpoint with https://")]
     #[case("sample: 0", "tracing.sample")]
-    fn what_cannot_work_is_refused_with_what_would(#[case] section: &str, #[case] help: &str) {
+    fn invalid_values_are_refused_with_help(#[case] section: &str, #[case] help: &str) {
         let error = refused(&format!("version: 1\ntracing: {{{section}}}\n"));
         assert!(error.contains(help) && !error.contains("hush"), "{error}");
     }

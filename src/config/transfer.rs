@@ -1,8 +1,8 @@
 //! `serve.zones[].transfer` and `serve.transfer`: who may transfer a zone, and who is notified of changes.
 //!
-//! `allow` alone grants access by address, `keys` alone by key; if both are set, both must match. `rules` is a list of
-//! such pairs, of which one must match. What a zone does not set it takes from `serve.transfer`, which by default
-//! admits this machine only: a forgotten setting does not expose a zone.
+//! `allow` grants access by address and `keys` by TSIG key; if both are set, both must match. `rules` is a list of such
+//! pairs, of which one must match. A zone inherits unset keys from `serve.transfer`. That allows only loopback by
+//! default, so a forgotten setting does not expose a zone.
 
 use std::{
     collections::BTreeSet,
@@ -16,21 +16,21 @@ use mcdns_serve::{AccessList, AccessRule, Network, Secondary, TransferLimits, Zo
 use super::{
     field::{Entries, Field, List},
     layers::{Layers, join},
-    parse::{self, Misfit},
+    parse::{self, ParseError},
     schema,
 };
 
-/// Port of secondaries unless set.
+/// The default port of a secondary.
 const DNS_PORT: u16 = 53;
 
 /// `transfer` of one zone.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TransferSettings {
-    /// Who may transfer it; none: as `serve.transfer` says.
+    /// Who may transfer the zone; `None` inherits `serve.transfer`.
     pub access: Option<AccessList>,
-    /// Who is notified of changes; none: as `serve.transfer` says.
+    /// Who is notified of changes; `None` inherits `serve.transfer`.
     pub notify: Option<Vec<Secondary>>,
-    /// Source addresses for secondaries without one of their own; none: as `serve.transfer` says.
+    /// The default source addresses of NOTIFY messages; `None` inherits `serve.transfer`.
     pub sources: Option<Vec<IpAddr>>,
 }
 
@@ -64,7 +64,7 @@ pub(super) fn read_default(
         rules,
     };
     let access = if layers.findings.len() == errors { access.list() } else { Ok(None) };
-    let transfer = access.map_err(|(key, Misfit { message, help })| match key {
+    let transfer = access.map_err(|(key, ParseError { message, help })| match key {
         AccessKey::Allow => layers.refuse_from(&section.allow, &allow.origin, &message, &help),
         AccessKey::Keys => layers.refuse_from(&section.keys, &keys.origin, &message, &help),
         AccessKey::Rules => layers.refuse_from(&section.rules, &allow.origin, &message, &help),
@@ -75,7 +75,7 @@ pub(super) fn read_default(
 /// Reads `serve.transfer.notifySource`: at most one address of each family.
 pub(super) fn read_sources(layers: &mut Layers<'_>, section: &schema::Transfer) -> Vec<IpAddr> {
     let sources = layers.values(&section.notify_source, Vec::new(), None);
-    if let Err(Misfit { message, help }) = one_of_each_family(&sources.value) {
+    if let Err(ParseError { message, help }) = one_of_each_family(&sources.value) {
         layers.refuse_from(&section.notify_source, &sources.origin, &message, &help);
     }
     sources.value
@@ -93,7 +93,7 @@ pub(super) fn read_limits(layers: &mut Layers<'_>, section: &schema::Transfer) -
     }
 }
 
-/// The servers of `notify`; those without a source address get the one of their family in `sources`.
+/// Gives each secondary without a source address the address of its family in `sources`.
 pub(super) fn with_sources(notify: &[Secondary], sources: &[IpAddr]) -> Vec<Secondary> {
     let with_source = |secondary: &Secondary| {
         let of_family = |source: &&IpAddr| source.is_ipv4() == secondary.address.is_ipv4();
@@ -121,14 +121,14 @@ pub(super) fn read(
         layers.row(&section.notify_source, join(all, ToString::to_string));
         layers.check(&section.notify_source, one_of_each_family(all));
     });
-    // A list that is incomplete because of an error must not cause another.
+    // Invalid items were dropped, so checking the lists would report follow-up errors.
     if layers.findings.len() > errors {
         return TransferSettings::default();
     }
-    let access = Access { allow, keys, rules }.list().unwrap_or_else(|(key, misfit)| match key {
-        AccessKey::Allow => layers.check(&section.allow, Err(misfit)),
-        AccessKey::Keys => layers.check(&section.keys, Err(misfit)),
-        AccessKey::Rules => layers.check(&section.rules, Err(misfit)),
+    let access = Access { allow, keys, rules }.list().unwrap_or_else(|(key, error)| match key {
+        AccessKey::Allow => layers.check(&section.allow, Err(error)),
+        AccessKey::Keys => layers.check(&section.keys, Err(error)),
+        AccessKey::Rules => layers.check(&section.rules, Err(error)),
     });
     TransferSettings { access, notify, sources }
 }
@@ -140,21 +140,21 @@ enum AccessKey {
 }
 
 impl Access {
-    /// The access list; none if nothing is set. The error names the key that is wrong.
-    fn list(self) -> Result<Option<AccessList>, (AccessKey, Misfit)> {
+    /// The access list; `None` if nothing is set. The error names the key that is wrong.
+    fn list(self) -> Result<Option<AccessList>, (AccessKey, ParseError)> {
         let rules = match (self.rules, self.allow, self.keys) {
             (Some(rules), None, None) => rules,
             (Some(_), ..) => {
                 let help = "write {allow: […], keys: […]} into the list of rules";
-                return Err((AccessKey::Rules, Misfit::new("cannot be combined with allow or keys", help)));
+                return Err((AccessKey::Rules, ParseError::new("cannot be combined with allow or keys", help)));
             }
             (None, None, None) => return Ok(None),
             (None, _, Some(keys)) if keys.is_empty() => {
-                return Err((AccessKey::Keys, Misfit::new("is empty", "name a key, or remove it")));
+                return Err((AccessKey::Keys, ParseError::new("is empty", "name a key, or remove it")));
             }
             (None, Some(allow), Some(_)) if allow.is_empty() => {
                 let help = "remove it to accept the keys from any address, or name addresses";
-                return Err((AccessKey::Allow, Misfit::new("is empty, but both allow and keys must match", help)));
+                return Err((AccessKey::Allow, ParseError::new("is empty, but both allow and keys must match", help)));
             }
             // `allow: []` means nobody.
             (None, Some(allow), None) if allow.is_empty() => Vec::new(),
@@ -221,52 +221,55 @@ fn read_secondary(
 }
 
 /// `192.0.2.53`, `192.0.2.53:5300`, `2001:db8::53`, `[2001:db8::53]:5300`.
-pub(super) fn secondary(text: &str) -> Result<Secondary, Misfit> {
+pub(super) fn secondary(text: &str) -> Result<Secondary, ParseError> {
     let parsed = text.parse::<IpAddr>().map(|address| SocketAddr::new(address, DNS_PORT));
     let address = parsed.or_else(|_| text.parse::<SocketAddr>()).map_err(|_| {
         let help = "write 192.0.2.53, or with a port other than 53: 192.0.2.53:5300, [2001:db8::53]:5300";
-        Misfit::new(format!("`{text}` is not the address of a server"), help)
+        ParseError::new(format!("`{text}` is not the address of a server"), help)
     })?;
     if address.ip().is_unspecified() || address.ip().is_multicast() || address.port() == 0 {
-        return Err(Misfit::new(format!("`{text}` is not an address that messages can be sent to"), "name one server"));
+        return Err(ParseError::new(
+            format!("`{text}` is not an address that messages can be sent to"),
+            "name one server",
+        ));
     }
     Ok(Secondary { address, key: None, source: None })
 }
 
 /// An address to send from.
-pub(super) fn source(text: &str) -> Result<IpAddr, Misfit> {
+pub(super) fn source(text: &str) -> Result<IpAddr, ParseError> {
     let address = parse::address(text)?;
     if address.is_unspecified() || address.is_multicast() {
-        let misfit = format!("`{text}` is not an address that messages can be sent from");
-        return Err(Misfit::new(misfit, "write an address of this machine, or remove it to use any"));
+        let message = format!("`{text}` is not an address that messages can be sent from");
+        return Err(ParseError::new(message, "write an address of this machine, or remove it to use any"));
     }
     Ok(address)
 }
 
-fn one_of_each_family(sources: &[IpAddr]) -> Result<(), Misfit> {
+fn one_of_each_family(sources: &[IpAddr]) -> Result<(), ParseError> {
     let many = |is_of_family: fn(&IpAddr) -> bool| sources.iter().filter(|source| is_of_family(source)).count() > 1;
     if many(IpAddr::is_ipv4) || many(IpAddr::is_ipv6) {
         let help = "keep one for IPv4 and one for IPv6; a single secondary can have another: {address: …, source: …}";
-        return Err(Misfit::new("has two addresses of one family", help));
+        return Err(ParseError::new("has two addresses of one family", help));
     }
     Ok(())
 }
 
 /// `192.0.2.1`, `192.0.2.0/24`, `2001:db8::/32`.
-pub(super) fn network(text: &str) -> Result<Network, Misfit> {
+pub(super) fn network(text: &str) -> Result<Network, ParseError> {
     const HELP: &str = "write an address or a prefix: 192.0.2.1, 192.0.2.0/24, 2001:db8::/32";
-    let misfit = || Misfit::new(format!("`{text}` is neither an address nor a prefix"), HELP);
+    let error = || ParseError::new(format!("`{text}` is neither an address nor a prefix"), HELP);
     if text == "any" {
         let help = "write 0.0.0.0/0 and ::/0 if you really mean everyone";
-        return Err(Misfit::new("`any` is neither an address nor a prefix", help));
+        return Err(ParseError::new("`any` is neither an address nor a prefix", help));
     }
     let (address, prefix) = text.split_once('/').map_or((text, None), |(address, prefix)| (address, Some(prefix)));
-    let address: IpAddr = address.parse().map_err(|_| misfit())?;
+    let address: IpAddr = address.parse().map_err(|_| error())?;
     let bits = if address.is_ipv4() { 32 } else { 128 };
     let prefix = match prefix {
         None => bits,
         Some(prefix) => {
-            let long = || Misfit::new(format!("`{text}` must have a prefix length from 0 to {bits}"), HELP);
+            let long = || ParseError::new(format!("`{text}` must have a prefix length from 0 to {bits}"), HELP);
             prefix.parse::<u8>().ok().filter(|prefix| *prefix <= bits).ok_or_else(long)?
         }
     };
@@ -274,7 +277,7 @@ pub(super) fn network(text: &str) -> Result<Network, Misfit> {
     let start = first_address(network);
     if start != address {
         let message = format!("`{text}` has bits set after its prefix");
-        return Err(Misfit::new(message, format!("write {start}/{prefix}, or {address} for the single address")));
+        return Err(ParseError::new(message, format!("write {start}/{prefix}, or {address} for the single address")));
     }
     Ok(network)
 }
@@ -293,7 +296,7 @@ fn first_address(network: Network) -> IpAddr {
     }
 }
 
-pub(super) fn key_reference(text: &str, known: &BTreeSet<OwnerName>) -> Result<OwnerName, Misfit> {
+pub(super) fn key_reference(text: &str, known: &BTreeSet<OwnerName>) -> Result<OwnerName, ParseError> {
     let name = OwnerName::parse(text).ok().filter(|name| known.contains(name));
     name.ok_or_else(|| {
         let names: Vec<String> = known.iter().map(ToString::to_string).collect();
@@ -302,17 +305,13 @@ pub(super) fn key_reference(text: &str, known: &BTreeSet<OwnerName>) -> Result<O
             None if names.is_empty() => "name the key under serve.keys".to_owned(),
             None => format!("known keys are {}", names.join(", ")),
         };
-        Misfit::new(format!("there is no key `{text}`"), help)
+        ParseError::new(format!("there is no key `{text}`"), help)
     })
 }
 
 pub(super) fn show_network(network: &Network) -> String {
-    let whole = if network.address.is_ipv4() { 32 } else { 128 };
-    if network.prefix == whole {
-        network.address.to_string()
-    } else {
-        format!("{}/{}", network.address, network.prefix)
-    }
+    let bits = if network.address.is_ipv4() { 32 } else { 128 };
+    if network.prefix == bits { network.address.to_string() } else { format!("{}/{}", network.address, network.prefix) }
 }
 
 pub(super) fn show_secondary(secondary: &Secondary) -> String {
@@ -357,13 +356,13 @@ mod tests {
             ("192.0.2.0/", "192.0.2.0/24"),
             ("localhost", "192.0.2.0/24"),
         ] {
-            let misfit = network(text).expect_err(text);
-            assert!(misfit.help.contains(help), "{text}: {misfit:?}");
+            let error = network(text).expect_err(text);
+            assert!(error.help.contains(help), "{text}: {error:?}");
         }
     }
 
     #[test]
-    fn secondaries_have_port_53_unless_it_is_said() {
+    fn secondaries_default_to_port_53() {
         for (text, shown) in [
             ("192.0.2.53", "192.0.2.53:53"),
             ("192.0.2.53:5300", "192.0.2.53:5300"),

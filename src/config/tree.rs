@@ -1,7 +1,7 @@
 //! YAML as a tree in which every node knows its line and column.
 //!
-//! Reading into plain structs would stop at the first fault; the tree lets the reader report all of them. What a scalar
-//! means is for the setting to say: the version `1.10` is not the number 1.1, and the zone `no` is not false.
+//! Deserializing into plain structs would stop at the first error; the tree allows reporting all of them. Scalars stay
+//! text until a setting parses them, so the version `1.10` is not the number 1.1, and the zone `no` is not false.
 
 use std::{fmt, ops::Range, sync::Arc};
 
@@ -17,7 +17,7 @@ use serde_saphyr::Spanned;
 
 use crate::FILE_LIMIT;
 
-/// Most keys, values, lists and mappings in a file, counting each use of an alias.
+/// Maximum number of keys, values, lists and mappings in a file, counting each use of an alias.
 const NODE_LIMIT: usize = 250_000;
 
 /// A node of the file.
@@ -28,11 +28,11 @@ pub(super) struct Node {
     /// From 1.
     pub(super) column: u32,
     pub(super) content: Content,
-    /// Where the file has it, in octets, if it is what YAML takes for a number or a truth value: not in quotes.
+    /// The byte range in the file, for an unquoted scalar that YAML parses as a number or boolean.
     bare: Option<Range<usize>>,
 }
 
-/// What a node holds.
+/// The value of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Content {
     /// Nothing, or `null`.
@@ -54,7 +54,7 @@ pub(super) struct Key {
 }
 
 impl Node {
-    /// Reads the text of a settings file; an empty one is an empty mapping.
+    /// Parses a settings file. An empty file is an empty mapping.
     pub(super) fn parse(text: &str, file: &Arc<str>) -> Result<Self, Box<Finding>> {
         // The budget counts expanded aliases, so their number needs no limit of its own.
         let budget = serde_saphyr::budget! {
@@ -69,7 +69,7 @@ impl Node {
             }
             Ok(None) => Ok(Self { line: 1, column: 1, content: Content::Map(Vec::new()), bare: None }),
             Err(error) => {
-                let (line, column) = error.location().map_or((0, 0), place_of);
+                let (line, column) = error.location().map_or((0, 0), line_and_column);
                 let error = error.without_snippet();
                 if matches!(error, serde_saphyr::Error::MultipleDocuments { .. }) {
                     let message = "a single file is read as settings, and these are one YAML document";
@@ -82,8 +82,7 @@ impl Node {
                     let help = format!("stay within {} and {NODE_LIMIT} values", ByteSize(FILE_LIMIT.into()));
                     return Err(Box::new(Finding::new(FindingCode::Syntax, message).at(file, line, column).help(help)));
                 }
-                // The place is printed before the message already, and advice on how to change the parser helps no
-                // user.
+                // Drop the position, which the finding already has, and advice about the parser's options.
                 let ends = [" at line ", ", set DuplicateKeyPolicy", "\n"].map(|end| message.find(end));
                 if let Some(end) = ends.into_iter().flatten().min() {
                     message.truncate(end);
@@ -94,7 +93,7 @@ impl Node {
         }
     }
 
-    /// What a mapping holds under a key; none for anything else.
+    /// The value of a key, if this node is a mapping.
     pub(super) fn child(&self, key: &str) -> Option<&Self> {
         match &self.content {
             Content::Map(entries) => entries.iter().find(|(known, _)| known.text == key).map(|(_, node)| node),
@@ -102,7 +101,7 @@ impl Node {
         }
     }
 
-    /// The items of a list; none for anything else.
+    /// The items of a list; empty for any other node.
     pub(super) fn items(&self) -> &[Self] {
         match &self.content {
             Content::List(items) => items,
@@ -128,17 +127,17 @@ impl Node {
         if let Content::Scalar(text) = &self.content { Some(text) } else { None }
     }
 
-    /// True for what YAML takes for a number or a truth value.
+    /// Whether this is an unquoted number or boolean.
     pub(super) fn is_bare(&self) -> bool {
         self.bare.is_some()
     }
 
-    /// Gives bare scalars the text that they have in the file.
+    /// Restores the literal text of unquoted numbers and booleans.
     fn restore(&mut self, file: &str) {
         match &mut self.content {
             Content::Nothing => {}
             Content::Scalar(text) => {
-                let written = self.bare.clone().and_then(|place| file.get(place));
+                let written = self.bare.clone().and_then(|range| file.get(range));
                 if let Some(written) = written.filter(|written| !written.is_empty()) {
                     written.trim_end().clone_into(text);
                 }
@@ -163,9 +162,9 @@ impl Content {
 
 impl<'de> Deserialize<'de> for Node {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let spanned = Spanned::<Read>::deserialize(deserializer)?;
-        let (line, column) = place_of(spanned.referenced);
-        let Read { content, is_bare } = spanned.value;
+        let spanned = Spanned::<Parsed>::deserialize(deserializer)?;
+        let (line, column) = line_and_column(spanned.referenced);
+        let Parsed { content, is_bare } = spanned.value;
         let span = spanned.defined.span();
         let octets = |number: Option<u64>| number.and_then(|number| usize::try_from(number).ok()).unwrap_or_default();
         let (start, length) = (octets(span.byte_offset()), octets(span.byte_len()));
@@ -176,85 +175,85 @@ impl<'de> Deserialize<'de> for Node {
 impl<'de> Deserialize<'de> for Key {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let spanned = Spanned::<String>::deserialize(deserializer)?;
-        let (line, column) = place_of(spanned.referenced);
+        let (line, column) = line_and_column(spanned.referenced);
         Ok(Self { line, column, text: spanned.value })
     }
 }
 
-/// Content as the reader of YAML understands it.
-struct Read {
+/// A node's content as the YAML parser delivers it.
+struct Parsed {
     content: Content,
     is_bare: bool,
 }
 
-impl Read {
+impl Parsed {
     fn bare(value: &impl ToString) -> Self {
         Self { content: Content::Scalar(value.to_string()), is_bare: true }
     }
 }
 
-impl From<Content> for Read {
+impl From<Content> for Parsed {
     fn from(content: Content) -> Self {
         Self { content, is_bare: false }
     }
 }
 
-impl<'de> Deserialize<'de> for Read {
+impl<'de> Deserialize<'de> for Parsed {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(ReadVisitor)
+        deserializer.deserialize_any(ParsedVisitor)
     }
 }
 
-struct ReadVisitor;
+struct ParsedVisitor;
 
-impl<'de> Visitor<'de> for ReadVisitor {
-    type Value = Read;
+impl<'de> Visitor<'de> for ParsedVisitor {
+    type Value = Parsed;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("YAML")
     }
 
-    fn visit_unit<E: de::Error>(self) -> Result<Read, E> {
+    fn visit_unit<E: de::Error>(self) -> Result<Parsed, E> {
         Ok(Content::Nothing.into())
     }
 
-    fn visit_none<E: de::Error>(self) -> Result<Read, E> {
+    fn visit_none<E: de::Error>(self) -> Result<Parsed, E> {
         Ok(Content::Nothing.into())
     }
 
-    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Read, D::Error> {
+    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Parsed, D::Error> {
         deserializer.deserialize_any(self)
     }
 
-    fn visit_bool<E: de::Error>(self, value: bool) -> Result<Read, E> {
-        Ok(Read::bare(&value))
+    fn visit_bool<E: de::Error>(self, value: bool) -> Result<Parsed, E> {
+        Ok(Parsed::bare(&value))
     }
 
-    fn visit_i64<E: de::Error>(self, value: i64) -> Result<Read, E> {
-        Ok(Read::bare(&value))
+    fn visit_i64<E: de::Error>(self, value: i64) -> Result<Parsed, E> {
+        Ok(Parsed::bare(&value))
     }
 
-    fn visit_u64<E: de::Error>(self, value: u64) -> Result<Read, E> {
-        Ok(Read::bare(&value))
+    fn visit_u64<E: de::Error>(self, value: u64) -> Result<Parsed, E> {
+        Ok(Parsed::bare(&value))
     }
 
-    fn visit_i128<E: de::Error>(self, value: i128) -> Result<Read, E> {
-        Ok(Read::bare(&value))
+    fn visit_i128<E: de::Error>(self, value: i128) -> Result<Parsed, E> {
+        Ok(Parsed::bare(&value))
     }
 
-    fn visit_u128<E: de::Error>(self, value: u128) -> Result<Read, E> {
-        Ok(Read::bare(&value))
+    fn visit_u128<E: de::Error>(self, value: u128) -> Result<Parsed, E> {
+        Ok(Parsed::bare(&value))
     }
 
-    fn visit_f64<E: de::Error>(self, value: f64) -> Result<Read, E> {
-        Ok(Read::bare(&value))
+    fn visit_f64<E: de::Error>(self, value: f64) -> Result<Parsed, E> {
+        Ok(Parsed::bare(&value))
     }
 
-    fn visit_str<E: de::Error>(self, value: &str) -> Result<Read, E> {
+    fn visit_str<E: de::Error>(self, value: &str) -> Result<Parsed, E> {
         Ok(Content::Scalar(value.to_owned()).into())
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut sequence: A) -> Result<Read, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut sequence: A) -> Result<Parsed, A::Error> {
         let mut items = Vec::new();
         while let Some(item) = sequence.next_element()? {
             items.push(item);
@@ -262,7 +261,7 @@ impl<'de> Visitor<'de> for ReadVisitor {
         Ok(Content::List(items).into())
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Read, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Parsed, A::Error> {
         let mut entries = Vec::new();
         while let Some(entry) = map.next_entry()? {
             entries.push(entry);
@@ -271,7 +270,7 @@ impl<'de> Visitor<'de> for ReadVisitor {
     }
 }
 
-/// Names what copying from a web page leaves behind, which the parser reports obscurely.
+/// Detects artefacts of copying from a web page, which the parser reports obscurely.
 fn paste_hint(text: &str) -> Option<String> {
     text.lines().zip(1..).find_map(|(line, number): (_, usize)| {
         if line.starts_with("```") {
@@ -282,7 +281,7 @@ fn paste_hint(text: &str) -> Option<String> {
     })
 }
 
-fn place_of(location: serde_saphyr::Location) -> (u32, u32) {
+fn line_and_column(location: serde_saphyr::Location) -> (u32, u32) {
     let bounded = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
     (bounded(location.line()), bounded(location.column()))
 }

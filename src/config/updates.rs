@@ -8,7 +8,7 @@ use mcdns_model::endpoint::why_not_updatable;
 use super::{
     field::Field,
     layers::{Layers, join},
-    parse::Misfit,
+    parse::ParseError,
     schema,
     transfer::key_reference,
 };
@@ -20,9 +20,9 @@ const EXAMPLE: &str = "write {key: acme, names: [\"_acme-challenge.*\"], types: 
 pub struct Grant {
     /// The name of a TSIG key.
     pub key: OwnerName,
-    /// One must match.
+    /// The names that the key may change.
     pub names: Vec<NamePattern>,
-    /// ANY stands for all that updates can set.
+    /// The types that the key may change. ANY means all updatable types.
     pub types: Vec<RecordType>,
 }
 
@@ -58,7 +58,7 @@ impl NamePattern {
     }
 
     /// False if no name of the zone can match.
-    fn fits(&self, apex: &OwnerName) -> bool {
+    fn can_match_in(&self, apex: &OwnerName) -> bool {
         let mut suffixes = std::iter::successors(Some(self.0.clone()), OwnerName::parent);
         let tail = suffixes.find(|suffix| suffix.labels().all(|label| label != b"*"));
         tail.is_some_and(|tail| tail.is_at_or_below(apex) || tail != self.0 && apex.is_at_or_below(&tail))
@@ -71,20 +71,24 @@ impl fmt::Display for NamePattern {
     }
 }
 
-pub(super) fn pattern(text: &str) -> Result<NamePattern, Misfit> {
+pub(super) fn pattern(text: &str) -> Result<NamePattern, ParseError> {
     let help = "write a name such as _acme-challenge.* or *.dyn.example.com";
-    let name = OwnerName::parse(text).map_err(|error| Misfit::new(format!("`{text}` is not a name: {error}"), help))?;
+    let name =
+        OwnerName::parse(text).map_err(|error| ParseError::new(format!("`{text}` is not a name: {error}"), help))?;
     if name.labels().any(|label| label.len() > 1 && label.contains(&b'*')) {
-        return Err(Misfit::new(format!("`{text}` has * as part of a label, but it stands for whole labels"), help));
+        return Err(ParseError::new(
+            format!("`{text}` has * as part of a label, but it stands for whole labels"),
+            help,
+        ));
     }
     Ok(NamePattern(name))
 }
 
-pub(super) fn record_type(text: &str) -> Result<RecordType, Misfit> {
-    let unknown = |_| Misfit::new(format!("`{text}` is not a record type"), "write a type such as TXT, or ANY");
+pub(super) fn record_type(text: &str) -> Result<RecordType, ParseError> {
+    let unknown = |_| ParseError::new(format!("`{text}` is not a record type"), "write a type such as TXT, or ANY");
     let record_type: RecordType = text.parse().map_err(unknown)?;
     match why_not_updatable(record_type).filter(|_| record_type != RecordType::ANY) {
-        Some(why) => Err(Misfit::new(format!("updates cannot set {record_type}: {why}"), "remove the type")),
+        Some(why) => Err(ParseError::new(format!("updates cannot set {record_type}: {why}"), "remove the type")),
         None => Ok(record_type),
     }
 }
@@ -113,8 +117,8 @@ fn read_grant(
 ) -> Option<Grant> {
     let in_zone = |text: &str| {
         let help = format!("write the full name, such as {}.{apex}", text.trim_end_matches('.'));
-        let outside = || Misfit::new(format!("`{text}` matches no name in {apex}"), help);
-        Some(pattern(text)?).filter(|pattern| pattern.fits(apex)).ok_or_else(outside)
+        let outside = || ParseError::new(format!("`{text}` matches no name in {apex}"), help);
+        Some(pattern(text)?).filter(|pattern| pattern.can_match_in(apex)).ok_or_else(outside)
     };
     let errors = layers.findings.len();
     let key = layers.parse_with(&entry.key, |text| key_reference(text, keys));

@@ -10,7 +10,7 @@ use super::{
     field::{Field, Values},
     formats::Range,
     layers::{Layers, Origin, Setting, join},
-    parse::Misfit,
+    parse::ParseError,
     schema::{self, Document},
 };
 
@@ -22,13 +22,13 @@ pub(super) struct ViewSettings {
 }
 
 impl Settings {
-    /// `serve.views`, in order; empty without views. It is no interface.
+    /// `serve.views`, in order; empty without views. Not part of the stable API.
     #[doc(hidden)]
     pub fn views(&self) -> &[View] {
         &self.views.list.value
     }
 
-    /// The view that DNSEndpoints are written from; `None` without views. It is no interface.
+    /// The view that DNSEndpoints are written from; `None` without views. Not part of the stable API.
     #[doc(hidden)]
     pub fn dns_endpoint_view(&self) -> Option<&str> {
         self.views().last().map(|last| self.views.dns_endpoints.value.as_deref().unwrap_or(&last.name))
@@ -85,7 +85,7 @@ pub(super) fn check(layers: &mut Layers<'_>, document: &Document, settings: &Set
     if views.len() != document.serve.views.len() || settings.is_agent() {
         return;
     }
-    if let Some(Misfit { message, help }) = chosen.value.as_deref().and_then(|name| find(views, name).err()) {
+    if let Some(ParseError { message, help }) = chosen.value.as_deref().and_then(|name| find(views, name).err()) {
         layers.refuse_from(&document.dns_endpoints.view, &chosen.origin, &message, &help);
     }
     let mut published: Vec<_> = chosen.value.as_deref().into_iter().collect();
@@ -112,14 +112,14 @@ pub(super) fn check(layers: &mut Layers<'_>, document: &Document, settings: &Set
     }
 }
 
-fn find<'a>(views: &'a [View], name: &str) -> Result<&'a str, Misfit> {
+fn find<'a>(views: &'a [View], name: &str) -> Result<&'a str, ParseError> {
     let names = || views.iter().map(|view| &*view.name);
     names().find(|known| *known == name).ok_or_else(|| {
         let help = match views {
             [] => "add the view to serve.views, or remove this key".to_owned(),
             _ => suggestion(name, names(), "views"),
         };
-        Misfit::new(format!("`{name}` is not in serve.views"), help)
+        ParseError::new(format!("`{name}` is not in serve.views"), help)
     })
 }
 
@@ -134,16 +134,16 @@ fn is_shadowed(view: &View, earlier: &[View]) -> bool {
         || view.clients.as_ref().is_some_and(|ranges| ranges.iter().all(is_taken))
 }
 
-pub(super) fn name(text: &str) -> Result<String, Misfit> {
+pub(super) fn name(text: &str) -> Result<String, ParseError> {
     if mcdns_model::level_label(text).is_some_and(|label| *label == *text) {
         return Ok(text.to_owned());
     }
     let help = "write up to 63 lower-case letters, digits and inner hyphens, such as internal";
-    Err(Misfit::new(format!("`{text}` is not a valid view name"), help))
+    Err(ParseError::new(format!("`{text}` is not a valid view name"), help))
 }
 
-pub(super) fn range(text: &str) -> Result<AddressRange, Misfit> {
-    text.parse().map_err(|message: String| Misfit::new(message, "write a list such as [private, 192.0.2.0/24]"))
+pub(super) fn range(text: &str) -> Result<AddressRange, ParseError> {
+    text.parse().map_err(|message: String| ParseError::new(message, "write a list such as [private, 192.0.2.0/24]"))
 }
 
 #[cfg(test)]
@@ -152,7 +152,7 @@ mod tests {
 
     use crate::{
         Flags, Settings,
-        tests::{refused, resolve_beside},
+        tests::{refused, resolve_with_files},
     };
 
     const TWO: &str = "[{name: internal, clients: [10.0.0.0/8], addresses: private}, {name: public}]";
@@ -162,7 +162,7 @@ mod tests {
     }
 
     fn settings(views: &str, rest: &str) -> Settings {
-        resolve_beside(&[], &file(views, rest), &[], &Flags::default()).unwrap()
+        resolve_with_files(&[], &file(views, rest), &[], &Flags::default()).unwrap()
     }
 
     fn publisher(view: &str) -> String {

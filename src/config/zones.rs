@@ -12,7 +12,7 @@ use super::{
     dnssec::{self, DnssecSettings},
     field::Field,
     layers::{Layers, join},
-    parse::{self, Misfit},
+    parse::{self, ParseError},
     schema,
     transfer::{self, TransferSettings},
     updates::{self, Grant},
@@ -25,7 +25,7 @@ pub struct ZoneSettings {
     pub apex: OwnerName,
     /// A master file with static records.
     pub file: Option<PathBuf>,
-    /// Its name servers; empty: those of the Domain, or the default.
+    /// Its name servers; empty means those of the Domain, or the default.
     pub name_servers: Vec<NameServer>,
     /// The fields of its SOA record that are set.
     pub soa: SoaOptions,
@@ -60,7 +60,7 @@ pub(super) struct Zones {
     pub(super) signing_disabled: BTreeSet<OwnerName>,
 }
 
-/// Reads all zones, which may refer to `keys`; zones with faults are reported and left out.
+/// Reads all zones, which may refer to `keys`. Invalid zones are reported and skipped.
 pub(super) fn read(layers: &mut Layers<'_>, entries: &[Field<schema::Zone>], keys: &BTreeSet<OwnerName>) -> Zones {
     let mut zones = Zones::default();
     let mut apexes = BTreeSet::new();
@@ -75,8 +75,8 @@ pub(super) fn read(layers: &mut Layers<'_>, entries: &[Field<schema::Zone>], key
             }
             zones.list.push(zone);
         } else {
-            let misfit = Misfit::new(format!("`{}` is listed twice", zone.apex), "keep one of them");
-            layers.refuse_at(&entry.apex, entry, misfit);
+            let error = ParseError::new(format!("`{}` is listed twice", zone.apex), "keep one of them");
+            layers.refuse_at(&entry.apex, entry, error);
         }
     }
     zones

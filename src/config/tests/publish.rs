@@ -1,19 +1,11 @@
-//! `publish`: what is read, and every fault with its text.
+//! Parsing and validation of `publish`.
 
 use mcdns_core::plan::Policy;
 
-use super::{tests::refused, *};
-
-/// Settings from a file with this content.
-fn accepted(text: &str) -> Settings {
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("settings.yaml");
-    std::fs::write(&file, text).expect("written");
-    Settings::resolve(Some(&file), std::iter::empty(), &Flags::default()).unwrap_or_else(|error| panic!("{error}"))
-}
+use super::*;
 
 #[test]
-fn destinations_are_read_and_a_provider_s_own_settings_are_handed_on() {
+fn destinations_and_provider_sections_are_read() {
     let settings = accepted(
         "version: 1\npublish:\n  manager: prod\n  to:\n    \
          - {name: coredns, zones: [Example.COM.], etcd: {endpoints: [http://127.0.0.1:2379], lease: 60, prefix: '60'}}\n    \
@@ -32,7 +24,7 @@ fn destinations_are_read_and_a_provider_s_own_settings_are_handed_on() {
 }
 
 #[test]
-fn a_provider_is_told_what_was_written() {
+fn provider_settings_keep_their_literal_text() {
     let settings = accepted(
         "version: 1\npublish:\n  manager: 0012\n  to:\n    - name: aws\n      zones: [a.example]\n      route53:\n        \
          assumeRole: r\n        externalId: \"012345678901\"\n        zoneTags: {a: 0012, b: 1.10, c: no, d: '7'}\n        \
@@ -43,7 +35,7 @@ fn a_provider_is_told_what_was_written() {
     let expected = serde_json::json!({"assumeRole": "r", "externalId": "012345678901", "preferCname": true,
         "zoneTags": {"a": "0012", "b": "1.10", "c": "no", "d": "7"}, "endpoint": "http://me:secret@127.0.0.1"});
     assert_eq!(publish.to[0].provider.value, expected);
-    // The table has all of it, without secrets.
+    // The table lists all keys, with secrets redacted.
     let table = settings.describe();
     let value = |key: &str| {
         let path = format!("publish.to[0].{key} ");
@@ -54,7 +46,7 @@ fn a_provider_is_told_what_was_written() {
 }
 
 #[test]
-fn a_line_that_moves_is_no_change_of_a_provider() {
+fn provider_sections_are_equal_regardless_of_position() {
     let text = "publish: {manager: prod, to: [{name: aws, zones: [a.example], route53: {profile: dns}}]}\n";
     let publish = |text: &str| accepted(text).publish.value;
     assert_eq!(publish(&format!("version: 1\n{text}")), publish(&format!("version: 1\n# more\n{text}")));
@@ -73,7 +65,7 @@ fn a_changed_delegation_waits_for_the_next_start() {
 }
 
 #[test]
-fn every_fault_is_told_with_its_place() {
+fn invalid_entries_are_refused() {
     let to = |entry: &str| format!("version: 1\npublish:\n  manager: prod\n  to:\n    - {entry}\n");
     let rows = [
         (to("{name: a, zones: [a.test]}"), "names no provider"),

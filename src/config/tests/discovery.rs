@@ -4,10 +4,9 @@ use mcdns_core::discovery::SourceKind;
 use rstest::rstest;
 
 use super::*;
-use crate::tests::resolve_beside;
 
 fn resolve(sources: &str, environment: &[(&str, &str)]) -> Result<Settings, String> {
-    resolve_beside(&[], &format!("version: 1\nsources: {{{sources}}}\n"), environment, &Flags::default())
+    resolve_with_files(&[], &format!("version: 1\nsources: {{{sources}}}\n"), environment, &Flags::default())
 }
 
 #[rstest]
@@ -26,9 +25,9 @@ fn resolve(sources: &str, environment: &[(&str, &str)]) -> Result<Settings, Stri
 #[case("clusterSet: {cluster: ohio}, kubernetes: {hostOnly: true}", "`clusterSet` reads members")]
 #[case("discovery: {from: annotations}, kubernetes: {hostOnly: true}", "`annotations` reads members")]
 #[case("discovery: {selector: {matchExpressions: [{key: a, operator: In}]}}", "has no values")]
-fn a_source_that_cannot_work_is_refused(#[case] sources: &str, #[case] words: &str) {
+fn a_source_that_cannot_work_is_refused(#[case] sources: &str, #[case] expected: &str) {
     let error = resolve(sources, &[]).expect_err("refused");
-    assert!(error.contains(words), "{error}");
+    assert!(error.contains(expected), "{error}");
 }
 
 #[test]

@@ -3,10 +3,9 @@
 use rstest::rstest;
 
 use super::*;
-use crate::tests::{refused, resolve_beside};
 
 fn resolve(text: &str, environment: &[(&str, &str)], flags: &Flags) -> Result<Settings, String> {
-    resolve_beside(&[], &format!("version: 1\n{text}\n"), environment, flags)
+    resolve_with_files(&[], &format!("version: 1\n{text}\n"), environment, flags)
 }
 
 fn names<'a>(names: impl IntoIterator<Item = &'a OwnerName>) -> Vec<String> {
@@ -50,8 +49,8 @@ fn commas_separate_items_in_the_file_in_flags_and_in_variables() {
 #[case("192.0.2.1", "in-addr.arpa")]
 #[case("192.0.2.0/24", "in-addr.arpa")]
 fn a_zone_name_that_is_almost_certainly_a_mistake_is_refused(#[case] text: &str, #[case] help: &str) {
-    let misfit = parse::apex(text).expect_err("refused");
-    assert!(misfit.help.contains(help), "{misfit:?}");
+    let error = parse::apex(text).expect_err("refused");
+    assert!(error.help.contains(help), "{error:?}");
 }
 
 #[rstest]

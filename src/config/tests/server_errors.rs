@@ -1,8 +1,8 @@
-//! Every fault of the settings of the server, with its place and what would be right.
+//! The location, message and help of each error in `serve`.
 
 use rstest::rstest;
 
-use super::tests_server::refused;
+use super::server::refused;
 
 #[rstest]
 #[case(
@@ -365,9 +365,9 @@ use super::tests_server::refused;
     "serve.workers: `0` is not a valid number of workers",
     "write 1 to 1024, or remove it for one worker per core"
 )]
-fn each_fault_of_the_server_names_its_place_and_what_would_be_right(
+fn each_error_has_a_location_and_help(
     #[case] text: &str,
-    #[case] place: &str,
+    #[case] location: &str,
     #[case] message: &str,
     #[case] help: &str,
 ) {
@@ -375,8 +375,8 @@ fn each_fault_of_the_server_names_its_place_and_what_would_be_right(
     let first: Vec<_> = error.lines().take(2).collect();
     let (found, rest) = first[0].split_once(": error[refused-setting]: ").expect(&error);
     assert_eq!((rest, first[1]), (message, format!("  help: {help}").as_str()), "{error}");
-    // Columns behind the path of the folder of the test are not the same each time.
-    let place = place.strip_suffix(":0").unwrap_or(place);
-    assert!(found.starts_with(&format!("settings.yaml:{place}")), "{place}: {error}");
-    assert!(!error.contains("hush") && !error.contains("aHVzaA"), "a secret is told: {error}");
+    // Column 0 means any column, for cases where it depends on the length of the temporary path.
+    let location = location.strip_suffix(":0").unwrap_or(location);
+    assert!(found.starts_with(&format!("settings.yaml:{location}")), "{location}: {error}");
+    assert!(!error.contains("hush") && !error.contains("aHVzaA"), "a secret is leaked: {error}");
 }

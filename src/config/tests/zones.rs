@@ -26,7 +26,7 @@ fn file(serve: &str, zone: &str) -> String {
 #[case("*", "example.com", true)]
 #[case("www.example.com.", "www.example.com", true)]
 #[case("www.example.com", "a.www.example.com", false)]
-fn a_star_stands_for_one_or_more_labels(#[case] pattern: &str, #[case] name: &str, #[case] expected: bool) {
+fn a_star_matches_one_or_more_labels(#[case] pattern: &str, #[case] name: &str, #[case] expected: bool) {
     let settings =
         plain(&file("", &format!("update: [{{key: acme, names: '{pattern}', types: txt}}]"))).expect("valid");
     let (grant, name) = (&settings.updates.values().next().expect("a zone")[0], name.parse().expect("a name"));
@@ -51,7 +51,7 @@ fn a_star_stands_for_one_or_more_labels(#[case] pattern: &str, #[case] name: &st
 #[case("", "dnssec: {enabled: true}, transfer: {allow: 127.0.0.1}", "has secondaries")]
 #[case("transfer: {allow: 192.0.2.53}", "dnssec: {enabled: true}", "has secondaries")]
 #[case("transfer: {notify: 192.0.2.53}", "dnssec: {enabled: true}, transfer: {allow: []}", "has secondaries")]
-fn a_mistake_is_refused_with_its_place(#[case] serve: &str, #[case] zone: &str, #[case] expected: &str) {
+fn errors_have_a_location(#[case] serve: &str, #[case] zone: &str, #[case] expected: &str) {
     let error = refused(&file(serve, zone));
     assert!(error.starts_with("settings.yaml:5:") && error.contains(expected), "{error}");
     assert_eq!(error.matches("error[").count(), 1, "{error}");

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use mcdns_serve::{COOKIE_SECRET, DnstapOutput, RateLimit, Service, TransferLimits};
 use rstest::rstest;
 
-use super::{tests::resolve_beside, *};
+use super::*;
 
 /// 32 octets of 0, as base64.
 const SECRET: &str = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
@@ -27,7 +27,7 @@ fn accepted(text: &str) -> Settings {
 }
 
 fn with_variables(text: &str, environment: &[(&str, &str)]) -> Result<Settings, String> {
-    resolve_beside(&FILES, &format!("version: 1\n{text}"), environment, &Flags::default())
+    resolve_with_files(&FILES, &format!("version: 1\n{text}"), environment, &Flags::default())
 }
 
 pub(super) fn refused(text: &str) -> String {
@@ -105,14 +105,14 @@ fn every_option_of_a_listener_is_read() {
     assert_eq!((options.connections, options.connections_per_client), (50, 5));
     assert_eq!((options.idle.as_secs(), options.lifetime.as_secs()), (5, 600));
     let options = &listeners[1].options;
-    assert_eq!((options.connections, options.connections_per_client), (70, 70), "no client has more than all");
-    assert_eq!(options.lifetime, options.idle, "a connection lives as long as it may be silent");
+    assert_eq!((options.connections, options.connections_per_client), (70, 70), "capped by the total");
+    assert_eq!(options.lifetime, options.idle, "the lifetime is at least the idle timeout");
     let shown = "127.0.0.1:5300 (payload 1400; no transfers; no rate limit; connections 50; 5 per client; idle 5s; lifetime 10m)";
     assert!(settings.describe().contains(shown), "{}", settings.describe());
 }
 
 #[test]
-fn keys_come_from_the_file_or_from_files_of_their_own_and_are_never_shown() {
+fn keys_are_read_inline_or_from_files_and_never_shown() {
     let settings = accepted(&format!(
         "serve:
   keys:
@@ -131,7 +131,7 @@ fn keys_come_from_the_file_or_from_files_of_their_own_and_are_never_shown() {
     assert_eq!(row(&settings, "serve.keys[2].algorithm"), "hmac-sha512");
     let everything = format!("{}{settings:?}", settings.describe());
     assert!(!everything.contains("AAAA") && !everything.contains("aHVzaA"), "{everything}");
-    // The one of BIND has four octets where 64 would be right.
+    // The secret in `bind.key` has 4 octets instead of the recommended 64.
     let warnings: Vec<_> = settings.warnings.iter().map(ToString::to_string).collect();
     assert_eq!(warnings.len(), 1, "{warnings:?}");
     assert!(
@@ -143,7 +143,7 @@ fn keys_come_from_the_file_or_from_files_of_their_own_and_are_never_shown() {
 }
 
 #[test]
-fn without_a_word_transfers_are_for_this_machine_alone() {
+fn transfers_are_limited_to_loopback_by_default() {
     let policy = accepted("serve: {zones: [{apex: example.com}]}\n").policy();
     for apex in ["example.com", "example.net"] {
         let zone = policy.zone(&name(apex));
@@ -155,16 +155,16 @@ fn without_a_word_transfers_are_for_this_machine_alone() {
 }
 
 #[rstest]
-#[case("{allow: [192.0.2.0/24]}", "inside alone: yes; inside a: yes; outside a: no; outside alone: no")]
-#[case("{keys: [a]}", "inside alone: no; inside a: yes; outside a: yes; outside alone: no")]
-#[case("{allow: 192.0.2.0/24, keys: a}", "inside alone: no; inside a: yes; outside a: no; outside alone: no")]
-#[case("{allow: [192.0.2.0/24], keys: [b]}", "inside alone: no; inside a: no; outside a: no; outside alone: no")]
-#[case("{allow: []}", "inside alone: no; inside a: no; outside a: no; outside alone: no")]
+#[case("{allow: [192.0.2.0/24]}", "inside no key: yes; inside a: yes; outside a: no; outside no key: no")]
+#[case("{keys: [a]}", "inside no key: no; inside a: yes; outside a: yes; outside no key: no")]
+#[case("{allow: 192.0.2.0/24, keys: a}", "inside no key: no; inside a: yes; outside a: no; outside no key: no")]
+#[case("{allow: [192.0.2.0/24], keys: [b]}", "inside no key: no; inside a: no; outside a: no; outside no key: no")]
+#[case("{allow: []}", "inside no key: no; inside a: no; outside a: no; outside no key: no")]
 #[case(
     "{rules: [{allow: [192.0.2.0/24]}, {keys: [a]}]}",
-    "inside alone: yes; inside a: yes; outside a: yes; outside alone: no"
+    "inside no key: yes; inside a: yes; outside a: yes; outside no key: no"
 )]
-fn a_zone_is_given_to_whom_address_key_or_both_let_in(#[case] transfer: &str, #[case] expected: &str) {
+fn transfer_access_depends_on_address_key_or_both(#[case] transfer: &str, #[case] expected: &str) {
     let keys = format!("keys: [{{name: a, secret: {SECRET}}}, {{name: b, secret: {SECRET}}}]");
     for text in [
         format!("serve: {{{keys}, zones: [{{apex: example.com, transfer: {transfer}}}]}}\n"),
@@ -176,20 +176,20 @@ fn a_zone_is_given_to_whom_address_key_or_both_let_in(#[case] transfer: &str, #[
         let policy = accepted(&text).policy();
         let zone = policy.zone(&name("example.com"));
         let key = name("a");
-        let says = |from: &str, key| if zone.transfer.allows(address(from), key) { "yes" } else { "no" };
+        let allows = |from: &str, key| if zone.transfer.allows(address(from), key) { "yes" } else { "no" };
         let found = format!(
-            "inside alone: {}; inside a: {}; outside a: {}; outside alone: {}",
-            says("192.0.2.1", None),
-            says("192.0.2.1", Some(&key)),
-            says("198.51.100.1", Some(&key)),
-            says("198.51.100.1", None),
+            "inside no key: {}; inside a: {}; outside a: {}; outside no key: {}",
+            allows("192.0.2.1", None),
+            allows("192.0.2.1", Some(&key)),
+            allows("198.51.100.1", Some(&key)),
+            allows("198.51.100.1", None),
         );
         assert_eq!(found, expected, "{text}");
     }
 }
 
 #[test]
-fn secondaries_are_told_with_a_key_or_without() {
+fn secondaries_are_notified_with_an_optional_key() {
     let settings = accepted(&format!(
         "serve:
   keys: [{{name: a, secret: {SECRET}}}]
@@ -201,7 +201,7 @@ fn secondaries_are_told_with_a_key_or_without() {
 "
     ));
     let policy = settings.policy();
-    let told = |apex: &str| {
+    let notified = |apex: &str| {
         let zone = policy.zone(&name(apex));
         let show = |secondary: &mcdns_serve::Secondary| match &secondary.key {
             Some(key) => format!("{} {key}", secondary.address),
@@ -209,15 +209,15 @@ fn secondaries_are_told_with_a_key_or_without() {
         };
         zone.notify.iter().map(show).collect::<Vec<_>>()
     };
-    assert_eq!(told("example.com"), ["[2001:db8::53]:5300", "192.0.2.54:53 a"]);
-    assert!(told("example.net").is_empty());
-    assert_eq!(told("example.org"), ["192.0.2.53:53"]);
-    assert_eq!(told("other.example"), ["192.0.2.53:53"]);
+    assert_eq!(notified("example.com"), ["[2001:db8::53]:5300", "192.0.2.54:53 a"]);
+    assert!(notified("example.net").is_empty());
+    assert_eq!(notified("example.org"), ["192.0.2.53:53"]);
+    assert_eq!(notified("other.example"), ["192.0.2.53:53"]);
     assert_eq!(row(&settings, "serve.zones[0].transfer.notify"), "[2001:db8::53]:5300, 192.0.2.54:53 (a)");
 }
 
 #[test]
-fn secondaries_are_told_from_their_own_source_else_from_that_of_their_family() {
+fn the_notify_source_defaults_to_that_of_the_address_family() {
     let settings = accepted(
         "serve:
   transfer: {notify: [192.0.2.53, '2001:db8::53'], notifySource: [192.0.2.1, '2001:db8::1']}
@@ -228,17 +228,17 @@ fn secondaries_are_told_from_their_own_source_else_from_that_of_their_family() {
 ",
     );
     let policy = settings.policy();
-    let told = |apex: &str| {
+    let notified = |apex: &str| {
         let show = |secondary: &mcdns_serve::Secondary| match secondary.source {
             Some(source) => format!("{} from {source}", secondary.address),
             None => secondary.address.to_string(),
         };
         policy.zone(&name(apex)).notify.iter().map(show).collect::<Vec<_>>().join(", ")
     };
-    assert_eq!(told("other.example"), "192.0.2.53:53 from 192.0.2.1, [2001:db8::53]:53 from 2001:db8::1");
-    assert_eq!(told("example.com"), "192.0.2.54:53 from 192.0.2.1, 192.0.2.55:53 from 192.0.2.3");
-    assert_eq!(told("example.net"), "192.0.2.53:53 from 192.0.2.2, [2001:db8::53]:53");
-    assert_eq!(told("example.org"), "192.0.2.54:53");
+    assert_eq!(notified("other.example"), "192.0.2.53:53 from 192.0.2.1, [2001:db8::53]:53 from 2001:db8::1");
+    assert_eq!(notified("example.com"), "192.0.2.54:53 from 192.0.2.1, 192.0.2.55:53 from 192.0.2.3");
+    assert_eq!(notified("example.net"), "192.0.2.53:53 from 192.0.2.2, [2001:db8::53]:53");
+    assert_eq!(notified("example.org"), "192.0.2.54:53");
     assert_eq!(row(&settings, "serve.zones[0].transfer.notify"), "192.0.2.54:53, 192.0.2.55:53 from 192.0.2.3");
     assert_eq!(row(&settings, "serve.zones[1].transfer.notifySource"), "192.0.2.2");
     assert_eq!(row(&settings, "serve.transfer.notifySource"), "192.0.2.1, 2001:db8::1");
@@ -248,7 +248,7 @@ fn secondaries_are_told_from_their_own_source_else_from_that_of_their_family() {
 }
 
 #[test]
-fn limits_of_transfers_are_those_of_the_server_unless_they_are_set() {
+fn transfer_limits_have_defaults_and_are_server_wide() {
     let default = TransferLimits::default();
     assert_eq!(accepted("").transfer_limits, default);
     let settings =
@@ -259,22 +259,22 @@ fn limits_of_transfers_are_those_of_the_server_unless_they_are_set() {
     let set = [("MCDNS_SERVE_TRANSFER_HISTORY_CHANGES", "5")];
     let limits = with_variables("", &set).expect("accepted").transfer_limits;
     assert_eq!(limits, TransferLimits { differences: 5, ..default });
-    // They are of the server as a whole.
+    // The limits are server-wide, so a zone cannot set them.
     let refused = refused("serve: {zones: [{apex: example.com, transfer: {concurrent: 7}}]}\n");
     assert!(refused.contains("serve.zones[0].transfer.concurrent"), "{refused}");
 }
 
 #[test]
-fn a_key_takes_whole_macs_unless_a_size_is_set() {
+fn macs_are_truncated_only_if_a_size_is_set() {
     let keys = |more: &str| accepted(&format!("serve: {{keys: [{{name: a, secret: {SECRET}{more}}}]}}\n")).keys;
-    let whole = &keys("")[0];
-    let cut = whole.clone().with_mac_length(16).expect("a good length");
-    assert_eq!(keys(", macSize: 32"), std::slice::from_ref(whole));
-    assert_eq!(keys(", macSize: 16"), [cut]);
+    let full = &keys("")[0];
+    let truncated = full.clone().with_mac_length(16).expect("a good length");
+    assert_eq!(keys(", macSize: 32"), std::slice::from_ref(full));
+    assert_eq!(keys(", macSize: 16"), [truncated]);
 }
 
 #[test]
-fn what_the_server_says_of_itself_is_off_unless_it_is_set() {
+fn server_identification_is_off_by_default() {
     let policy = accepted("").policy();
     assert!(policy.nsid.is_none() && policy.version.is_none() && policy.identity.is_none());
     assert!(policy.rate_limit.is_none());
@@ -294,7 +294,7 @@ fn what_the_server_says_of_itself_is_off_unless_it_is_set() {
 }
 
 #[test]
-fn cookies_are_on_with_a_secret_of_the_process_or_one_that_is_shared() {
+fn cookies_use_a_random_or_a_configured_secret() {
     let random = accepted("").policy().cookies.expect("cookies");
     assert_eq!(accepted("").policy().cookies, Some(random.clone()), "a reload keeps it");
     assert_ne!(random.current, [0; COOKIE_SECRET]);
@@ -325,7 +325,7 @@ fn a_rate_limit_has_the_defaults_of_nsd_and_bind() {
 }
 
 #[test]
-fn logs_of_queries_have_a_place_and_a_sample() {
+fn query_logs_have_an_output_and_a_sampling_rate() {
     let text =
         "serve: {queryLog: {file: @/queries.log, sample: 100}, dnstap: {socket: @/dnstap.sock}, handover: @/h.sock}\n";
     let settings = accepted(text);
@@ -342,7 +342,7 @@ fn logs_of_queries_have_a_place_and_a_sample() {
 }
 
 #[test]
-fn settings_are_read_again_from_where_they_were() {
+fn a_reload_uses_the_same_file_environment_and_flags() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("settings.yaml");
     let write = |text: &str| fs::write(&file, format!("version: 1\n{text}")).expect("written");
@@ -358,10 +358,10 @@ fn settings_are_read_again_from_where_they_were() {
     assert_eq!(again.server.nsid.value.as_deref(), Some(&b"two"[..]));
     let waiting: Vec<_> = again.keep_fixed(&running).into_iter().map(|fixed| fixed.path).collect();
     assert_eq!(waiting, ["serve.listen", "serve.workers"]);
-    assert_eq!(again.listen, running.listen, "what is fixed is as it was");
+    assert_eq!(again.listen, running.listen, "listeners need a restart");
     assert!(again.keep_fixed(&running).is_empty());
 
-    // What the watches of Kubernetes are opened with.
+    // The Kubernetes watches are opened with these settings, so they need a restart too.
     write(
         "sources: {kubernetes: {systemNamespace: other}}\ndnsEndpoints: {groups: [externaldns.k8s.io], read: [externaldns.k8s.io]}\n",
     );

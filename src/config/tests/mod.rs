@@ -1,8 +1,17 @@
-//! Settings as a whole: every fault with its text, precedence, the table.
+//! Tests of defaults, precedence, error messages and the table of settings, and helpers for the other tests.
+
+mod discovery;
+mod inputs;
+mod json_schema;
+mod publish;
+mod server;
+mod server_errors;
+mod units;
+mod zones;
 
 use super::*;
 
-/// Everything that this version reads.
+/// A settings file that uses all the basic sections.
 const FULL: &str = "\
 version: 1
 stateDir: /var/lib/mcdns
@@ -37,13 +46,13 @@ history: {changes: 500, memory: 1MiB, disk: 4MiB}
 log: {format: json, level: debug}
 ";
 
-/// Resolves a file `settings.yaml` with this content; findings name it so.
+/// Resolves a file with this content, which errors call `settings.yaml`.
 fn resolve(text: &str, environment: &[(&str, &str)], flags: &Flags) -> Result<Settings, String> {
-    resolve_beside(&[], text, environment, flags)
+    resolve_with_files(&[], text, environment, flags)
 }
 
-/// The same with other files in the folder, which the text names as `@/NAME`.
-pub(super) fn resolve_beside(
+/// Like `resolve`, with extra files in the same directory. The text refers to them as `@/NAME`.
+pub(super) fn resolve_with_files(
     files: &[(&str, &str)],
     text: &str,
     environment: &[(&str, &str)],
@@ -65,7 +74,7 @@ pub(super) fn plain(text: &str) -> Result<Settings, String> {
     resolve(text, &[], &Flags::default())
 }
 
-fn settled(text: &str) -> Settings {
+fn accepted(text: &str) -> Settings {
     plain(text).expect("settings")
 }
 
@@ -74,7 +83,7 @@ pub(super) fn refused(text: &str) -> String {
 }
 
 #[test]
-fn without_anything_the_defaults_hold() {
+fn empty_settings_have_the_defaults() {
     let settings = Settings::resolve(None, [], &Flags::default()).expect("defaults");
     assert_eq!(
         settings.describe(),
@@ -261,7 +270,7 @@ fn flags_win_over_variables_over_the_file_over_defaults() {
     assert_eq!(settings.admin.value.port(), 3);
     assert_eq!(settings.admin.origin.to_string(), "environment variable MCDNS_ADMIN_LISTEN");
     assert_eq!(settings.listen.value.iter().map(|listener| listener.address.port()).collect::<Vec<_>>(), [4, 5]);
-    assert_eq!(settings.log_level.origin, Origin::Default, "a variable set to nothing is none");
+    assert_eq!(settings.log_level.origin, Origin::Default, "an empty variable is unset");
 
     let settings = plain(file).expect("good settings");
     assert!(matches!(&settings.admin.origin, Origin::File { line: 3, .. }), "{:?}", settings.admin.origin);
@@ -273,7 +282,7 @@ fn flags_win_over_variables_over_the_file_over_defaults() {
 }
 
 #[test]
-fn a_value_that_loses_is_checked_all_the_same() {
+fn an_overridden_value_is_still_validated() {
     let flags = Flags { admin: Some(SocketAddr::from(([127, 0, 0, 1], 1))), ..Flags::default() };
     let error = resolve("version: 1\nadmin: {listen: here}\n", &[], &flags).expect_err("refused");
     assert!(
@@ -283,7 +292,7 @@ fn a_value_that_loses_is_checked_all_the_same() {
 }
 
 #[test]
-fn each_fault_names_its_place_and_what_would_be_right() {
+fn each_error_has_a_location_and_help() {
     let rows = [
         (
             "stateDir: /x\n",
@@ -395,13 +404,13 @@ fn each_fault_names_its_place_and_what_would_be_right() {
 }
 
 #[test]
-fn what_external_dns_publishes_needs_zones_and_belongs_on_a_loopback_address() {
-    let settings = settled("version: 1\nwebhook: {listen: 127.0.0.1:8889, zones: [example.net, Example.ORG.]}\n");
+fn the_webhook_needs_zones_and_warns_about_a_non_loopback_address() {
+    let settings = accepted("version: 1\nwebhook: {listen: 127.0.0.1:8889, zones: [example.net, Example.ORG.]}\n");
     assert!(settings.webhook.is_on() && settings.warnings.is_empty());
     let zones: Vec<String> = settings.webhook.zones.value.iter().map(ToString::to_string).collect();
     assert_eq!(zones, ["example.net", "example.org"]);
-    assert!(!settled("version: 1\n").webhook.is_on());
-    let settings = settled("version: 1\nwebhook: {listen: 0.0.0.0:8889, zones: [example.net], emptying: allow}\n");
+    assert!(!accepted("version: 1\n").webhook.is_on());
+    let settings = accepted("version: 1\nwebhook: {listen: 0.0.0.0:8889, zones: [example.net], emptying: allow}\n");
     assert!(settings.webhook.may_empty.value);
     assert!(
         settings.warnings[0].to_string().contains("whoever can reach it can change the zones"),
@@ -416,8 +425,8 @@ fn what_external_dns_publishes_needs_zones_and_belongs_on_a_loopback_address() {
 }
 
 #[test]
-fn a_scalar_is_what_was_written_and_not_what_yaml_makes_of_it() {
-    let settings = settled(
+fn scalars_keep_their_literal_text() {
+    let settings = accepted(
         "version: 1\nserve: {version: 9.20, identity: 0012, nsid: 0x00ff, cookies: {enabled: No}, zones: [{apex: no}]}\n\
          memberSelector: {matchLabels: {release: 1.10, new: yes, quoted: '1.10'}}\n",
     );
@@ -427,14 +436,14 @@ fn a_scalar_is_what_was_written_and_not_what_yaml_makes_of_it() {
     assert!(!settings.server.cookies.value);
     assert_eq!(settings.zones[0].apex.to_string(), "no");
     assert!(settings.describe().contains(" release=1.10, new=yes, quoted=1.10 "), "{}", settings.describe());
-    // An alias is what its anchor is, and a mark at the start of the file moves nothing.
-    let settings = settled("\u{feff}version: 1\nserve: {version: &same 9.20, identity: *same}\n");
+    // An alias has the text of its anchor, and a byte order mark does not shift offsets.
+    let settings = accepted("\u{feff}version: 1\nserve: {version: &same 9.20, identity: *same}\n");
     assert_eq!(settings.server.identity.value.as_deref(), Some("9.20"));
 }
 
 #[test]
-fn endpoints_are_read_from_our_own_group_and_those_that_are_named() {
-    let groups = |text: &str| settled(text).endpoint_groups();
+fn endpoints_are_read_from_the_default_and_the_configured_groups() {
+    let groups = |text: &str| accepted(text).endpoint_groups();
     assert_eq!(groups("version: 1\n"), ["multiclusterdns.kubefed.io"]);
     let both = ["multiclusterdns.kubefed.io", "externaldns.k8s.io"];
     assert_eq!(groups("version: 1\ndnsEndpoints: {groups: [externaldns.k8s.io]}\n"), both);
@@ -442,31 +451,31 @@ fn endpoints_are_read_from_our_own_group_and_those_that_are_named() {
 }
 
 #[test]
-fn endpoints_are_written_in_groups_that_have_them_or_in_none() {
-    let told = |text: &str| refused(&format!("version: 1\ndnsEndpoints: {text}\n"));
+fn endpoint_groups_must_be_known_and_may_be_empty() {
+    let error_for = |text: &str| refused(&format!("version: 1\ndnsEndpoints: {text}\n"));
     for key in ["groups", "read"] {
-        let error = told(&format!("{{{key}: [externaldns.k8s.oi]}}"));
+        let error = error_for(&format!("{{{key}: [externaldns.k8s.oi]}}"));
         assert!(
             error.contains("`externaldns.k8s.oi` ") && error.contains("did you mean externaldns.k8s.io?"),
             "{error}"
         );
         assert_eq!(error.lines().count(), 2, "{error}");
     }
-    let none = settled("version: 1\ndnsEndpoints: {groups: []}\n");
+    let none = accepted("version: 1\ndnsEndpoints: {groups: []}\n");
     assert!(none.dns_endpoint_groups.value.is_empty());
-    assert_eq!(none.endpoint_groups(), ["multiclusterdns.kubefed.io"], "those of others are still read");
-    assert_eq!(settled("version: 1\ndnsEndpoints:\n  groups:\n").dns_endpoint_groups.value.len(), 1);
+    assert_eq!(none.endpoint_groups(), ["multiclusterdns.kubefed.io"], "third-party DNSEndpoints are still read");
+    assert_eq!(accepted("version: 1\ndnsEndpoints:\n  groups:\n").dns_endpoint_groups.value.len(), 1);
 }
 
 #[test]
 fn the_write_rate_has_a_minimum() {
     let text = |rate: u32| format!("version: 1\nsources: {{kubernetes: {{writesPerSecond: {rate}}}}}\n");
-    assert_eq!(settled(&text(10)).writes_per_second.value, 10);
+    assert_eq!(accepted(&text(10)).writes_per_second.value, 10);
     assert!(refused(&text(9)).contains("sources.kubernetes.writesPerSecond: `9` is too low"));
 }
 
 #[test]
-fn faults_of_variables_name_the_variable() {
+fn errors_in_variables_name_the_variable() {
     let resolve = |name: &str, value: &str| {
         Settings::resolve(None, [(name.into(), value.into())], &Flags::default()).map_err(|error| error.to_string())
     };
@@ -491,22 +500,22 @@ fn faults_of_variables_name_the_variable() {
 }
 
 #[test]
-fn all_faults_are_reported_at_once_in_the_order_of_the_file() {
+fn all_errors_are_reported_in_file_order() {
     let error = refused("version: 1\nlog: {level: loud}\nstatedir: x\nserve: {advertise: [x, y]}\n");
     let lines: Vec<_> = error.lines().filter(|line| line.starts_with("settings.yaml")).collect();
-    let places: Vec<_> = lines.iter().map(|line| line.split(' ').next().unwrap_or_default()).collect();
-    assert_eq!(places, ["settings.yaml:2:14:", "settings.yaml:3:1:", "settings.yaml:4:21:", "settings.yaml:4:24:"]);
+    let locations: Vec<_> = lines.iter().map(|line| line.split(' ').next().unwrap_or_default()).collect();
+    assert_eq!(locations, ["settings.yaml:2:14:", "settings.yaml:3:1:", "settings.yaml:4:21:", "settings.yaml:4:24:"]);
 }
 
 #[test]
-fn what_is_no_yaml_has_a_place_too() {
-    for (text, place) in [
+fn yaml_syntax_errors_have_a_location() {
+    for (text, location) in [
         ("version: 1\nserve: [a\n", "settings.yaml:"),
         ("version: 1\nlog: {level: info}\nlog: {level: warn}\n", "settings.yaml:3:1: error[syntax]: duplicate"),
         ("version: 1\n\tstateDir: x\n", "settings.yaml:"),
     ] {
         let error = refused(text);
-        assert!(error.starts_with(place) && error.contains("error[syntax]"), "{error}");
+        assert!(error.starts_with(location) && error.contains("error[syntax]"), "{error}");
         assert_eq!(error.lines().count(), 1, "{error}");
     }
     let missing = Settings::resolve(Some(Path::new("/no/such/file.yaml")), [], &Flags::default()).expect_err("missing");
@@ -524,17 +533,17 @@ fn what_is_no_yaml_has_a_place_too() {
 }
 
 #[test]
-fn no_text_makes_it_panic() {
-    // Prefixes of a file with everything, and files that lack one octet of it.
+fn damaged_files_cause_no_panic() {
+    // Truncate the file, or delete one byte, at many positions.
     for at in (0..FULL.len()).step_by(3) {
         let _ = plain(&FULL[..at]);
         let _ = plain(&format!("{}{}", &FULL[..at], &FULL[at + 1..]));
     }
 }
 
-/// SkyDNS keys are answered alone unless Kubernetes is mentioned.
+/// With SkyDNS as a source, Kubernetes is only watched if the settings mention it.
 #[test]
-fn kubernetes_is_mentioned_by_anything_that_is_said_about_it() {
+fn any_kubernetes_setting_marks_the_section_as_mentioned() {
     let mentioned = |text, environment: &[_], flags: &_| {
         resolve(&format!("version: 1\n{text}"), environment, flags).expect("settings").kubernetes.is_mentioned
     };

@@ -5,7 +5,7 @@ use rstest::rstest;
 use serde_json::Value;
 
 /// Validates the keywords that the schema uses, and panics on any other.
-fn fits(schema: &Value, value: &Value) -> bool {
+fn validates(schema: &Value, value: &Value) -> bool {
     let has_type = |name: &Value| match value {
         Value::Null => name == "null",
         Value::Bool(_) => name == "boolean",
@@ -21,12 +21,12 @@ fn fits(schema: &Value, value: &Value) -> bool {
             "$schema" | "title" | "description" => true,
             "type" => has_type(rule) || rules.any(has_type),
             "enum" => rules.any(|allowed| allowed == value),
-            "anyOf" => rules.any(|schema| fits(schema, value)),
+            "anyOf" => rules.any(|schema| validates(schema, value)),
             "required" => rules.all(|key| value.get(key.as_str().expect("a key")).is_some()),
-            "items" => value.as_array().into_iter().flatten().all(|item| fits(rule, item)),
-            "properties" => entries.all(|(key, value)| rule.get(key).is_none_or(|schema| fits(schema, value))),
+            "items" => value.as_array().into_iter().flatten().all(|item| validates(rule, item)),
+            "properties" => entries.all(|(key, value)| rule.get(key).is_none_or(|schema| validates(schema, value))),
             "additionalProperties" if rule == false => entries.all(|(key, _)| schema["properties"].get(key).is_some()),
-            "additionalProperties" => entries.all(|(_, value)| fits(rule, value)),
+            "additionalProperties" => entries.all(|(_, value)| validates(rule, value)),
             "minimum" => !value.is_number() || value.as_f64() >= rule.as_f64(),
             "pattern" => value
                 .as_str()
@@ -37,9 +37,9 @@ fn fits(schema: &Value, value: &Value) -> bool {
 }
 
 #[test]
-fn the_documented_example_fits() {
-    let example = include_str!("../../docs/reference/settings-example.yaml");
-    assert!(fits(&crate::schema(), &serde_saphyr::from_str(example).expect("YAML")));
+fn the_documented_example_is_valid() {
+    let example = include_str!("../../../docs/reference/settings-example.yaml");
+    assert!(validates(&crate::schema(), &serde_saphyr::from_str(example).expect("YAML")));
 }
 
 #[rstest]
@@ -55,7 +55,7 @@ fn the_documented_example_fits() {
 #[case("log: {level: loud}", false)]
 #[case("clients: {regions: {lima: {latitude: -12.05, longitude: -77}}}", true)]
 #[case("clients: {regions: {lima: {lat: -12.05}}}", false)]
-fn short_forms_fit_and_mistakes_do_not(#[case] text: &str, #[case] valid: bool) {
+fn short_forms_are_valid_and_mistakes_are_not(#[case] text: &str, #[case] valid: bool) {
     let schema = crate::schema_with(&[("etcd", &[("lease", "a duration")])]);
-    assert_eq!(fits(&schema, &serde_saphyr::from_str(&format!("version: 1\n{text}")).expect("YAML")), valid);
+    assert_eq!(validates(&schema, &serde_saphyr::from_str(&format!("version: 1\n{text}")).expect("YAML")), valid);
 }
