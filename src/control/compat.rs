@@ -1,4 +1,4 @@
-//! The released items that have successors.
+//! Released API that the program no longer uses, implemented on top of its replacements.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 
@@ -26,17 +26,17 @@ use crate::{
     writer,
 };
 
-/// Tells the writer what the host should contain. The engine is read for each call, so the result is current, and
-/// consistent for one record only.
+/// Provides the desired state of the host to the writer. Each call reads the engine, so results are current, but only
+/// consistent within one record.
 pub trait Desired: Send + Sync {
-    /// The objects to write for a record; none if there is no such record.
+    /// The objects to write for a record; `None` if there is no such record.
     fn objects(&self, key: &RecordKey) -> Option<RecordObjects>;
 
-    /// Every record there is.
+    /// The keys of all records.
     fn record_keys(&self) -> Vec<RecordKey>;
 
-    /// True once a record without objects is one that does not exist; until then it may only be unknown, and nothing
-    /// of it may be deleted.
+    /// Whether the initial sync is complete. Until then, a missing record may only be unread, and its objects must not
+    /// be deleted.
     fn is_complete(&self) -> bool;
 
     /// The DNSEndpoints with this name in the system namespace, which belong to a discovered workload.
@@ -44,7 +44,7 @@ pub trait Desired: Send + Sync {
         DiscoveredEndpoints::Unknown
     }
 
-    /// The status to write now for a TrafficPolicy or a Drain; none if there is nothing to write.
+    /// The status to write now for a TrafficPolicy or a Drain; `None` if there is nothing to write.
     fn traffic_status(&self, _: &TrafficObject) -> Option<TrafficStatus> {
         None
     }
@@ -124,8 +124,8 @@ impl Notice {
 }
 
 impl TrafficObject {
-    /// Returns the status to write at `now`; `None` if the object is gone or does not come from the host. `findings` are
-    /// those of the host's source. `limitations` says what outputs cannot express of a policy.
+    /// Returns the status to write at `now`; `None` if the object is gone or does not come from the host. `findings`
+    /// are those of the host's source. `limitations` lists the parts of a policy that outputs cannot express.
     pub fn status(
         &self,
         engine: &Engine,
@@ -138,7 +138,7 @@ impl TrafficObject {
 }
 
 impl WriterHandle {
-    /// Asks for a check of these records, which may have changed or may be gone.
+    /// Queues these records, which may have changed or been deleted.
     pub fn touch(&self, keys: impl IntoIterator<Item = RecordKey>, urgency: Urgency) {
         self.queue_records(keys.into_iter().map(|key| RecordId::from(&key)), urgency);
     }
@@ -165,8 +165,8 @@ pub fn all(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficObject, Urge
     traffic::objects(engine, &convert::<_, _, Vec<_>>(findings))
 }
 
-/// The objects to write for one record; none if there is no such record object. This is the usual implementation of
-/// [`Desired::objects`]. `further` are conditions that do not come from the engine, without times.
+/// The objects to write for one record; `None` if there is no such record object. This is the usual implementation of
+/// [`Desired::objects`]. `further` are conditions that do not come from the engine, without timestamps.
 pub fn record_objects(
     engine: &Engine,
     key: &RecordKey,
@@ -176,8 +176,11 @@ pub fn record_objects(
     let objects = desired::objects_of(engine, None, &key.into(), endpoint_groups, further)?;
     let conditions: Vec<Condition> = serde_json::from_value(objects.record["status"]["conditions"].clone()).ok()?;
     let warnings = conditions.into_iter().filter(is_warning);
-    let warnings =
-        warnings.map(|one| Warning { condition: one.kind.into(), reason: one.reason.into(), message: one.message });
+    let warnings = warnings.map(|condition| Warning {
+        condition: condition.kind.into(),
+        reason: condition.reason.into(),
+        message: condition.message,
+    });
     Some(RecordObjects { warnings: warnings.collect(), ..objects })
 }
 
@@ -192,18 +195,18 @@ fn is_warning(condition: &Condition) -> bool {
     }
 }
 
-/// The objects to write for an invalid record: those of its last valid state, if one is known, with the condition
-/// `Accepted` saying what is wrong.
+/// The objects to write for an invalid record: those of its last valid state, if known, with the error in the condition
+/// `Accepted`.
 pub fn refused_record(objects: Option<RecordObjects>, key: &RecordKey, reason: &str, message: &str) -> RecordObjects {
     desired::with_refusal(objects, &RecordId::object(key.kind, key.name.clone()), reason, message)
 }
 
-/// The DNSEndpoint of a record; none if there is no such record. The records of a discovered workload share one.
+/// The DNSEndpoint of a record; `None` if there is no such record. The records of a discovered workload share one.
 pub fn dns_endpoint(engine: &Engine, key: &RecordKey) -> Option<DnsEndpoint> {
     desired::endpoint_of(&engine.default_view(), &key.into())
 }
 
-/// The DNSEndpoints with this name of a discovered workload; none if no workload has names for them.
+/// The DNSEndpoints with this name of a discovered workload; `None` if no workload has names for them.
 pub fn discovered_endpoints(engine: &Engine, name: &str, groups: &[String]) -> Option<DiscoveredEndpoints> {
     desired::workload_endpoints(&engine.default_view(), name, groups)
 }

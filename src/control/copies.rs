@@ -11,23 +11,23 @@ use mcdns_model::{
 use serde_json::{Value, json};
 
 use crate::{
-    host::{self, ApiError, Host, Place},
+    host::{self, ApiError, ApiPath, Host},
     traffic,
 };
 
-/// The time limit of one request.
+/// Timeout of one request.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Returns the object with its stamp, so that storing it is no change. The error says what to do instead.
+/// Returns the manifest of a copy. It includes the version stamp, so storing it does not count as an edit.
 pub fn manifest(copy: &SiteCopy) -> Result<Value, String> {
     let key = &copy.content.key;
-    let Some((place, mut object)) = place_of(key).zip(body(&copy.content)) else {
+    let Some((api_path, mut object)) = api_path_of(key).zip(body(&copy.content)) else {
         return Err(format!(
             "reports have only the placement of a {}; apply its manifest there first",
             key.kind.as_str()
         ));
     };
-    object["apiVersion"] = json!(format!("{}/{}", place.resource.group, place.resource.version));
+    object["apiVersion"] = json!(format!("{}/{}", api_path.resource.group, api_path.resource.version));
     object["kind"] = json!(key.kind.as_str());
     object["metadata"] = json!({"namespace": key.namespace, "name": key.name});
     annotate(&mut object, copy);
@@ -48,14 +48,14 @@ fn annotate(object: &mut Value, copy: &SiteCopy) {
 /// Creates the object, or replaces the spec of an existing copy. Its namespace must exist.
 pub async fn store(client: kube::Client, copy: &SiteCopy) -> Result<(), String> {
     let (host, key, mut object) = (Host::new(client), &copy.content.key, manifest(copy)?);
-    let place = place_of(key).ok_or("sites do not share its kind")?;
-    let result = match host.read(place, TIMEOUT).await {
+    let api_path = api_path_of(key).ok_or("sites do not share its kind")?;
+    let result = match host.read(api_path, TIMEOUT).await {
         Ok(mut existing) => {
             object["metadata"] = existing["metadata"].take();
             annotate(&mut object, copy);
-            host.replace(place, &object, TIMEOUT).await
+            host.replace(api_path, &object, TIMEOUT).await
         }
-        Err(ApiError::NotFound) => host.create(place, &object, TIMEOUT).await,
+        Err(ApiError::NotFound) => host.create(api_path, &object, TIMEOUT).await,
         Err(error) => Err(error),
     };
     result.map(drop).map_err(|error| match error {
@@ -64,8 +64,8 @@ pub async fn store(client: kube::Client, copy: &SiteCopy) -> Result<(), String> 
     })
 }
 
-/// Returns the address of a shared object.
-pub(crate) fn place_of(key: &ObjectKey) -> Option<Place<'_>> {
+/// Returns the API path of an object that sites share.
+pub(crate) fn api_path_of(key: &ObjectKey) -> Option<ApiPath<'_>> {
     let resource = match key.kind {
         ResourceKind::Domain => host::DOMAINS,
         ResourceKind::TrafficPolicy => host::POLICIES,
@@ -78,10 +78,10 @@ pub(crate) fn place_of(key: &ObjectKey) -> Option<Place<'_>> {
         ResourceKind::DnsEndpoint(EndpointFamily::ExternalDns) => host::EXTERNAL_DNS_ENDPOINTS,
         _ => return None,
     };
-    Some(Place::object(resource, &key.namespace, &key.name))
+    Some(ApiPath::object(resource, &key.namespace, &key.name))
 }
 
-/// Returns the fields beside the type and the metadata.
+/// Returns all fields except `apiVersion`, `kind` and `metadata`.
 fn body(Content { object, rules, .. }: &Content) -> Option<Value> {
     let spec = match &object.resource {
         Resource::Domain(domain) => {

@@ -1,7 +1,6 @@
-//! Takes a cluster out of all answers, and puts it back: the annotation `mcdns.io/cordon` on its KubeFedCluster.
+//! Cordons and uncordons a cluster with the annotation `mcdns.io/cordon` on its KubeFedCluster.
 //!
-//! The core decides what follows from it; here it is only written. Every replica reads it, so nothing else needs to be
-//! notified.
+//! Every replica watches the annotation, and its engine removes a cordoned cluster from all answers.
 
 use kube::{
     Api,
@@ -36,8 +35,8 @@ pub async fn set(
     cordon: Option<&str>,
 ) -> Result<Option<String>, ControlError> {
     let clusters = clusters(host, namespace);
-    let what = if cordon.is_some() { "cordon" } else { "uncordon" };
-    let doing = || ControlError::api(format!("{what} {cluster}"), Place::Host);
+    let verb = if cordon.is_some() { "cordon" } else { "uncordon" };
+    let api_error = || ControlError::api(format!("{verb} {cluster}"), Place::Host);
     let Some(before) = find(host, &clusters, cluster).await? else {
         let mut error = unknown(&clusters, namespace, cluster).await;
         if let ControlError::NoCluster { known, .. } = &mut error {
@@ -47,13 +46,13 @@ pub async fn set(
     };
     let before = before.metadata.annotations.unwrap_or_default().remove(CORDON_ANNOTATION);
     if is_cordon(before.as_deref()) && cordon == Some("") {
-        // Without a new reason, the one that is there stays.
+        // Without a new reason, keep the existing reason.
         return Ok(before);
     }
     let value = cordon.map(|reason| if reason.is_empty() { NO_REASON } else { reason });
     let patch = json!({"metadata": {"annotations": {CORDON_ANNOTATION: value}}});
     let params = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
-    clusters.patch(cluster, &params, &Patch::Merge(&patch)).await.map_err(doing())?;
+    clusters.patch(cluster, &params, &Patch::Merge(&patch)).await.map_err(api_error())?;
     Ok(before)
 }
 
@@ -82,7 +81,7 @@ pub(crate) async fn find(
     cluster: &str,
 ) -> Result<Option<DynamicObject>, ControlError> {
     let found = match clusters.get_opt(cluster).await {
-        // Without the kind, the answer is no object of Kubernetes.
+        // If the CRD is missing, the 404 is not a Status object, so `get_opt` fails.
         Err(kube::Error::Api(status)) if status.code == 404 => None,
         found => found.map_err(ControlError::api(format!("read KubeFedCluster {cluster}"), Place::Host))?,
     };
@@ -92,10 +91,10 @@ pub(crate) async fn find(
     Ok(found)
 }
 
-/// The error for a cluster that does not exist, with those that do.
+/// The error for an unknown cluster, which lists the existing clusters.
 pub(crate) async fn unknown(clusters: &Api<DynamicObject>, namespace: &str, cluster: &str) -> ControlError {
     let names: Vec<String> = match clusters.list(&ListParams::default()).await {
-        Ok(list) => list.items.into_iter().filter_map(|one| one.metadata.name).collect(),
+        Ok(list) => list.items.into_iter().filter_map(|object| object.metadata.name).collect(),
         Err(_) => Vec::new(),
     };
     let known = if names.is_empty() {

@@ -1,4 +1,4 @@
-//! Checks the callers of the admin API with the host cluster, and writes their actions there.
+//! Delegates authentication and authorization for the admin API to the host cluster, and writes callers' actions there.
 
 use std::time::Duration;
 
@@ -12,12 +12,12 @@ use serde_json::{Value, json};
 use crate::{
     ApiError, cordon,
     drain::{self, DrainError, StoredDrain},
-    host::{CLUSTERS, DOMAINS, DRAINS, Host, Place, Resource, SERVICE_RECORDS},
+    host::{ApiPath, CLUSTERS, DOMAINS, DRAINS, Host, Resource, SERVICE_RECORDS},
     join::ControlError,
     orders::OrderStore,
 };
 
-/// Time limit of one review.
+/// Timeout of one review.
 const LIMIT: Duration = Duration::from_secs(4);
 const TOKEN_REVIEWS: Resource = Resource { group: "authentication.k8s.io", version: "v1", plural: "tokenreviews" };
 const ACCESS_REVIEWS: Resource =
@@ -96,10 +96,10 @@ impl Delegate {
                     {"verb": verb, "group": group, "resource": plural, "namespace": namespace, "name": object},
             });
             if self.create(ACCESS_REVIEWS, "SubjectAccessReview", spec).await?["allowed"] != true {
-                let place =
+                let scope =
                     if namespace.is_empty() { "all namespaces".to_owned() } else { format!("namespace {system}") };
                 let resource = format!("{plural}.{group}");
-                let right = format!("{verb} {} in {place}", resource.trim_end_matches('.'));
+                let right = format!("{verb} {} in {scope}", resource.trim_end_matches('.'));
                 return Ok(Review::Denied { user: name.to_owned(), right });
             }
         }
@@ -132,7 +132,7 @@ impl Delegate {
         OrderStore::new(&self.client, &self.namespace)
     }
 
-    /// Fails unless this replica may do to its own objects what the orders do to those of any site.
+    /// Fails unless this replica has the RBAC permissions to perform the ordered actions in its own host.
     ///
     /// Every linked server can write orders, which would otherwise bypass `admin.hostActions: false`.
     #[doc(hidden)]
@@ -155,7 +155,7 @@ impl Delegate {
     async fn create(&self, resource: Resource, kind: &str, spec: Value) -> Result<Value, ApiError> {
         let review =
             json!({"apiVersion": format!("{}/{}", resource.group, resource.version), "kind": kind, "spec": spec});
-        Ok(Host::new(self.client.clone()).create(Place::object(resource, "", ""), &review, LIMIT).await?["status"]
+        Ok(Host::new(self.client.clone()).create(ApiPath::object(resource, "", ""), &review, LIMIT).await?["status"]
             .take())
     }
 }

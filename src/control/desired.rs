@@ -1,8 +1,7 @@
-//! What the host should contain: the status of every record, and a DNSEndpoint for each.
+//! The desired state of the host: a status and a DNSEndpoint for every record.
 //!
-//! The objects here are computed and complete; a writer only has to apply them. They carry no times, so that
-//! equal results are equal objects and nothing is written when nothing changed. What a field means and when
-//! it is left out is KubeFed's (v0.6.1), with conditions added to the status.
+//! The objects are complete, so a writer only has to apply them. They have no timestamps, so an unchanged result causes
+//! no write. Fields follow KubeFed v0.6.1, with conditions added to the status.
 
 use std::{
     borrow::Cow,
@@ -41,17 +40,17 @@ pub enum HostObject {
     ServiceRecord(ServiceDnsRecord),
 }
 
-/// Tells the writer what the host should contain. The engine is read for each call, so the result is current, and
-/// consistent for one record only.
+/// Provides the desired state of the host to the writer. Each call reads the engine, so results are current, but only
+/// consistent within one record.
 pub(crate) trait DesiredState: Send + Sync {
-    /// The objects to write for a record; none if there is no such record.
+    /// The objects to write for a record; `None` if there is no such record.
     fn objects(&self, key: &RecordId) -> Option<RecordObjects>;
 
-    /// Every record there is.
+    /// The IDs of all records.
     fn record_ids(&self) -> Vec<RecordId>;
 
-    /// True once a record without objects is one that does not exist; until then it may only be unknown, and nothing
-    /// of it may be deleted.
+    /// Whether the initial sync is complete. Until then, a missing record may only be unread, and its objects must not
+    /// be deleted.
     fn is_complete(&self) -> bool;
 
     /// The DNSEndpoints with this name in the system namespace, of a discovered workload or another site's record.
@@ -72,14 +71,14 @@ pub(crate) trait DesiredState: Send + Sync {
         None
     }
 
-    /// The status to write now for a TrafficPolicy or a Drain; none if there is nothing to write.
+    /// The status to write now for a TrafficPolicy or a Drain; `None` if there is nothing to write.
     fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus>;
 
     /// Every TrafficPolicy and Drain, with the urgency of its status.
     fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)>;
 }
 
-/// What is wanted of the DNSEndpoints of a discovered workload.
+/// The desired state of a discovered workload's DNSEndpoints.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum DiscoveredEndpoints {
@@ -101,14 +100,14 @@ pub enum DiscoveredEndpoints {
 /// The objects to write for one record.
 #[derive(Debug, Clone, PartialEq)]
 pub struct RecordObjects {
-    /// The record with nothing but what identifies it and its `status`, without times.
+    /// The record's type, name and `status`, without timestamps.
     pub record: Value,
     /// Its DNSEndpoint in each API group.
     pub endpoints: Vec<DnsEndpoint>,
-    /// True while host names that these depend on are unresolved. Existing DNSEndpoints are then kept, since
-    /// external-dns deletes the records that they no longer name.
+    /// True while target host names are unresolved. Existing DNSEndpoints are then left unchanged, because external-dns
+    /// would delete the missing records.
     pub unsettled: bool,
-    /// Conditions that need attention. Each new one gets an Event.
+    /// Conditions that need attention. Each new warning gets an Event.
     pub warnings: Vec<Warning>,
 }
 
@@ -123,13 +122,13 @@ pub struct Warning {
     pub message: String,
 }
 
-/// Returns the view that DNSEndpoints hold: the one with this name, by default the last.
+/// Returns the view that DNSEndpoints are written from: the named view, or else the last.
 pub(crate) fn endpoint_view<'e>(engine: &'e Engine, name: Option<&str>) -> Option<ServedView<'e>> {
     engine.in_view(engine.views().last().map(|last| name.unwrap_or(&last.name)))
 }
 
-/// The objects to write for one record; none if there is no such record object. This is the usual implementation of
-/// [`DesiredState::objects`]. `further` are conditions that do not come from the engine, without times.
+/// The objects to write for one record; `None` if there is no such record object. This is the usual implementation of
+/// [`DesiredState::objects`]. `further` are conditions that do not come from the engine, without timestamps.
 pub(crate) fn objects_of(
     engine: &Engine,
     view: Option<&str>,
@@ -163,14 +162,14 @@ pub(crate) fn objects_of(
     Some(RecordObjects { record, endpoints: endpoints.unwrap_or_default(), unsettled, warnings: Vec::new() })
 }
 
-/// The DNSEndpoints with this name of a discovered workload; none if no workload has names for them.
+/// The DNSEndpoints with this name of a discovered workload; `None` if no workload has names for them.
 pub(crate) fn workload_endpoints(view: &ServedView<'_>, name: &str, groups: &[String]) -> Option<DiscoveredEndpoints> {
     let endpoints = in_groups(&workload_endpoint(view, name)?, groups).collect();
     let unsettled = view.records_written_to(name).iter().any(|key| view.awaits_resolver(key));
     Some(DiscoveredEndpoints::Wanted { endpoints, unsettled })
 }
 
-/// The entries of a DNSEndpoint after [`Engine::amend_endpoint`]; none if it is not amended.
+/// The entries of a DNSEndpoint after [`Engine::amend_endpoint`]; `None` if it is not amended.
 pub(crate) fn amended_items(view: &ServedView<'_>, name: &str, published: DnsEndpoint) -> Option<Vec<EndpointItem>> {
     let rrsets = published.spec.endpoints.into_iter().map(|mut item| EndpointRrset {
         owner: item.dns_name,
@@ -183,7 +182,8 @@ pub(crate) fn amended_items(view: &ServedView<'_>, name: &str, published: DnsEnd
     Some(view.amend_endpoint(name, &rrsets.collect::<Vec<_>>()).into_iter().map(endpoint_item).collect())
 }
 
-/// Returns the `published` entries without the targets that `amended` lacks. An entry that would be empty stays as it is.
+/// Returns the `published` entries without the targets that `amended` lacks. An entry that would be empty stays as it
+/// is.
 pub(crate) fn without_additions(mut published: Vec<EndpointItem>, amended: &[EndpointItem]) -> Vec<EndpointItem> {
     for EndpointItem { dns_name, targets, .. } in &mut published {
         let stays =
@@ -203,7 +203,7 @@ fn workload_endpoint(view: &ServedView<'_>, name: &str) -> Option<DnsEndpoint> {
     Some(DnsEndpoint::new(metadata, rrsets.into_iter().map(endpoint_item).collect()))
 }
 
-/// A record with nothing but what identifies it and this status.
+/// A record object with only its type, its name and this status.
 fn with_status(key: &RecordId, status: &Value) -> Value {
     json!({
         "apiVersion": API_VERSION,
@@ -213,8 +213,8 @@ fn with_status(key: &RecordId, status: &Value) -> Value {
     })
 }
 
-/// The objects to write for a record that cannot be understood: those of its last valid state, if one is known, with the
-/// condition `Accepted` saying what is wrong.
+/// The objects to write for an invalid record: those of its last valid state, if known, with the error in the condition
+/// `Accepted`.
 pub(crate) fn with_refusal(
     objects: Option<RecordObjects>,
     key: &RecordId,
@@ -235,7 +235,7 @@ pub(crate) fn with_refusal(
     objects
 }
 
-/// Says in the conditions of a Domain that it cannot be understood. It has none yet if it never could be.
+/// Marks a Domain as invalid in its conditions. `conditions` is empty if it was never valid.
 pub fn refuse_domain(conditions: &mut Vec<Condition>, reason: &str, message: &str) {
     let stays = if conditions.is_empty() { "" } else { "; its last valid state stays in force" };
     let ready = Condition {
@@ -250,14 +250,14 @@ pub fn refuse_domain(conditions: &mut Vec<Condition>, reason: &str, message: &st
     conditions.insert(0, ready);
 }
 
-/// Conditions of every Domain, without times.
+/// Conditions of every Domain, without timestamps.
 pub fn domain_conditions(engine: &Engine) -> BTreeMap<NamespacedName, Vec<Condition>> {
     let domains = engine.inspect().domain_statuses().into_iter();
     domains.map(|(key, (object, own))| (key, own.iter().map(|one| condition(one, object)).collect())).collect()
 }
 
-/// Conditions of members beside their health, without times: `Held`, and what cannot be read there. Each is
-/// true; members without any are left out.
+/// The members' conditions other than health, without timestamps: `Held`, and unreadable kinds. Only true conditions
+/// are returned.
 pub fn member_conditions(engine: &Engine) -> BTreeMap<ClusterName, Vec<Condition>> {
     // KubeFed's conditions of clusters have no `observedGeneration`.
     let condition = |kind: &str, reason: &str, message: &str| Condition {
@@ -273,10 +273,11 @@ pub fn member_conditions(engine: &Engine) -> BTreeMap<ClusterName, Vec<Condition
         members.entry(name).or_default().push(condition(one.condition_type, one.reason, &one.message));
     }
     for (name, cluster) in engine.facts().cluster_states() {
-        let told = cluster.fact().unreadable_conditions();
-        let told: Vec<Condition> = told.map(|(kind, why)| condition(kind, &why.reason, &why.message)).collect();
-        if !told.is_empty() {
-            members.entry(name.clone()).or_default().extend(told);
+        let unreadable = cluster.fact().unreadable_conditions();
+        let unreadable: Vec<Condition> =
+            unreadable.map(|(kind, why)| condition(kind, &why.reason, &why.message)).collect();
+        if !unreadable.is_empty() {
+            members.entry(name.clone()).or_default().extend(unreadable);
         }
     }
     members
@@ -308,7 +309,7 @@ fn in_groups<'a>(endpoint: &'a DnsEndpoint, groups: &'a [String]) -> impl Iterat
     groups.iter().map(|group| DnsEndpoint { api_version: format!("{group}/v1alpha1").into(), ..endpoint.clone() })
 }
 
-/// The DNSEndpoint of a record; none if there is no such record. The records of a discovered workload share one.
+/// The DNSEndpoint of a record; `None` if there is no such record. The records of a discovered workload share one.
 pub(crate) fn endpoint_of(view: &ServedView<'_>, key: &RecordId) -> Option<DnsEndpoint> {
     if let Some(workload) = key.workload() {
         return workload_endpoint(view, &workload.endpoint_name());
@@ -433,11 +434,11 @@ mod tests {
     }
 
     #[test]
-    fn a_dnsendpoint_whose_record_is_held_belongs_to_nobody_who_is_gone() {
+    fn the_dnsendpoint_of_a_held_record_has_no_owner_reference() {
         let key = |name: &str| RecordId::object(RecordKind::Ingress, NamespacedName::new("shop", name));
         let names: Vec<String> = (0..10).map(|number| format!("web{number}")).collect();
         let record = Arc::new(Object::new(Resource::IngressRecord(IngressRecordFact::default())));
-        let told = |object: Option<&Arc<Object>>| {
+        let observations = |object: Option<&Arc<Object>>| {
             let one = |name: &String| Observation {
                 key: key(name).object_key().expect("a record object"),
                 object: object.cloned(),
@@ -449,16 +450,16 @@ mod tests {
             let endpoint = endpoint_of(&engine.default_view(), &key("web0")).expect("a DNSEndpoint");
             endpoint.metadata.owner_references.len()
         };
-        engine.load(&told(Some(&record)), None);
+        engine.load(&observations(Some(&record)), None);
         assert_eq!(owners(&engine), 1);
-        engine.load(&told(None), None);
+        engine.load(&observations(None), None);
         assert_eq!(owners(&engine), 0);
-        engine.load(&told(Some(&record)), None);
+        engine.load(&observations(Some(&record)), None);
         assert_eq!(owners(&engine), 1, "they are back");
     }
 
     #[test]
-    fn a_record_that_cannot_be_understood_says_so_and_keeps_what_it_had() {
+    fn an_invalid_record_reports_the_error_and_keeps_its_last_valid_state() {
         let key = RecordId::object(RecordKind::Ingress, NamespacedName::new("shop", "web"));
         let accepted = |objects: &RecordObjects| objects.record["status"]["conditions"][0].clone();
         let new = with_refusal(None, &key, "WrongObject", "spec.hosts: must be a list");

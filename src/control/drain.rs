@@ -1,4 +1,4 @@
-//! Creates, reads and deletes Drains in the host, for commands. The leader does the rest.
+//! Creates, reads and deletes Drains in the host, for commands. The leader executes them.
 
 use std::time::Duration;
 
@@ -12,16 +12,16 @@ use serde_json::{Value, json};
 
 use crate::{
     ApiError,
-    host::{DRAINS, Host, Place},
+    host::{ApiPath, DRAINS, Host},
     traffic::wire,
 };
 
-/// Time limit of one request.
+/// Timeout of one request.
 const LIMIT: Duration = Duration::from_secs(15);
 /// Attempts at a change that conflicts with the leader's writes of the status.
 const ATTEMPTS: u32 = 5;
 
-/// A Drain as the host has it.
+/// A Drain as stored in the host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StoredDrain {
@@ -48,7 +48,7 @@ pub struct DrainError {
 
 /// Returns all Drains of a namespace.
 pub async fn list(host: &Client, namespace: &str) -> Result<Vec<StoredDrain>, DrainError> {
-    let list = Host::new(host.clone()).read(Place::object(DRAINS, namespace, ""), LIMIT).await;
+    let list = Host::new(host.clone()).read(ApiPath::object(DRAINS, namespace, ""), LIMIT).await;
     let drains = list.and_then(|list| {
         let items = list["items"].as_array().ok_or(ApiError::Garbage { message: "a list without items".to_owned() })?;
         Ok(items.iter().map(StoredDrain::of).collect())
@@ -58,45 +58,46 @@ pub async fn list(host: &Client, namespace: &str) -> Result<Vec<StoredDrain>, Dr
 
 /// Returns a Drain; `None` if there is none of this name.
 pub async fn get(host: &Client, namespace: &str, name: &str) -> Result<Option<StoredDrain>, DrainError> {
-    let place = Place::object(DRAINS, namespace, name);
-    let object = find(&Host::new(host.clone()), place).await.map_err(|error| DrainError::new("read", place, error))?;
+    let api_path = ApiPath::object(DRAINS, namespace, name);
+    let object =
+        find(&Host::new(host.clone()), api_path).await.map_err(|error| DrainError::new("read", api_path, error))?;
     Ok(object.as_ref().map(StoredDrain::of))
 }
 
 /// Creates a Drain, or replaces its spec and keeps its schedule. Returns the result.
 pub async fn apply(host: &Client, namespace: &str, name: &str, drain: &Drain) -> Result<StoredDrain, DrainError> {
-    let (host, place) = (&Host::new(host.clone()), Place::object(DRAINS, namespace, name));
+    let (host, api_path) = (&Host::new(host.clone()), ApiPath::object(DRAINS, namespace, name));
     let spec = &wire::drain_spec(drain);
     let attempt = || async move {
-        if let Some(mut object) = find(host, place).await? {
+        if let Some(mut object) = find(host, api_path).await? {
             object["spec"] = spec.clone();
-            return host.replace(place, &object, LIMIT).await;
+            return host.replace(api_path, &object, LIMIT).await;
         }
         let api_version = format!("{}/{}", DRAINS.group, DRAINS.version);
         let metadata = json!({"namespace": namespace, "name": name});
         let object = json!({"apiVersion": api_version, "kind": "Drain", "metadata": metadata, "spec": spec});
-        host.create(place, &object, LIMIT).await
+        host.create(api_path, &object, LIMIT).await
     };
-    let object = retry_conflicts(attempt).await.map_err(|error| DrainError::new("write", place, error))?;
+    let object = retry_conflicts(attempt).await.map_err(|error| DrainError::new("write", api_path, error))?;
     Ok(StoredDrain::of(&object))
 }
 
-/// Deletes a Drain, which gives the traffic back. Returns false if there was none.
+/// Deletes a Drain, which returns traffic to the cluster. Returns false if it did not exist.
 pub async fn delete(host: &Client, namespace: &str, name: &str) -> Result<bool, DrainError> {
-    let (host, place) = (&Host::new(host.clone()), Place::object(DRAINS, namespace, name));
+    let (host, api_path) = (&Host::new(host.clone()), ApiPath::object(DRAINS, namespace, name));
     let attempt = || async move {
-        let Some(object) = find(host, place).await? else { return Ok(false) };
+        let Some(object) = find(host, api_path).await? else { return Ok(false) };
         let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default();
-        match host.delete(place, text("uid"), text("resourceVersion"), LIMIT).await {
+        match host.delete(api_path, text("uid"), text("resourceVersion"), LIMIT).await {
             Err(ApiError::NotFound) => Ok(false),
             deleted => deleted.map(|_| true),
         }
     };
-    retry_conflicts(attempt).await.map_err(|error| DrainError::new("delete", place, error))
+    retry_conflicts(attempt).await.map_err(|error| DrainError::new("delete", api_path, error))
 }
 
-async fn find(host: &Host, place: Place<'_>) -> Result<Option<Value>, ApiError> {
-    match host.read(place, LIMIT).await {
+async fn find(host: &Host, api_path: ApiPath<'_>) -> Result<Option<Value>, ApiError> {
+    match host.read(api_path, LIMIT).await {
         Ok(object) if object["metadata"].is_object() => Ok(Some(object)),
         Ok(_) => Err(ApiError::Garbage { message: "an object without metadata".to_owned() }),
         Err(ApiError::NotFound) => Ok(None),
@@ -141,8 +142,8 @@ impl StoredDrain {
 }
 
 impl DrainError {
-    fn new(verb: &str, place: Place<'_>, error: ApiError) -> Self {
-        Self { action: format!("{verb} Drain {}/{}", OneLine(place.namespace), OneLine(place.name)), error }
+    fn new(verb: &str, api_path: ApiPath<'_>, error: ApiError) -> Self {
+        Self { action: format!("{verb} Drain {}/{}", OneLine(api_path.namespace), OneLine(api_path.name)), error }
     }
 
     /// Whether the host lacks the CRD.

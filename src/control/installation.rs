@@ -1,4 +1,4 @@
-//! The checks that need the API server of the host, but no running replica.
+//! The checks of `mcdns status` that need only the host's API server, not a running replica.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,11 +45,11 @@ pub async fn check_crds(client: &Client) -> Check {
 
 /// Compares the ready Pods with the desired ones. Returns `None` if the cluster has no workload of mcdns.
 ///
-/// `ask` returns a running replica's own reason for being unready.
+/// `unready_reason` queries a running replica for why it is unready.
 pub async fn check_pods(
     client: &Client,
     namespace: &str,
-    ask: impl AsyncFn(Replica) -> Option<String>,
+    unready_reason: impl AsyncFn(Replica) -> Option<String>,
 ) -> Result<Option<Check>, ReplicaError> {
     let mut pods = list_own(client, namespace, "api/v1", "pods", is_server_or_agent).await?;
     pods.retain(|pod| pod["metadata"]["deletionTimestamp"].is_null());
@@ -66,7 +66,8 @@ pub async fn check_pods(
         pods.iter().filter(|pod| !is_ready(pod) && items(&pod["status"]["containerStatuses"]).all(is_running));
     let replicas =
         starting.filter(|pod| pod["status"]["phase"] == "Running").filter_map(|pod| Replica::of(client, pod));
-    let reasons = join_all(replicas.map(async |replica| Some((replica.name.clone(), ask(replica).await?)))).await;
+    let reasons =
+        join_all(replicas.map(async |replica| Some((replica.name.clone(), unready_reason(replica).await?)))).await;
     let reasons = reasons.into_iter().flatten().collect();
     Ok((!pods.is_empty() || !workloads.is_empty()).then(|| compare(&pods, &workloads, &reasons)))
 }
@@ -109,7 +110,7 @@ fn compare(pods: &[Value], workloads: &[Value], reasons: &BTreeMap<String, Strin
     check
 }
 
-/// A Pod that is only starting is no error, until [`START_TIME`] has passed.
+/// A starting Pod is only a warning until [`START_TIME`] has passed.
 fn why_unready(pod: &Value, own_reason: Option<&str>) -> (Verdict, String) {
     let containers =
         ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|key| items(&pod["status"][key]));
@@ -147,7 +148,7 @@ fn crash_cause(end: &Value) -> String {
     logged.unwrap_or_else(|| format!("{} (exit code {})", text(&end["reason"]), end["exitCode"]))
 }
 
-/// Returns the verdict that the leader has last written to a Domain, for a caller who cannot ask the leader. `kind` is
+/// Returns the verdict that the leader has last written to a Domain, for a caller who cannot reach it. `kind` is
 /// the type of the condition; an older leader writes only [`HEALTHY_CONDITION`].
 pub async fn check_leader(client: &Client, namespace: &str, kind: &str) -> Option<Check> {
     let path = format!("/apis/{}/namespaces/{namespace}/domains", mcdns_api::dns::API_VERSION);

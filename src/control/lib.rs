@@ -1,33 +1,33 @@
-//! What mcdns writes to Kubernetes, and nothing else: it decides nothing about names.
+//! All writes of mcdns to Kubernetes. This crate makes no decisions about DNS names.
 //!
 //! ```text
-//!   sources: what stands ─────────┐           ┌── status of records
+//!   sources: existing objects ────┐           ┌── status of records
 //!   sources: verdicts on members ─┤           ├── DNSEndpoints
 //!   commit: changed records ──────┼─► writer ─┼── status of KubeFedClusters
 //!   commit: published zones ──────┘     ▲     ├── annotation of Domains
-//!   lease: may I write? ────────────────┘     └── Events
+//!   lease: leadership ──────────────────┘     └── Events
 //! ```
 //!
 //! * [`controller`] connects all of this to the runtime.
 //! * [`desired`] renders the objects of the host from the engine.
 //! * [`traffic`] renders the statuses of TrafficPolicies and Drains; [`drain`] manages Drains for commands.
-//! * [`lease`] says which replica may write. All replicas observe and serve; losing the lease only stops writing.
+//! * [`lease`] elects the replica that writes. All replicas observe and serve; losing the lease only stops writing.
 //! * [`writer`] reconciles the objects of the host with the desired ones, at a bounded rate, and loses no change.
 //! * [`events`] writes Kubernetes Events.
 //! * [`holds`] shares held deletions between replicas.
 //! * [`report`] writes what the site has observed, for servers that cannot read it themselves.
-//! * [`delegate`] checks the callers of the admin API and writes their actions; [`replicas`] leads commands to it.
+//! * [`delegate`] checks the callers of the admin API and writes their actions; [`replicas`] finds its Pods.
 //! * [`tokens`] renews the credentials for members.
 //!
 //! # Two versions side by side
 //!
-//! During an upgrade, and after it is rolled back, an old and a new version run together. They do not fight, because:
+//! During an upgrade or a rollback, an old and a new version run together. Their writes do not conflict:
 //!
-//! * Only the holder of the lease writes, whatever its version, and the Lease itself is written by replacing what was
+//! * Only the leader writes, whatever its version, and the Lease itself is written by replacing what was
 //!   read, so that fields a version does not know survive.
 //! * Every version applies with the same field manager ([`MANAGER`]). When the lease moves to an older version, that
-//!   applies what it knows; fields that only the newer one knows go (they belong to the same manager and are no longer
-//!   applied). That is one write per object and move of the lease, not a loop: the replica that lost the lease does not
+//!   applies what it knows; fields that only the newer one knows are removed (the same manager no longer
+//!   sets them). That is one write per object and leader change, not a loop: the replica that lost the lease does not
 //!   write back, it has stopped writing. Fields of other managers stay.
 //! * A change by [`MANAGER`] is never counted as foreign, so that a version does not stop writing because of another.
 //! * Digests of what was written are kept in memory only; no version reads another's.

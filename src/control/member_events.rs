@@ -20,14 +20,15 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    events::{NOTE_LIMIT, cut},
-    host::{CLUSTERS, EVENTS, Host, Place},
+    events::{NOTE_LIMIT, truncate},
+    host::{ApiPath, CLUSTERS, EVENTS, Host},
     notice::{event_reason, needs_event},
-    time::precisely_now,
+    time::now_micros,
     tokens::Members,
 };
 
-/// The annotation of a KubeFedCluster that allows Events. The right alone does not, because many tokens have all rights.
+/// The annotation of a KubeFedCluster that enables Events. RBAC is not enough as an opt-in, because many tokens have
+/// all permissions.
 pub const EVENTS_ANNOTATION: &str = "mcdns.io/events";
 
 const PERIOD: Duration = Duration::from_secs(5);
@@ -45,7 +46,7 @@ pub type GetObject = fn(Client, WorkloadRef) -> BoxFuture<'static, Result<Option
 
 /// The task that writes the Events.
 pub struct MemberEvents {
-    /// Has the findings.
+    /// The source of the findings.
     pub runtime: RuntimeHandle,
     /// Only the leader writes.
     pub leadership: Arc<dyn Leadership>,
@@ -55,7 +56,7 @@ pub struct MemberEvents {
     pub namespace: String,
     /// The clients of the members.
     pub members: Arc<dyn Members>,
-    /// `kubectl describe` shows only the Events that have the UID of the object.
+    /// Reads the object's UID, without which `kubectl describe` does not show the Event.
     pub get_object: GetObject,
     /// An agent lacks the Domains and the other clusters, so only its findings about single objects are valid.
     pub is_agent: bool,
@@ -128,26 +129,27 @@ impl MemberEvents {
             "apiVersion": "events.k8s.io/v1",
             "kind": "Event",
             "metadata": {"namespace": namespace, "generateName": "mcdns-"},
-            "eventTime": precisely_now(),
+            "eventTime": now_micros(),
             "reportingController": "mcdns",
             "reportingInstance": "mcdns",
             "action": "Publish",
             "type": "Warning",
             "reason": reason,
-            "note": cut(note, NOTE_LIMIT),
+            "note": truncate(note, NOTE_LIMIT),
             "regarding": {
                 "apiVersion": object["apiVersion"], "kind": workload.kind.as_str(),
                 "namespace": namespace, "name": name, "uid": object["metadata"]["uid"],
             },
         });
-        let created = Host::new(client.clone()).create(Place::object(EVENTS, namespace, ""), &event, TIME_LIMIT).await;
+        let created =
+            Host::new(client.clone()).create(ApiPath::object(EVENTS, namespace, ""), &event, TIME_LIMIT).await;
         created.map(drop).map_err(|error| causes(&error))
     }
 }
 
 /// Whether a member has [`EVENTS_ANNOTATION`].
 pub async fn allows_events(host: &Client, namespace: &str, cluster: &str) -> Result<bool, String> {
-    match Host::new(host.clone()).read(Place::object(CLUSTERS, namespace, cluster), TIME_LIMIT).await {
+    match Host::new(host.clone()).read(ApiPath::object(CLUSTERS, namespace, cluster), TIME_LIMIT).await {
         Ok(object) => Ok(object["metadata"]["annotations"][EVENTS_ANNOTATION] == "true"),
         Err(crate::ApiError::NotFound) => Ok(false),
         Err(error) => Err(causes(&error)),

@@ -57,7 +57,7 @@ impl<K: Resource + Clone + Debug + Serialize + DeserializeOwned> NamedObject<K> 
     }
 }
 
-/// Why such an object cannot be used. It is logged once, and listed in `/readyz` while it lasts.
+/// An error of a background task. It is logged once, and listed in `/readyz` while it lasts.
 pub(crate) struct Problem {
     source: SourceId,
     message: Option<String>,

@@ -1,4 +1,5 @@
-//! Writes an operator's orders for linked sites, and carries out those that concern this host.
+//! Orders are cordons and undrains for objects at linked sites. This module stores them, and executes those for this
+//! host.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -20,12 +21,12 @@ use tokio::{sync::watch, task::JoinSet, time::sleep};
 use crate::{
     ApiError,
     cordon::NO_REASON,
-    host::{CLUSTERS, DRAINS, Host, Place, Resource},
+    host::{ApiPath, CLUSTERS, DRAINS, Host, Resource},
     named::Problem,
 };
 
 const SITES: Resource = Resource { plural: mcdns_api::site::PLURAL, ..DRAINS };
-/// The time limit of one request.
+/// Timeout of one request.
 const LIMIT: Duration = Duration::from_secs(15);
 /// The pause before tasks that are still due are repeated.
 const RETRY: Duration = Duration::from_secs(2);
@@ -73,10 +74,10 @@ impl OrderStore {
 
     /// Finds the host's own Site. That of a server is the only one without credentials.
     pub async fn linkage(&self) -> Result<Linkage, OrderError> {
-        let list = match self.host.read(Place::object(SITES, &self.namespace, ""), LIMIT).await {
+        let list = match self.host.read(ApiPath::object(SITES, &self.namespace, ""), LIMIT).await {
             Ok(list) => list,
             Err(ApiError::NotFound | ApiError::KindMissing { .. }) => Value::Null,
-            // A 403 in other words than those of RBAC, as from a proxy, is classified as `Invalid`.
+            // A 403 that does not come from RBAC, such as a proxy's, is classified as `Invalid`.
             Err(ApiError::Forbidden { .. } | ApiError::Invalid { .. }) => return Ok(Linkage::Unknown),
             Err(error) => return Err(OrderError { action: "list the Sites".to_owned(), error }),
         };
@@ -100,12 +101,12 @@ impl OrderStore {
 
     /// Deletes a Drain, unless it has been replaced.
     pub async fn delete_drain(&self, name: &str, uid: &str) -> Result<(), OrderError> {
-        let place = Place::object(DRAINS, &self.namespace, name);
+        let api_path = ApiPath::object(DRAINS, &self.namespace, name);
         let attempt = || async move {
-            let object = self.host.read(place, LIMIT).await?;
+            let object = self.host.read(api_path, LIMIT).await?;
             if object["metadata"]["uid"] == uid {
                 let version = object["metadata"]["resourceVersion"].as_str().unwrap_or_default();
-                self.host.delete(place, uid, version, LIMIT).await?;
+                self.host.delete(api_path, uid, version, LIMIT).await?;
             }
             Ok(())
         };
@@ -117,7 +118,7 @@ impl OrderStore {
 
     async fn annotate(&self, resource: Resource, name: &str, annotations: impl Serialize) -> Result<(), OrderError> {
         let patch = json!({"metadata": {"annotations": annotations}});
-        let patched = self.host.merge(Place::object(resource, &self.namespace, name), &patch, LIMIT).await;
+        let patched = self.host.merge(ApiPath::object(resource, &self.namespace, name), &patch, LIMIT).await;
         let action = format!("patch {}.{}/{}", resource.plural, resource.group, OneLine(name));
         patched.map(drop).map_err(|error| OrderError { action, error })
     }

@@ -15,7 +15,7 @@ use crate::join::Failure;
 const SELECTOR: &str = "app.kubernetes.io/part-of=mcdns";
 /// The name of the container port.
 const PORT: &str = "admin";
-/// Time limit of each request to the API server.
+/// Timeout of each request to the API server.
 const LIMIT: Duration = Duration::from_secs(10);
 const BUFFER: usize = 64 << 10;
 const PROXY_HELP: &str =
@@ -41,7 +41,7 @@ pub enum ReplicaError {
          namespace of mcdns; to read only, the chart's viewer role is enough"
     )]
     Api {
-        /// What was tried.
+        /// The failed action.
         action: String,
         /// Why it failed.
         cause: String,
@@ -50,7 +50,7 @@ pub enum ReplicaError {
     #[error("cannot {action}: {cause}{help}\n  help: to ask a server directly, name it with --admin ADDR:PORT")]
     #[non_exhaustive]
     Failed {
-        /// What was tried.
+        /// The failed action.
         action: String,
         /// Why it failed.
         cause: String,
@@ -80,8 +80,8 @@ pub async fn find(client: &Client, namespace: &str, lease: &str) -> Result<Vec<R
     Ok(pods.iter().filter_map(|pod| Replica::of(client, pod)).collect())
 }
 
-/// Lists the objects of mcdns in the first place that has any: `namespace`, all namespaces, or that of the context.
-/// Each gets its plural in the field `resource`.
+/// Lists the objects of mcdns in the first scope that has any: `namespace`, all namespaces, or the context's namespace.
+/// Adds the plural to each object as the field `resource`.
 pub(crate) async fn list_own(
     client: &Client,
     namespace: &str,
@@ -92,10 +92,10 @@ pub(crate) async fn list_own(
     let (mut forbidden, mut is_listed) = (None, false);
     for namespace in [Some(namespace), None, Some(client.default_namespace())] {
         let scope = namespace.map(|name| format!("namespaces/{name}/")).unwrap_or_default();
-        let place =
+        let description =
             namespace.map_or_else(|| "other namespaces".to_owned(), |name| format!("namespace {}", OneLine(name)));
         let path = format!("/{api}/{scope}{plural}?labelSelector={}", SELECTOR.replace('=', "%3D"));
-        match get(client, &format!("list the {plural} of mcdns in {place}"), &path).await {
+        match get(client, &format!("list the {plural} of mcdns in {description}"), &path).await {
             Ok(list) => {
                 let mut found: Vec<_> =
                     items(&list["items"]).filter(|one| one.is_object() && is_wanted(one)).cloned().collect();

@@ -34,7 +34,7 @@ use store::{Store, WriteError};
 
 /// The shortest time between two writes: at most 20 a second.
 const WRITE_PAUSE: Duration = Duration::from_millis(50);
-/// The time limit of one request.
+/// Timeout of one request.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The pause after a conflict, and before a report that others have damaged is written again.
 const CONFLICT_PAUSE: Duration = Duration::from_millis(500);
@@ -52,7 +52,7 @@ pub struct ReportWriter {
     _task: JoinSet<()>,
 }
 
-/// Tells the writer what to look at, and the deliveries to other sites what it has planned.
+/// Passes changes to the report writer, and new report versions to the deliveries to other sites.
 #[derive(Debug, Clone, Default)]
 pub struct ReportChanges(Arc<Shared>);
 
@@ -124,9 +124,9 @@ impl Subscriber for ReportWriter {
             self.is_needed.send_replace(true);
         }
         let is_read_back = std::mem::replace(&mut self.sequence, state.report_sequence()) != self.sequence;
-        let has_news = is_read_back || !commit.updates.is_empty() || !commit.statements.is_empty() || commit.sites;
-        // A term starts with all entries.
-        if !state.role().leads || !has_news {
+        let has_changes = is_read_back || !commit.updates.is_empty() || !commit.statements.is_empty() || commit.sites;
+        // Followers collect no changes, because a new leader starts with all entries.
+        if !state.role().leads || !has_changes {
             return;
         }
         let mut pending = self.changes.lock();
@@ -140,7 +140,7 @@ impl Subscriber for ReportWriter {
 }
 
 impl ReportChanges {
-    /// Notes that the objects in the host are no usable report.
+    /// Records that the report in the host is missing or damaged.
     pub fn note_unusable(&self) {
         self.lock().is_unusable = true;
         self.0.wake.notify_one();
@@ -177,7 +177,7 @@ impl Writer {
                 Err(error) = self.write_versions() => error,
                 () = leadership.until(false) => WriteError::Changed,
             };
-            // The other servers still get what only the host refuses.
+            // If only the write to the host failed, keep delivering the version to the other servers.
             if !matches!(error, WriteError::Write(_)) {
                 self.changes.0.version.send_replace(None);
             }
@@ -191,7 +191,7 @@ impl Writer {
             );
             let problem = is_own_problem.then(|| format!("{KIND} cannot be written: {}", error_chain(&error)));
             self.problem.set(&self.runtime, problem);
-            sleep(if is_conflict { CONFLICT_PAUSE } else { RETRY.max(error.after().unwrap_or_default()) }).await;
+            sleep(if is_conflict { CONFLICT_PAUSE } else { RETRY.max(error.retry_after().unwrap_or_default()) }).await;
             self.changes.0.version.send_replace(None);
         }
     }
@@ -205,7 +205,7 @@ impl Writer {
         let (seen, is_linked, report) = self.runtime.view(term).await.flatten().ok_or(WriteError::Changed)?;
         self.changes.lock().is_unusable = false;
         let objects = self.store.list().await?;
-        // The next version replaces this evidence of a restore.
+        // An older report shows that the host was restored. Report that now, before the next version overwrites it.
         let found = is_linked.then(|| Encoded::read(&objects, &self.name).ok()).flatten();
         if let Some(older) = found.filter(|found| found.sequence() < seen)
             && let Some(header) = older.header()
@@ -221,7 +221,7 @@ impl Writer {
         loop {
             let (changes, viewed) = (self.changes.clone(), Instant::now());
             let updated = self.runtime.view(move |state| {
-                // Taken in the view, so that a version never has only half of a commit.
+                // Take the changes while the runtime is paused, so that a version never has half of a commit.
                 let pending = std::mem::take(&mut *changes.lock());
                 let is_valid =
                     !pending.is_unusable && is_reporting(state) && state.sites().roster.is_linked() == is_linked;
@@ -250,7 +250,7 @@ impl Writer {
                 () = self.changes.0.wake.notified() => {}
                 () = sleep_until(due) => {}
             }
-            // Each view interrupts the engine, so there are no more of them than writes.
+            // Each read interrupts the engine, so reads are limited to the write rate.
             tokio::time::sleep_until(self.next_write.max(viewed + WRITE_PAUSE)).await;
         }
     }

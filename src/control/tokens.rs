@@ -1,20 +1,20 @@
 //! Renews the tokens for members after a tenth of their lifetime.
 //!
-//! The holder of the lease uses the current token to request the next one from the member, and replaces the old one. The
-//! watch of the Secret builds a new client from it. While that cannot be done, replicas go on with tokens of their own
+//! The leader uses the current token to request a new token from the member, and stores it in the Secret. The watch of
+//! the Secret then builds a new client. While the host is unavailable, replicas request their own tokens
 //! (`mcdns-sources`).
 //!
 //! ```text
 //!   Secret ── annotated? due? ── yes ──► TokenRequest to the member ──► Secret.data.token, mcdns.io/expires
 //! ```
 //!
-//! * A Secret without the annotations belongs to somebody else (to `kubefedctl join`, for instance) and is never
+//! * A Secret without the annotations belongs to another tool (`kubefedctl join`, for instance) and is never
 //!   changed.
-//! * Only `token` and our annotations are written. The write names the version that was read, so that a token replaced
+//! * Only `token` and its annotations are written. The write checks the resource version, so that a token replaced
 //!   by a person in the meantime is kept.
 //! * A token that does not expire later than the one it replaces is not used.
 //! * The old token stays valid until it expires, so nothing breaks while the new one spreads.
-//! * One that has expired is replaced by any replica that can: after an outage of the host the holder may have been
+//! * An expired token is replaced by any replica that can: after an outage of the host the holder may have been
 //!   started during it, and have no token that the member still accepts.
 //! * Tokens are never logged and never part of an error.
 
@@ -35,22 +35,22 @@ use tokio::{sync::watch, time::Instant};
 
 use crate::{
     Leadership, Notice, Recorder, Regarding,
-    host::{ApiError, CLUSTERS, Host, Place, SECRETS, SERVICE_ACCOUNTS},
+    host::{ApiError, ApiPath, CLUSTERS, Host, SECRETS, SERVICE_ACCOUNTS},
     time,
 };
 
-/// Longest time between checks of a Secret. A Secret may be replaced by one whose token has the shortest lifetime; this
-/// is less than half of that.
-const ROUND: Duration = Duration::from_mins(3);
+/// Maximum interval between checks of a Secret: less than half of the shortest token lifetime, because the Secret may
+/// be replaced at any time.
+const LEADER_INTERVAL: Duration = Duration::from_mins(3);
 /// Time between searches for Secrets that are due for a check.
 const TICK: Duration = Duration::from_secs(15);
 /// Delays after failed renewals, before jitter.
 const BACKOFF: Backoff = Backoff { first: Duration::from_mins(1), max: Duration::from_mins(30) };
 /// Longest time between checks by a replica that does not hold the lease.
-const SELDOM: Duration = Duration::from_hours(1);
+const FOLLOWER_INTERVAL: Duration = Duration::from_hours(1);
 /// Members that are handled concurrently.
-const AT_ONCE: usize = 4;
-/// Time limit of one request.
+const CONCURRENCY: usize = 4;
+/// Timeout of one request.
 const LIMIT: Duration = Duration::from_secs(5);
 
 /// A Secret of the host.
@@ -81,7 +81,7 @@ pub enum TokenError {
     Host {
         /// Name of the Secret.
         name: String,
-        /// Why.
+        /// The cause.
         #[source]
         source: ApiError,
     },
@@ -98,7 +98,7 @@ pub enum TokenError {
     Member {
         /// When the old one expires.
         expires: jiff::Timestamp,
-        /// Why.
+        /// The cause.
         #[source]
         source: ApiError,
     },
@@ -109,20 +109,20 @@ pub enum TokenError {
 
 /// What to do if a member gave no token.
 fn remedy(error: &ApiError) -> &'static str {
-    let may_pass = error.is_of_the_server() && !matches!(error, ApiError::Unauthorized { .. });
-    if may_pass { "mcdns requests it again until then" } else { "join the cluster again before that" }
+    let is_outage = error.is_server_wide() && !matches!(error, ApiError::Unauthorized { .. });
+    if is_outage { "mcdns requests it again until then" } else { "join the cluster again before that" }
 }
 
 impl TokenError {
-    /// Whether it is over once the host is back, which others report, or was somebody else's renewal.
-    pub(crate) fn is_passing(&self) -> bool {
+    /// Whether the error is a host outage, which is reported elsewhere, or a conflict with a concurrent renewal.
+    pub(crate) fn is_transient(&self) -> bool {
         let Self::Host { source, .. } = self else { return false };
-        source.is_of_the_server() || matches!(source, ApiError::Conflict { .. })
+        source.is_server_wide() || matches!(source, ApiError::Conflict { .. })
     }
 }
 
-/// Renews the token in a Secret if it is due, or, for a replica without the lease, if it has expired. `member` is a client
-/// whose token is still valid.
+/// Renews the token in a Secret if it is due, or, for a replica without the lease, if it has expired. `member` is a
+/// client whose token is still valid.
 pub async fn renew(
     host: &Client,
     member: &Client,
@@ -131,9 +131,9 @@ pub async fn renew(
     now: Timestamp,
 ) -> Result<Renewal, TokenError> {
     let host = Host::new(host.clone());
-    let place = Place::object(SECRETS, &secret.namespace, &secret.name);
+    let api_path = ApiPath::object(SECRETS, &secret.namespace, &secret.name);
     let failed = |source| TokenError::Host { name: secret.name.clone(), source };
-    let object = host.read(place, LIMIT).await.map_err(failed)?;
+    let object = host.read(api_path, LIMIT).await.map_err(failed)?;
     let token = MemberToken::of_secret(&object)
         .map_err(|annotation| TokenError::Annotation { name: secret.name.clone(), annotation })?;
     let Some(token) = token else { return Ok(Renewal::NotOurs) };
@@ -141,13 +141,13 @@ pub async fn renew(
     if now < due {
         return Ok(Renewal::NotDue(due));
     }
-    let account = Place::object(SERVICE_ACCOUNTS, &token.account_namespace, &token.account_name).sub("token");
-    let answer = Host::new(member.clone()).create(account, &token.request(), LIMIT).await;
-    let answer = answer.map_err(|source| TokenError::Member { expires: token.expires, source })?;
-    let next = token.next(&answer).map_err(TokenError::Unusable)?;
+    let account = ApiPath::object(SERVICE_ACCOUNTS, &token.account_namespace, &token.account_name).sub("token");
+    let response = Host::new(member.clone()).create(account, &token.request(), LIMIT).await;
+    let response = response.map_err(|source| TokenError::Member { expires: token.expires, source })?;
+    let next = token.next(&response).map_err(TokenError::Unusable)?;
     let mut patch = json!({"metadata": {"resourceVersion": object["metadata"]["resourceVersion"]}});
     next.put_into(&mut patch);
-    host.merge(place, &patch, LIMIT).await.map_err(failed)?;
+    host.merge(api_path, &patch, LIMIT).await.map_err(failed)?;
     Ok(Renewal::Renewed(timestamp(next.expires)))
 }
 
@@ -156,61 +156,61 @@ pub trait Members: Send + Sync {
     /// Every member with the Secret that its client is made from.
     fn secrets(&self) -> Vec<(ClusterName, SecretRef)>;
 
-    /// A client of a member; none while it has no working client.
+    /// A client of a member; `None` while it has no working client.
     fn client(&self, cluster: &ClusterName) -> Option<Client>;
 }
 
-/// Renews the tokens of all members for as long as it is polled; without the lease, only those that have expired. Failures are
-/// reported as Events on the KubeFedCluster, which is in the namespace of the Secret.
+/// Renews the tokens of all members for as long as it is polled; without the lease, only those that have expired.
+/// Failures are reported as Events on the KubeFedCluster, which is in the namespace of the Secret.
 pub async fn keep_renewed(
     host: Client,
     members: Arc<dyn Members>,
     leadership: watch::Receiver<Leadership>,
     recorder: Recorder,
 ) {
-    let mut calendar: HashMap<ClusterName, Appointment> = HashMap::new();
-    let spread = RandomState::new();
+    let mut schedule: HashMap<ClusterName, NextCheck> = HashMap::new();
+    let jitter = RandomState::new();
     let mut held_lease = false;
     loop {
         let holds_lease = leadership.borrow().may_write().is_some();
         if std::mem::replace(&mut held_lease, holds_lease) != holds_lease {
-            calendar.clear();
+            schedule.clear();
         }
-        let longest = if holds_lease { ROUND } else { SELDOM };
+        let longest = if holds_lease { LEADER_INTERVAL } else { FOLLOWER_INTERVAL };
         let secrets = members.secrets();
-        calendar.retain(|cluster, _| secrets.iter().any(|(name, _)| name == cluster));
+        schedule.retain(|cluster, _| secrets.iter().any(|(name, _)| name == cluster));
         let now = Instant::now();
         let due = secrets.into_iter().filter(|(cluster, secret)| {
-            calendar.get(cluster).is_none_or(|entry| entry.secret != *secret || entry.at <= now)
+            schedule.get(cluster).is_none_or(|entry| entry.secret != *secret || entry.at <= now)
         });
         let outcomes = stream::iter(due.collect::<Vec<_>>())
-            .map(|(cluster, secret)| look_after(&host, &*members, cluster, secret, holds_lease))
-            .buffer_unordered(AT_ONCE);
+            .map(|(cluster, secret)| check_member(&host, &*members, cluster, secret, holds_lease))
+            .buffer_unordered(CONCURRENCY);
         let outcomes: Vec<_> = outcomes.collect().await;
         for (cluster, secret, outcome) in outcomes {
-            let failures = calendar.get(&cluster).map_or(0, |entry| entry.failures);
+            let failures = schedule.get(&cluster).map_or(0, |entry| entry.failures);
             let (pause, failures) = match &outcome {
                 Ok(Renewal::NotDue(due)) => (until(*due).clamp(TICK, longest), 0),
                 Ok(Renewal::NotOurs | Renewal::Renewed(_)) => (longest, 0),
-                Err(error) if error.is_passing() => (BACKOFF.first, failures),
+                Err(error) if error.is_transient() => (BACKOFF.first, failures),
                 Err(_) => (BACKOFF.delay(failures), failures + 1),
             };
-            let share = spread.hash_one((&cluster, failures)) % 100;
+            let share = jitter.hash_one((&cluster, failures)) % 100;
             let pause = pause.mul_f64(1.0 + f64::from(u32::try_from(share).unwrap_or(0)) / 1000.0);
             report(&recorder, &cluster, &secret, &outcome);
-            calendar.insert(cluster, Appointment { secret, at: Instant::now() + pause, failures });
+            schedule.insert(cluster, NextCheck { secret, at: Instant::now() + pause, failures });
         }
         tokio::time::sleep(TICK).await;
     }
 }
 
-struct Appointment {
+struct NextCheck {
     secret: SecretRef,
     at: Instant,
     failures: u32,
 }
 
-async fn look_after(
+async fn check_member(
     host: &Client,
     members: &dyn Members,
     cluster: ClusterName,
@@ -241,7 +241,7 @@ fn until(then: Timestamp) -> Duration {
 fn report(recorder: &Recorder, cluster: &ClusterName, secret: &SecretRef, outcome: &Result<Renewal, TokenError>) {
     let error = match outcome {
         Ok(Renewal::NotOurs | Renewal::NotDue(_)) => return,
-        Err(error) if error.is_passing() => return,
+        Err(error) if error.is_transient() => return,
         Ok(Renewal::Renewed(expires)) => {
             tracing::info!(cluster = &**cluster, expires = time::of(*expires), "the token of a cluster was renewed");
             return;

@@ -1,4 +1,4 @@
-//! Removes a member: what `mcdns unjoin` does.
+//! Implements `mcdns unjoin`, which removes a member.
 //!
 //! ```text
 //!   cordon ──────────────────────────────────► the cluster leaves all answers at once
@@ -23,7 +23,9 @@ use crate::{
     cordon,
     join::{
         Clients, ControlError, Failure, MemberName, Place,
-        objects::{self, JOINED_SERVER_ANNOTATION, account_of, is_of_another_host, is_ours, namespaced, role_name},
+        objects::{
+            self, JOINED_SERVER_ANNOTATION, account_of, is_created_by_join, is_of_another_host, namespaced, role_name,
+        },
         service_account_name,
     },
 };
@@ -32,7 +34,7 @@ use crate::{
 const PAUSE: Duration = Duration::from_secs(1);
 /// Records per page.
 const PAGE: u32 = 500;
-/// Objects that come and go by themselves, or that every namespace has.
+/// Objects that Kubernetes creates automatically, which do not make a namespace used.
 const INCIDENTAL: &[(&str, &str)] = &[
     ("ConfigMap", "kube-root-ca.crt"),
     ("ConfigMap", "openshift-service-ca.crt"),
@@ -51,7 +53,7 @@ pub struct UnjoinRequest {
     pub namespace: String,
     /// URL of the API server that the member's client leads to, if it is known.
     pub server: Option<String>,
-    /// How long to wait for the next record without targets in the member, until none has any.
+    /// How long to wait without progress for the member's targets to leave all record statuses.
     pub timeout: Duration,
     /// Do not wait, and go on even if the member does not answer.
     pub force: bool,
@@ -60,14 +62,14 @@ pub struct UnjoinRequest {
 /// The result of an unjoin.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Unjoined {
-    /// What stays behind and why, one sentence each.
+    /// The objects that were not deleted, each with the reason.
     pub left: Vec<String>,
     /// False if the host had neither its KubeFedCluster nor its Secret.
     pub was_member: bool,
 }
 
 /// The names of the objects that join created.
-struct Traces {
+struct JoinObjects {
     account_namespace: String,
     account: String,
     role: String,
@@ -75,7 +77,7 @@ struct Traces {
     secret: Option<(String, bool)>,
 }
 
-/// Removes the member. `say` gets a short text for each step. With `force`, the client of the member may be missing.
+/// Removes the member. `progress` gets a message for each step. With `force`, the client of the member may be missing.
 ///
 /// # Errors
 ///
@@ -84,7 +86,7 @@ pub async fn unjoin(
     host: &Client,
     member: Option<&Client>,
     request: &UnjoinRequest,
-    say: &mut dyn FnMut(String),
+    progress: &mut dyn FnMut(String),
 ) -> Result<Unjoined, ControlError> {
     let name = request.member.as_str();
     let clusters = cordon::clusters(host, &request.namespace);
@@ -96,46 +98,46 @@ pub async fn unjoin(
         }
         return Err(error);
     }
-    let traces = traces(host, request, found.as_ref()).await?;
+    let created = find_join_objects(host, request, found.as_ref()).await?;
     if let Some(joined) = found.as_ref().and_then(|cluster| other_server(cluster, request))
         && !request.force
         && let Some(member) = member
-        && !traces.are_in(member).await?
+        && !created.exist_in(member).await?
     {
         let (cluster, server) = (name.to_owned(), request.server.clone().unwrap_or_default());
         return Err(ControlError::OtherCluster { cluster, joined, server });
     }
-    let was_member = found.is_some() || traces.secret.is_some();
+    let was_member = found.is_some() || created.secret.is_some();
     if found.is_some() {
-        say(format!("cordoning {name}"));
+        progress(format!("cordoning {name}"));
         cordon::set(host, &request.namespace, name, Some("unjoin")).await?;
         if !request.force {
-            drain(host, request, say).await?;
+            drain(host, request, progress).await?;
         }
     }
     let mut left = Vec::new();
     match member {
-        Some(client) => match clean_member(client, host, request, &traces, say).await {
+        Some(client) => match clean_member(client, host, request, &created, progress).await {
             Ok(more) => left.extend(more),
             Err(ControlError::Api { source, what, .. }) if request.force => {
-                left.push(format!("{} in the member: cannot {what}: {source}", traces.all()));
+                left.push(format!("{} in the member: cannot {what}: {source}", created.all()));
             }
             Err(ControlError::Api { source, .. }) if source.is_silence() => {
-                return Err(ControlError::MemberGone { cluster: name.to_owned(), left: traces.all(), source });
+                return Err(ControlError::MemberGone { cluster: name.to_owned(), left: created.all(), source });
             }
             Err(error) => return Err(error),
         },
-        None => left.push(format!("{} in the member, which could not be contacted", traces.all())),
+        None => left.push(format!("{} in the member, which could not be contacted", created.all())),
     }
-    if let Some((secret, false)) = &traces.secret {
+    if let Some((secret, false)) = &created.secret {
         left.push(format!("Secret {}/{secret} in the host, because join did not create it", request.namespace));
     }
-    if let Some((secret, true)) = &traces.secret {
-        say(format!("deleting Secret {}/{secret} in the host", request.namespace));
+    if let Some((secret, true)) = &created.secret {
+        progress(format!("deleting Secret {}/{secret} in the host", request.namespace));
         let secrets = namespaced(host, "v1", "Secret", &request.namespace);
         delete(&secrets, Place::Host, "Secret", secret).await?;
     }
-    say(format!("deleting KubeFedCluster {}/{name} in the host", request.namespace));
+    progress(format!("deleting KubeFedCluster {}/{name} in the host", request.namespace));
     delete(&clusters, Place::Host, "KubeFedCluster", name).await?;
     Ok(Unjoined { left, was_member })
 }
@@ -146,13 +148,17 @@ impl Clients {
     /// # Errors
     ///
     /// As [`unjoin`].
-    pub async fn unjoin(&self, request: &UnjoinRequest, say: &mut dyn FnMut(String)) -> Result<Unjoined, ControlError> {
-        unjoin(&self.host, Some(&self.member), request, say).await
+    pub async fn unjoin(
+        &self,
+        request: &UnjoinRequest,
+        progress: &mut dyn FnMut(String),
+    ) -> Result<Unjoined, ControlError> {
+        unjoin(&self.host, Some(&self.member), request, progress).await
     }
 }
 
 impl UnjoinRequest {
-    /// What would be deleted, in this order, unless the Secret has other names.
+    /// The objects to delete, in order, assuming the default names.
     pub fn planned(&self) -> Vec<(Place, String)> {
         let account = service_account_name(&self.member, &self.host);
         let (role, namespace, member) = (role_name(&account), &self.namespace, &self.member);
@@ -169,17 +175,17 @@ impl UnjoinRequest {
     }
 }
 
-impl Traces {
+impl JoinObjects {
     /// True if the member has the `ServiceAccount` or its `ClusterRole`.
-    async fn are_in(&self, member: &Client) -> Result<bool, ControlError> {
-        let doing = || ControlError::api("read the objects that join created", Place::Member);
+    async fn exist_in(&self, member: &Client) -> Result<bool, ControlError> {
+        let api_error = || ControlError::api("read the objects that join created", Place::Member);
         let accounts = namespaced(member, "v1", "ServiceAccount", &self.account_namespace);
-        if accounts.get_opt(&self.account).await.map_err(doing())?.is_some() {
+        if accounts.get_opt(&self.account).await.map_err(api_error())?.is_some() {
             return Ok(true);
         }
         let roles = objects::resource("rbac.authorization.k8s.io/v1", "ClusterRole");
         let roles = Api::<DynamicObject>::all_with(member.clone(), &roles);
-        Ok(roles.get_opt(&self.role).await.map_err(doing())?.is_some())
+        Ok(roles.get_opt(&self.role).await.map_err(api_error())?.is_some())
     }
 
     fn all(&self) -> String {
@@ -190,7 +196,7 @@ impl Traces {
     }
 }
 
-/// The server that the cluster joined from, if the client leads to another one.
+/// The server that the cluster joined from, if the client points to a different server.
 fn other_server(cluster: &DynamicObject, request: &UnjoinRequest) -> Option<String> {
     let (server, joined) = (request.server.as_ref()?, cluster.annotations().get(JOINED_SERVER_ANNOTATION)?);
     let is_same = joined == server || cluster.data["spec"]["apiEndpoint"] == **server;
@@ -198,11 +204,11 @@ fn other_server(cluster: &DynamicObject, request: &UnjoinRequest) -> Option<Stri
 }
 
 /// The names of the objects that join created: from the host's Secret, else the names that join gives by default.
-async fn traces(
+async fn find_join_objects(
     host: &Client,
     request: &UnjoinRequest,
     cluster: Option<&DynamicObject>,
-) -> Result<Traces, ControlError> {
+) -> Result<JoinObjects, ControlError> {
     let named = cluster.and_then(|cluster| cluster.data["spec"]["secretRef"]["name"].as_str()).map(str::to_owned);
     // Without the KubeFedCluster, its Secret may still exist from an interrupted attempt.
     let secret = named.unwrap_or_else(|| format!("{}-mcdns", request.member));
@@ -214,19 +220,24 @@ async fn traces(
         None => (request.namespace.clone(), service_account_name(&request.member, &request.host)),
     };
     let role = role_name(&account);
-    Ok(Traces { account_namespace, account, role, secret: found.map(|found| (secret, is_ours(&found))) })
+    Ok(JoinObjects {
+        account_namespace,
+        account,
+        role,
+        secret: found.map(|found| (secret, is_created_by_join(&found))),
+    })
 }
 
 /// Waits until no record's status has targets in the cluster.
-async fn drain(host: &Client, request: &UnjoinRequest, say: &mut dyn FnMut(String)) -> Result<(), ControlError> {
+async fn drain(host: &Client, request: &UnjoinRequest, progress: &mut dyn FnMut(String)) -> Result<(), ControlError> {
     let mut deadline = Instant::now() + request.timeout;
     let mut fewest = usize::MAX;
     loop {
-        let holding = holding(host, request.member.as_str()).await?;
-        let Some(first) = holding.first() else { return Ok(()) };
-        let count = holding.len();
+        let pending = records_with_targets(host, request.member.as_str()).await?;
+        let Some(first) = pending.first() else { return Ok(()) };
+        let count = pending.len();
         if count < fewest {
-            // The statuses of ten thousand records take minutes.
+            // Progress extends the deadline, because writing ten thousand statuses takes minutes.
             (fewest, deadline) = (count, Instant::now() + request.timeout);
         }
         let records = if count == 1 { "1 record still has".to_owned() } else { format!("{count} records still have") };
@@ -235,14 +246,14 @@ async fn drain(host: &Client, request: &UnjoinRequest, say: &mut dyn FnMut(Strin
             let (cluster, first) = (request.member.to_string(), first.clone());
             return Err(ControlError::NotDrained { records, first, cluster });
         }
-        say(format!("{records} targets of {}; waiting up to {} s for progress", request.member, left.as_secs()));
+        progress(format!("{records} targets of {}; waiting up to {} s for progress", request.member, left.as_secs()));
         sleep(PAUSE.min(left)).await;
     }
 }
 
 /// Records whose status has targets in the cluster.
-async fn holding(host: &Client, cluster: &str) -> Result<Vec<String>, ControlError> {
-    let mut holding = Vec::new();
+async fn records_with_targets(host: &Client, cluster: &str) -> Result<Vec<String>, ControlError> {
+    let mut pending = Vec::new();
     for kind in ["ServiceDNSRecord", "IngressDNSRecord"] {
         let resource = objects::resource("multiclusterdns.kubefed.io/v1alpha1", kind);
         let records: Api<DynamicObject> = Api::all_with(host.clone(), &resource);
@@ -254,15 +265,16 @@ async fn holding(host: &Client, cluster: &str) -> Result<Vec<String>, ControlErr
                 other => other.map_err(ControlError::api(format!("read every {kind}"), Place::Host))?,
             };
             let with = list.items.iter().filter(|record| has_targets(&record.data, cluster));
-            holding
-                .extend(with.map(|one| format!("{kind} {}/{}", one.namespace().unwrap_or_default(), one.name_any())));
+            pending.extend(
+                with.map(|object| format!("{kind} {}/{}", object.namespace().unwrap_or_default(), object.name_any())),
+            );
             match list.metadata.continue_.filter(|token| !token.is_empty()) {
                 Some(token) => page = page.continue_token(&token),
                 None => break,
             }
         }
     }
-    Ok(holding)
+    Ok(pending)
 }
 
 fn has_targets(record: &Value, cluster: &str) -> bool {
@@ -272,27 +284,27 @@ fn has_targets(record: &Value, cluster: &str) -> bool {
         .any(|entry| entry["loadBalancer"]["ingress"].as_array().is_some_and(|items| !items.is_empty()))
 }
 
-/// Deletes what join created in the member; returns what stays and why.
+/// Deletes the objects that join created in the member. Returns those that remain, with reasons.
 async fn clean_member(
     member: &Client,
     host: &Client,
     request: &UnjoinRequest,
-    traces: &Traces,
-    say: &mut dyn FnMut(String),
+    created: &JoinObjects,
+    progress: &mut dyn FnMut(String),
 ) -> Result<Vec<String>, ControlError> {
     let own = objects::identity(host, Place::Host).await?;
     let rbac = "rbac.authorization.k8s.io/v1";
-    let everywhere = |kind| Api::<DynamicObject>::all_with(member.clone(), &objects::resource(rbac, kind));
-    let here = |kind| namespaced(member, rbac, kind, &traces.account_namespace);
-    let accounts = namespaced(member, "v1", "ServiceAccount", &traces.account_namespace);
+    let cluster_scoped = |kind| Api::<DynamicObject>::all_with(member.clone(), &objects::resource(rbac, kind));
+    let in_namespace = |kind| namespaced(member, rbac, kind, &created.account_namespace);
+    let accounts = namespaced(member, "v1", "ServiceAccount", &created.account_namespace);
     let mut left = Vec::new();
     // Bindings first, so that nothing is granted from the first step on.
     for (kind, objects, name) in [
-        ("ClusterRoleBinding", everywhere("ClusterRoleBinding"), &traces.role),
-        ("RoleBinding", here("RoleBinding"), &traces.role),
-        ("ClusterRole", everywhere("ClusterRole"), &traces.role),
-        ("Role", here("Role"), &traces.role),
-        ("ServiceAccount", accounts, &traces.account),
+        ("ClusterRoleBinding", cluster_scoped("ClusterRoleBinding"), &created.role),
+        ("RoleBinding", in_namespace("RoleBinding"), &created.role),
+        ("ClusterRole", cluster_scoped("ClusterRole"), &created.role),
+        ("Role", in_namespace("Role"), &created.role),
+        ("ServiceAccount", accounts, &created.account),
     ] {
         let found = objects.get_opt(name).await;
         let Some(found) = found.map_err(ControlError::api(format!("read {kind} {name}"), Place::Member))? else {
@@ -300,49 +312,51 @@ async fn clean_member(
         };
         if is_of_another_host(&found, &own) {
             left.push(format!("{kind} {name} in the member, which another host uses"));
-        } else if is_ours(&found) {
-            say(format!("deleting {kind} {name} in the member"));
+        } else if is_created_by_join(&found) {
+            progress(format!("deleting {kind} {name} in the member"));
             delete(&objects, Place::Member, kind, name).await?;
         } else {
             left.push(format!("{kind} {name} in the member, which mcdns join did not create"));
         }
     }
-    left.extend(clean_namespace(member, host, request, &traces.account_namespace, say).await?);
+    left.extend(clean_namespace(member, host, request, &created.account_namespace, progress).await?);
     Ok(left)
 }
 
-/// Deletes the namespace in the member if join created it and nothing else is in it. Returns the reason if it stays and
-/// that needs mentioning.
+/// Deletes the namespace in the member if join created it and it is empty. Returns a message if other objects prevent
+/// that.
 async fn clean_namespace(
     member: &Client,
     host: &Client,
     request: &UnjoinRequest,
     name: &str,
-    say: &mut dyn FnMut(String),
+    progress: &mut dyn FnMut(String),
 ) -> Result<Option<String>, ControlError> {
     let namespaces =
         |client: &Client| Api::<DynamicObject>::all_with(client.clone(), &objects::resource("v1", "Namespace"));
-    let doing = |place| ControlError::api(format!("read Namespace {name}"), place);
-    let Some(found) = namespaces(member).get_opt(name).await.map_err(doing(Place::Member))? else { return Ok(None) };
-    let in_host = namespaces(host).get_opt(&request.namespace).await.map_err(doing(Place::Host))?;
-    let is_host = in_host.is_some_and(|one| one.uid() == found.uid());
-    if is_host || !is_ours(&found) {
+    let api_error = |place| ControlError::api(format!("read Namespace {name}"), place);
+    let Some(found) = namespaces(member).get_opt(name).await.map_err(api_error(Place::Member))? else {
+        return Ok(None);
+    };
+    let in_host = namespaces(host).get_opt(&request.namespace).await.map_err(api_error(Place::Host))?;
+    let is_host = in_host.is_some_and(|object| object.uid() == found.uid());
+    if is_host || !is_created_by_join(&found) {
         return Ok(None);
     }
-    let others = match others_in(member, name).await {
+    let others = match find_other_object(member, name).await {
         Ok(others) => others,
         Err(error) => Some(format!("objects that cannot be listed ({})", Failure(error))),
     };
     if let Some(other) = others {
         return Ok(Some(format!("Namespace {name} in the member, because it contains {other}")));
     }
-    say(format!("deleting Namespace {name} in the member"));
+    progress(format!("deleting Namespace {name} in the member"));
     delete(&namespaces(member), Place::Member, "Namespace", name).await?;
     Ok(None)
 }
 
-/// Something in the namespace that is not incidental.
-async fn others_in(member: &Client, namespace: &str) -> Result<Option<String>, kube::Error> {
+/// Finds an object in the namespace that is not [`INCIDENTAL`].
+async fn find_other_object(member: &Client, namespace: &str) -> Result<Option<String>, kube::Error> {
     let discovery = kube::discovery::Discovery::new(member.clone()).run().await?;
     for group in discovery.groups() {
         for (resource, capabilities) in group.recommended_resources() {
@@ -356,14 +370,14 @@ async fn others_in(member: &Client, namespace: &str) -> Result<Option<String>, k
                 Err(kube::Error::Api(status)) if matches!(status.code, 404 | 405 | 503) => continue,
                 other => other?,
             };
-            for one in list.items {
-                let name = one.name_any();
+            for object in list.items {
+                let name = object.name_any();
                 let incidental =
                     |(kind, known): &(&str, &str)| *kind == resource.kind && (known.is_empty() || *known == name);
-                // Objects being deleted do not count; an old token Secret goes with its ServiceAccount.
-                let going = one.metadata.deletion_timestamp.is_some()
-                    || one.annotations().contains_key("kubernetes.io/service-account.name");
-                if !going && !INCIDENTAL.iter().any(incidental) {
+                // Ignore terminating objects, and token Secrets, which are deleted with their ServiceAccount.
+                let is_terminating = object.metadata.deletion_timestamp.is_some()
+                    || object.annotations().contains_key("kubernetes.io/service-account.name");
+                if !is_terminating && !INCIDENTAL.iter().any(incidental) {
                     return Ok(Some(format!("{} {name}", resource.kind)));
                 }
             }
@@ -392,7 +406,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_without_a_load_balancer_is_no_target() {
+    fn an_entry_without_a_load_balancer_has_no_targets() {
         let record = json!({"status": {"dns": [
             {"cluster": "c1", "loadBalancer": {"ingress": [{"ip": "10.0.0.1"}]}},
             {"cluster": "c2", "loadBalancer": {}},

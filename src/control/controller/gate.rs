@@ -1,8 +1,8 @@
-//! Decides when enough has been read to write.
+//! Delays writes until this replica has read enough of the host and its members.
 //!
 //! ```text
 //!   Shut ──► host listed: Listed ─┬─► every member read, or known from before ──► Open
-//!                                 └─► they had time enough ───────────────────────┘
+//!                                 └─► the timeout expires ────────────────────────┘
 //!
 //!   Listed: status of KubeFedClusters and Domains
 //!   Open:   records, DNSEndpoints; published serials and other systems, if every name is known
@@ -11,14 +11,14 @@
 //! It opens only once the [first health checks](mcdns_runtime::State::awaits_probes) have ended. It goes back to
 //! Listed only while a replica [awaits a restore](mcdns_engine::Engine::awaits_restore).
 //!
-//! Until then, the lease is left to replicas that may be further along. A replica to which the host refuses a kind counts
-//! as Listed, and gets no further: somebody has to say so in an Event, and to renew the tokens of members.
+//! Until the gate opens, this replica leaves the leader lease to replicas that may have read more. If the host denies
+//! access to a kind, the replica stays at Listed, so that a leader can still report that in an Event and renew the
+//! members' tokens.
 //!
-//! Answers come from what is known, however old: that is better than none. What is written is read by others, so it
-//! must not be older than what is there already: no contents of a state directory while the host cannot be read. A
-//! member that cannot be read is known from a state directory, or else from the statuses of records; that may be older
-//! than what another replica knows, so each gets a little time. No member gets more, since one that is down for good
-//! would keep back everything else after each start.
+//! Queries are answered from stale data if necessary, but writes must not replace newer data in the host. So data from
+//! the state directory is never written while the host is unreadable. An unreachable member is known from the state
+//! directory or from record statuses, which may be older than another replica's data, so the gate waits for it. The
+//! wait is limited, because a permanently dead member would otherwise block all writes after each start.
 
 use std::{
     collections::BTreeSet,
@@ -31,8 +31,8 @@ use tokio::sync::watch;
 use super::Progress;
 use crate::Stage;
 
-/// How long members may take once the host has been listed: as long as a lease lasts.
-const LONGEST: Duration = Duration::from_secs(15);
+/// The maximum wait for members after the host is listed: the default lease duration.
+const MAX_MEMBER_WAIT: Duration = Duration::from_secs(15);
 
 /// Holds back writes to the host and to other systems.
 pub(super) struct Gate {
@@ -42,7 +42,7 @@ pub(super) struct Gate {
     listed: Option<Instant>,
     unread: BTreeSet<ClusterName>,
     /// Every kind of the host has been listed.
-    whole: bool,
+    all_kinds_listed: bool,
     awaits_restore: bool,
     awaits_probes: bool,
     stage: watch::Sender<Stage>,
@@ -53,10 +53,10 @@ impl Gate {
     pub(super) fn new(grace: Duration) -> Self {
         let stage = watch::channel(Stage::Shut).0;
         Self {
-            timeout: grace.min(LONGEST),
+            timeout: grace.min(MAX_MEMBER_WAIT),
             listed: None,
             unread: BTreeSet::new(),
-            whole: false,
+            all_kinds_listed: false,
             awaits_restore: false,
             awaits_probes: false,
             stage,
@@ -66,14 +66,14 @@ impl Gate {
     /// Notes how much has been read.
     pub(super) fn update(&mut self, progress: Progress, now: Instant) {
         self.unread = progress.unread;
-        self.whole |= progress.whole;
+        self.all_kinds_listed |= progress.whole;
         if progress.host && self.listed.is_none() {
             self.listed = Some(now);
             self.stage.send_replace(Stage::Listed);
         }
     }
 
-    /// Notes whether verdicts may be from before the start. An open gate stays open.
+    /// Records whether the first health checks are still running. An open gate stays open.
     pub(super) fn await_probes(&mut self, awaits: bool) {
         self.awaits_probes = awaits;
     }
@@ -86,14 +86,14 @@ impl Gate {
         }
     }
 
-    /// Notes that the host cannot be listed until a person adds a CRD or a permission.
+    /// Notes that the host cannot be listed until an operator adds a CRD or a permission.
     pub(super) fn refused(&self) {
         if self.is_shut() {
             self.stage.send_replace(Stage::Listed);
         }
     }
 
-    /// True once what is known of the host comes from the host, and not from a state directory.
+    /// Whether the host's objects come from the host itself, and not from a state directory.
     pub(super) fn has_listed(&self) -> bool {
         self.listed.is_some()
     }
@@ -124,17 +124,17 @@ impl Gate {
         *self.stage.borrow() == Stage::Open
     }
 
-    /// True once whole zones may be published, from which a missing name is taken for a deleted one.
+    /// Whether entire zones may be published. This needs all names, because publishers delete missing names.
     pub(super) fn is_open_for_zones(&self) -> bool {
-        self.is_open() && self.whole
+        self.is_open() && self.all_kinds_listed
     }
 
-    /// The stage, to be watched.
+    /// Subscribes to the gate's state.
     pub(super) fn stage(&self) -> watch::Receiver<Stage> {
         self.stage.subscribe()
     }
 
-    /// How long until it opens at the latest; none once it is open, or while the host has not been listed.
+    /// How long until it opens at the latest; `None` once it is open, or while the host has not been listed.
     pub(super) fn until_next(&self, now: Instant) -> Option<Duration> {
         let listed = self.listed.filter(|_| !self.is_open() && !self.awaits_restore && !self.awaits_probes)?;
         let timeout = if self.unread.is_empty() { Duration::ZERO } else { self.timeout };
@@ -156,17 +156,17 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_was_not_listed_is_waited_for_whatever_is_known() {
+    fn the_gate_stays_shut_until_the_host_is_listed() {
         let (mut gate, start) = (Gate::new(GRACE), Instant::now());
         gate.update(progress(false, &[]), start);
-        let later = start + LONGEST * 100;
+        let later = start + MAX_MEMBER_WAIT * 100;
         assert_eq!((gate.try_open(later), gate.until_next(later), *gate.stage().borrow()), (false, None, Stage::Shut));
         gate.update(progress(true, &[]), later);
         assert!(gate.try_open(later) && gate.is_open());
     }
 
     #[test]
-    fn whole_zones_wait_for_every_name_and_single_records_do_not() {
+    fn zones_wait_for_all_kinds_but_records_do_not() {
         let (mut gate, start) = (Gate::new(GRACE), Instant::now());
         gate.update(Progress { whole: false, ..progress(true, &[]) }, start);
         assert!(gate.try_open(start) && !gate.is_open_for_zones());
@@ -175,21 +175,21 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_waited_for_until_it_was_read_or_had_time_enough() {
+    fn the_gate_waits_for_members_until_the_timeout() {
         let start = Instant::now();
         let mut read = Gate::new(GRACE);
         read.update(progress(true, &["us"]), start);
-        assert_eq!((read.try_open(start), read.until_next(start)), (false, Some(LONGEST)));
-        read.update(progress(true, &[]), start + LONGEST / 2);
-        assert!(read.try_open(start + LONGEST / 2));
-        let mut silent = Gate::new(GRACE);
-        silent.update(progress(true, &["us"]), start);
-        silent.update(progress(true, &["us"]), start + LONGEST / 2);
-        assert!(!silent.try_open(start + LONGEST / 2));
-        assert_eq!(*silent.stage().borrow(), Stage::Listed);
-        assert!(silent.try_open(start + LONGEST));
-        // What joins later is no reason to stop.
-        silent.update(progress(true, &["new"]), start + LONGEST);
-        assert!(silent.is_open() && !silent.try_open(start + LONGEST), "it opens once");
+        assert_eq!((read.try_open(start), read.until_next(start)), (false, Some(MAX_MEMBER_WAIT)));
+        read.update(progress(true, &[]), start + MAX_MEMBER_WAIT / 2);
+        assert!(read.try_open(start + MAX_MEMBER_WAIT / 2));
+        let mut unreachable = Gate::new(GRACE);
+        unreachable.update(progress(true, &["us"]), start);
+        unreachable.update(progress(true, &["us"]), start + MAX_MEMBER_WAIT / 2);
+        assert!(!unreachable.try_open(start + MAX_MEMBER_WAIT / 2));
+        assert_eq!(*unreachable.stage().borrow(), Stage::Listed);
+        assert!(unreachable.try_open(start + MAX_MEMBER_WAIT));
+        // A member that joins later does not close the gate.
+        unreachable.update(progress(true, &["new"]), start + MAX_MEMBER_WAIT);
+        assert!(unreachable.is_open() && !unreachable.try_open(start + MAX_MEMBER_WAIT), "it opens once");
     }
 }

@@ -1,4 +1,4 @@
-//! The Lease as the leadership of publishers, which also stop while the gate is not open.
+//! Adapts the leader lease for publishers: they may write while this replica holds it and the gate is open.
 
 use futures::future::BoxFuture;
 use tokio::sync::watch;
@@ -17,19 +17,19 @@ impl mcdns_publish::Leadership for Lease {
         Box::pin(async move {
             loop {
                 let is_open = *stage.borrow_and_update() == Stage::Open;
-                let left = lease.borrow_and_update().may_write().filter(|_| is_open);
-                if left.is_some() == holds {
+                let remaining = lease.borrow_and_update().may_write().filter(|_| is_open);
+                if remaining.is_some() == holds {
                     return;
                 }
                 // A term expires unless it is renewed.
                 let end = async {
-                    match left {
-                        Some(left) => tokio::time::sleep(left).await,
+                    match remaining {
+                        Some(remaining) => tokio::time::sleep(remaining).await,
                         None => std::future::pending().await,
                     }
                 };
                 tokio::select! {
-                    changed = lease.changed() => if changed.is_err() && left.is_none() {
+                    changed = lease.changed() => if changed.is_err() && remaining.is_none() {
                         // Without a sender, this will never change.
                         std::future::pending::<()>().await;
                     },

@@ -44,7 +44,7 @@ use crate::{
     writer::{self, KeptEndpoints, PublishedZone, Urgency, WriterHandle, WriterOptions},
 };
 
-/// What the watches report beside their observations.
+/// Events from the watches that concern the writer rather than the engine.
 #[derive(Debug)]
 pub enum HostEvent {
     /// Changes of the objects that mcdns writes, probe results, and the progress of the initial sync.
@@ -78,25 +78,25 @@ pub struct Controller {
     gate: Gate,
     leadership: watch::Receiver<Leadership>,
     /// `None` with `hostOnly`.
-    writing: Option<Writing>,
+    writing: Option<WriteTasks>,
     host_lost: bool,
     /// An agent writes only the health and the tokens of its members.
     is_agent: bool,
     renew_health: Option<renewal::RenewHealth>,
-    /// What the task that shares holds needs to know.
+    /// The input of the task that shares holds.
     replica: watch::Sender<holds::Replica>,
-    /// What was last reported to the runtime.
+    /// The role and the write problems last reported to the runtime.
     reported: (Role, Vec<String>),
 }
 
-/// The tasks that write, and what they were last given.
-struct Writing {
+/// The tasks that write, and the values last passed to them.
+struct WriteTasks {
     lease: LeaseHandle,
     writer: WriterHandle,
     tokens: JoinHandle<()>,
     stamps: stamps::StampWriter,
     desired: Arc<DesiredRecords>,
-    /// The Lease, which gets the Events about the host as a whole.
+    /// The Lease, which gets the Events that concern no particular object.
     lease_object: Regarding,
     term: Option<u64>,
     /// Whether the list of problems was built with the gate open.
@@ -147,12 +147,12 @@ impl Controller {
     ) -> (watch::Receiver<WriterReport>, KeptEndpoints) {
         let (kubernetes, namespace) = (&settings.kubernetes, &settings.system_namespace.value);
         // A configured identity may be used by several processes, so it is made unique.
-        let identity = lease::unique(&kubernetes.lease_identity.value.clone().unwrap_or_else(machine));
+        let identity = lease::unique(&kubernetes.lease_identity.value.clone().unwrap_or_else(host_name));
         let duration = kubernetes.lease_duration.value;
         let options = LeaseOptions {
             name: kubernetes.lease_name.value.clone(),
             duration,
-            // The proportions of Kubernetes' own controllers.
+            // The same ratios as in Kubernetes' own controllers.
             renew_deadline: duration * 2 / 3,
             retry: duration * 2 / 15,
             stage: self.gate.stage(),
@@ -177,14 +177,14 @@ impl Controller {
             lease: kubernetes.lease_name.value.clone(),
             endpoint_groups: groups.clone(),
             writes_per_second: settings.writes_per_second.value,
-            // A written condition counts for three periods.
+            // Other replicas trust a written condition for three periods.
             probe_refresh: kubernetes.period.value * 2,
             ..defaults
         };
         let writer = writer::start(client.clone(), options, desired.clone(), leadership.clone(), recorder.clone());
         let reports = writer.report();
         let may_stamp = Arc::new(leadership::Lease(leadership.clone(), self.gate.stage()));
-        self.writing = Some(Writing {
+        self.writing = Some(WriteTasks {
             stamps: stamps::StampWriter::start(client.clone(), self.runtime.clone(), may_stamp),
             lease,
             writer,
@@ -231,9 +231,9 @@ impl Controller {
 
     fn handle(&mut self, event: HostEvent) {
         match event {
-            HostEvent::Batch(standings, verdicts, progress) => {
-                if let Some(Writing { writer, complete, .. }) = &mut self.writing {
-                    writer.stands(standings);
+            HostEvent::Batch(changes, verdicts, progress) => {
+                if let Some(WriteTasks { writer, complete, .. }) = &mut self.writing {
+                    writer.stands(changes);
                     writer.verdicts(verdicts);
                     let new: Vec<_> =
                         progress.complete.iter().filter(|kind| !complete.contains(kind)).copied().collect();
@@ -292,7 +292,8 @@ impl Subscriber for Controller {
         let holds_changed = self.replica.borrow().revision != replica.revision;
         self.replica.send_if_modified(|before| std::mem::replace(before, replica) != *before);
         if let Some(writing) = self.writing.as_mut().filter(|_| !self.is_agent) {
-            // At once: the writer keeps the DNSEndpoints of a released record that it does not know was held.
+            // This cannot wait: after a release, the writer only deletes the DNSEndpoints of records that it knows were
+            // held.
             if holds_changed || commit.initial {
                 writing.update_held(state);
             }
@@ -347,7 +348,7 @@ impl Subscriber for Controller {
 
     fn stop(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(async {
-            if let Some(Writing { lease, writer, tokens, .. }) = self.writing.take() {
+            if let Some(WriteTasks { lease, writer, tokens, .. }) = self.writing.take() {
                 tokens.abort();
                 writer.stop().await;
                 lease.release().await;
@@ -356,9 +357,10 @@ impl Subscriber for Controller {
     }
 }
 
-impl Writing {
-    /// Reports new problems as Events while this replica leads, and all of them at the start of a `term`. Records seem
-    /// to lack targets until the members are read, so theirs wait for the first review after the gate `is_open`.
+impl WriteTasks {
+    /// Reports new problems as Events while this replica leads, and all problems at the start of a `term`. Records
+    /// appear to lack targets until the members are read, so their Events wait for the first review after the gate
+    /// opens.
     fn send_events(&mut self, commit: &Commit, state: &State, term: Option<u64>, is_open: bool) {
         let knows_records = is_open && (self.knows_records || commit.review);
         let knew_records = std::mem::replace(&mut self.knows_records, knows_records);
@@ -404,10 +406,10 @@ impl Writing {
             return;
         }
         // A discovered record may have won or lost its name, which only its policy's status can show.
-        let rivals =
+        let discovered =
             commit.updates.iter().flat_map(|update| &update.records).filter(|record| record.workload().is_some());
         let policies =
-            commit.statuses.iter().chain(rivals).filter_map(|record| engine.traffic().governing_policy(record));
+            commit.statuses.iter().chain(discovered).filter_map(|record| engine.traffic().governing_policy(record));
         touched.extend(policies.chain(&commit.traffic.policies).cloned().map(TrafficObject::Policy));
         touched.extend(commit.traffic.drains.iter().map(|name| TrafficObject::drain(engine, name)));
         if !touched.is_empty() {
@@ -473,8 +475,8 @@ fn replace<K: Ord + Clone, V: PartialEq + Clone>(map: &mut BTreeMap<K, V>, new: 
     removed.chain(changed.map(|(key, value)| (key.clone(), Some(value.clone())))).collect()
 }
 
-/// The name of the machine (of the pod).
-fn machine() -> String {
+/// The host name, which in Kubernetes is the Pod name.
+fn host_name() -> String {
     let name = std::env::var("HOSTNAME").ok().filter(|name| !name.is_empty());
     let name = name.or_else(|| Some(fs::read_to_string("/proc/sys/kernel/hostname").ok()?.trim().to_owned()));
     name.filter(|name| !name.is_empty()).unwrap_or_else(|| "mcdns".to_owned())

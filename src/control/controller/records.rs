@@ -1,4 +1,4 @@
-//! What the host should contain, read from the runtime.
+//! Computes the desired state of the host from the runtime, for the writer.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,7 +38,7 @@ pub(super) struct DesiredRecords {
     /// The API groups that DNSEndpoints are written in. If none is created, all groups that may still have some.
     pub(super) groups: Arc<[String]>,
     pub(super) creates_endpoints: bool,
-    /// The view that they hold.
+    /// The split-horizon view that DNSEndpoints are written from.
     pub(super) endpoint_view: Option<Arc<str>>,
     pub(super) stage: watch::Receiver<Stage>,
 }
@@ -116,19 +116,19 @@ impl DesiredRecords {
         }
     }
 
-    /// `None` until enough has been read; until then, records in the host stay as they are.
-    fn view<T: Send + 'static>(&self, read: impl FnOnce(&Self, &State) -> T + Send + 'static) -> Option<T> {
+    /// Reads the runtime's state. Returns `None` while the gate is not open, so that the host stays unchanged.
+    fn read_state<T: Send + 'static>(&self, read: impl FnOnce(&Self, &State) -> T + Send + 'static) -> Option<T> {
         let this = self.is_complete().then(|| self.clone())?;
-        // The gate may close before the view runs.
+        // The gate may close before the closure runs.
         self.runtime.blocking_view(move |state| this.is_complete().then(|| read(&this, state)))?
     }
 
-    /// Like [`DesiredRecords::view`], with the view that the DNSEndpoints come from.
+    /// Like [`DesiredRecords::read_state`], with the view that the DNSEndpoints come from.
     fn endpoints<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Self, &State, &ServedView<'_>) -> T + Send + 'static,
     ) -> Option<T> {
-        self.view(|this, state| {
+        self.read_state(|this, state| {
             endpoint_view(state.engine(), this.endpoint_view.as_deref()).map(|engine| read(this, state, &engine))
         })?
     }
@@ -137,11 +137,11 @@ impl DesiredRecords {
 impl DesiredState for DesiredRecords {
     fn objects(&self, key: &RecordId) -> Option<RecordObjects> {
         let key = key.clone();
-        self.view(move |this, state| this.render(&key, state))?
+        self.read_state(move |this, state| this.render(&key, state))?
     }
 
     fn record_ids(&self) -> Vec<RecordId> {
-        let keys = self.view(|this, state| {
+        let keys = self.read_state(|this, state| {
             let refused = state.diagnostics_of(this.source).iter().filter_map(Diagnostic::refused_record);
             refused.chain(state.engine().inspect().record_ids().cloned()).collect::<BTreeSet<_>>()
         });
@@ -181,7 +181,7 @@ impl DesiredState for DesiredRecords {
     }
 
     fn lacks_configuration(&self) -> bool {
-        self.view(|_, state| !state.may(Action::AddTargets)).unwrap_or(true)
+        self.read_state(|_, state| !state.may(Action::AddTargets)).unwrap_or(true)
     }
 
     fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {
@@ -201,7 +201,7 @@ impl DesiredState for DesiredRecords {
     }
 
     fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
-        let objects = self.view(|this, state| {
+        let objects = self.read_state(|this, state| {
             let mut objects = traffic::objects(state.engine(), &traffic::host_findings(state, this.source));
             objects.extend(superseded::keys(state).filter_map(TrafficObject::of).map(|one| (one, Urgency::Status)));
             objects
@@ -227,7 +227,7 @@ fn has_local_copy(state: &State, endpoint: &str) -> bool {
     record.is_some_and(|record| state.engine().facts().record_object(&record).is_some_and(|object| !object.is_remote()))
 }
 
-/// The condition of a record or a zone at a publisher, without times.
+/// The condition of a record or a zone at a publisher, without timestamps.
 fn published_condition((kind, condition): (String, PublishedCondition)) -> Condition {
     Condition {
         last_transition_time: None,

@@ -1,7 +1,7 @@
-//! Keeps verdicts from the time of an outage of the host from being written once it returns.
+//! After a host outage, delays writes until unready members have been probed again.
 //!
-//! Members that failed together with the host usually return with it, but their next probe may be a period away. Writing
-//! that they have been unready for the whole outage would withdraw them on every server and at every provider.
+//! Members that failed together with the host usually return with it, but their next probe may be a period away.
+//! Writing that they have been unready for the whole outage would withdraw them on every server and at every provider.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const LIMIT: Duration = Duration::from_secs(10);
 
 pub(super) type RenewHealth = Box<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
 
-/// Passes on the `lease`. After it could not be read, the first news waits for `renew`.
+/// Forwards changes of the `lease`. After it was unreadable, the next change is delayed until `renew` completes.
 pub(super) fn delay_after_outages(
     mut lease: watch::Receiver<Leadership>,
     renew: RenewHealth,
@@ -32,7 +32,7 @@ pub(super) fn delay_after_outages(
                 if timeout(LIMIT, renew()).await.is_err() {
                     tracing::warn!("unready members could not be probed in time; using their last verdicts");
                 }
-                // A view runs after the step, so the writer has the new verdicts too.
+                // Wait for the runtime's current step, which passes the new verdicts to the writer.
                 runtime.view(|_| ()).await;
                 lease.mark_changed();
                 continue;

@@ -1,6 +1,7 @@
 //! Writes the version stamps of a linked site to its configuration objects.
 //!
-//! No answer waits for a stamp. A stamp names the hash of its spec, so one that lands after a further edit is void.
+//! DNS answers never wait for a stamp. A stamp contains the hash of its spec, so it is ignored if the spec was edited
+//! before the stamp was written.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -19,16 +20,16 @@ use tokio::{
 };
 
 use crate::{
-    copies::place_of,
+    copies::api_path_of,
     host::{ApiError, Host},
     named::Problem,
 };
 
 /// The pause after a write: at most 20 a second.
 const WRITE_PAUSE: Duration = Duration::from_millis(50);
-/// The time limit of one request.
+/// Timeout of one request.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The pause before a stamp that has not arrived is written again.
+/// The delay before a stamp is written again if the watch has not reported it.
 const RETRY: Duration = Duration::from_secs(5);
 
 /// The task that writes stamps. Dropping it ends the task.
@@ -91,9 +92,9 @@ impl Writer {
             match self.write(key, &uid, &stamp).await {
                 Ok(()) | Err(ApiError::NotFound | ApiError::Conflict { .. } | ApiError::Terminating) => {}
                 // The watches report an outage of the host.
-                Err(error) if error.is_of_the_server() || matches!(error, ApiError::NotHolder) => break,
+                Err(error) if error.is_server_wide() || matches!(error, ApiError::NotHolder) => break,
                 Err(error) => {
-                    forbidden.extend(error.is_of_the_kind().map(|_| (key.kind, &key.namespace)));
+                    forbidden.extend(error.blocked_namespace().map(|_| (key.kind, &key.namespace)));
                     refusal
                         .get_or_insert_with(|| format!("the version of {key} cannot be written: {}", causes(&error)));
                 }
@@ -109,6 +110,6 @@ impl Writer {
         }
         // The UID is immutable, so the patch fails on an object that was recreated.
         let patch = json!({"metadata": {"uid": uid, "annotations": {STAMP_ANNOTATION: stamp.annotation()}}});
-        self.host.merge(place_of(key).ok_or(ApiError::NotFound)?, &patch, TIMEOUT).await.map(drop)
+        self.host.merge(api_path_of(key).ok_or(ApiError::NotFound)?, &patch, TIMEOUT).await.map(drop)
     }
 }

@@ -1,7 +1,7 @@
-//! The status of an object whose copy at another site has won, and the Event when that copy is deleted.
+//! Reports that an object is superseded by its copy at another site, and when that copy is deleted.
 //!
-//! Its status and its DNSEndpoints describe the copy in force, because replicas, host-only servers and external-dns act
-//! on them.
+//! The status and DNSEndpoints of a superseded object describe the effective copy, because replicas, host-only servers
+//! and external-dns act on them.
 
 use std::sync::Arc;
 
@@ -11,12 +11,12 @@ use mcdns_model::{Object, ObjectKey, RecordId, check::Diagnostic};
 use mcdns_runtime::State;
 use serde_json::json;
 
-use crate::{Notice, RecordObjects, Regarding, Warning, copies::place_of, desired};
+use crate::{Notice, RecordObjects, Regarding, Warning, copies::api_path_of, desired};
 
 /// The type of the condition.
 const SUPERSEDED: &str = "Superseded";
 
-/// Returns the objects of the host that are not in force.
+/// Returns the superseded objects of the host.
 pub(super) fn keys(state: &State) -> impl Iterator<Item = &ObjectKey> {
     let config = &state.sites().config;
     config
@@ -25,7 +25,7 @@ pub(super) fn keys(state: &State) -> impl Iterator<Item = &ObjectKey> {
         .map(|(key, _)| key)
 }
 
-/// Returns such an object with its condition.
+/// Returns a superseded object and its condition.
 pub(super) fn condition<'a>(state: &'a State, key: &ObjectKey) -> Option<(&'a Arc<Object>, Condition)> {
     let (object, conflict) = state.sites().config.superseded(key)?;
     let (reason, message) = (conflict.reason(), format!("{conflict}; {}", conflict.remedy()));
@@ -33,7 +33,7 @@ pub(super) fn condition<'a>(state: &'a State, key: &ObjectKey) -> Option<(&'a Ar
     Some((object, desired::condition(&condition, object)))
 }
 
-/// Adds the condition to the objects of a record, if it has lost.
+/// Adds the condition to the objects of a record, if it is superseded.
 pub(super) fn mark_record(objects: Option<RecordObjects>, state: &State, record: &RecordId) -> Option<RecordObjects> {
     let Some((_, condition)) = record.object_key().and_then(|key| condition(state, &key)) else { return objects };
     let mut objects = objects?;
@@ -46,7 +46,7 @@ pub(super) fn mark_record(objects: Option<RecordObjects>, state: &State, record:
 /// Returns the Event for the finding of a fallback. It is about the `lease` if the host has no copy of the object.
 pub(super) fn fallback_notice(finding: &Diagnostic, lease: Option<&Regarding>) -> Option<Notice> {
     let key = finding.key()?;
-    let (resource, kind) = (place_of(key)?.resource, key.kind.as_str());
+    let (resource, kind) = (api_path_of(key)?.resource, key.kind.as_str());
     let regarding = lease.cloned().unwrap_or_else(|| Regarding {
         api_version: format!("{}/{}", resource.group, resource.version),
         kind: kind.to_owned(),

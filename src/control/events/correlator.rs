@@ -11,29 +11,29 @@ use tokio::time::Instant;
 
 use super::{EventCounts, Notice, Regarding};
 
-/// Number of (object, reason) pairs that are remembered: a few for each of a thousand objects in trouble. Beyond that,
-/// new ones are dropped until an old one can be forgotten.
+/// Maximum number of remembered (object, reason) pairs: a few for each of a thousand failing objects. Further pairs are
+/// dropped until old pairs expire.
 const KNOWN_LIMIT: usize = 4096;
 /// Number of Events that may wait to be written: five per second for a minute.
 const PENDING_LIMIT: usize = 300;
 
-/// Time between two searches for pairs to forget.
+/// Minimum interval between sweeps for expired pairs.
 const SWEEP: Duration = Duration::from_secs(10);
 
 type Topic = (Regarding, String, Cow<'static, str>);
 
 pub(super) struct EventCorrelator {
     window: Duration,
-    known: HashMap<Topic, Known>,
+    known: HashMap<Topic, Series>,
     pending: VecDeque<Topic>,
-    /// Time of the next search for pairs to forget.
+    /// The earliest time of the next sweep.
     sweep: Instant,
     pub(super) counts: EventCounts,
 }
 
-struct Known {
+struct Series {
     notice: Notice,
-    /// Name of the Event, once there is one.
+    /// The name of the Event, once it has been written.
     event: Option<String>,
     /// Number of times it was reported.
     count: u64,
@@ -44,7 +44,7 @@ struct Known {
 }
 
 /// An Event to write.
-pub(super) struct Order {
+pub(super) struct PendingEvent {
     pub(super) notice: Notice,
     /// The existing Event to turn into a series.
     pub(super) event: Option<String>,
@@ -57,10 +57,10 @@ impl EventCorrelator {
         Self { window, known: HashMap::new(), pending: VecDeque::new(), sweep, counts: EventCounts::default() }
     }
 
-    /// Takes a notice; true if there is now an Event to write.
-    pub(super) fn take(&mut self, notice: Notice, now: Instant) -> bool {
+    /// Records a notice. Returns true if there is now an Event to write.
+    pub(super) fn record(&mut self, notice: Notice, now: Instant) -> bool {
         let topic = topic(&notice);
-        // Searching for pairs to forget goes through all of them, so it is not done for every notice.
+        // A sweep visits all pairs, so it does not run for every notice.
         if self.known.len() >= KNOWN_LIMIT && now >= self.sweep && !self.known.contains_key(&topic) {
             let window = self.window;
             self.sweep = now + SWEEP;
@@ -73,7 +73,7 @@ impl EventCorrelator {
                 self.counts.dropped += 1;
                 return false;
             }
-            None => self.known.entry(topic.clone()).or_insert(Known {
+            None => self.known.entry(topic.clone()).or_insert(Series {
                 notice: notice.clone(),
                 event: None,
                 count: 0,
@@ -101,19 +101,19 @@ impl EventCorrelator {
         true
     }
 
-    pub(super) fn next(&mut self) -> Option<Order> {
+    pub(super) fn next(&mut self) -> Option<PendingEvent> {
         loop {
             let topic = self.pending.pop_front()?;
             let Some(known) = self.known.get_mut(&topic) else { continue };
             known.is_pending = false;
-            return Some(Order { notice: known.notice.clone(), event: known.event.clone(), count: known.count });
+            return Some(PendingEvent { notice: known.notice.clone(), event: known.event.clone(), count: known.count });
         }
     }
 
-    /// Notes that the order was written as this Event, or failed.
-    pub(super) fn written(&mut self, order: &Order, event: Option<String>, now: Instant) {
+    /// Records the result of a write: the name of the Event, or `None` if it failed.
+    pub(super) fn written(&mut self, queued: &PendingEvent, event: Option<String>, now: Instant) {
         let until = now + self.window;
-        let Some(known) = self.known.get_mut(&topic(&order.notice)) else { return };
+        let Some(known) = self.known.get_mut(&topic(&queued.notice)) else { return };
         if event.is_some() {
             self.counts.written += 1;
             (known.event, known.quiet_until) = (event, Some(until));
@@ -122,11 +122,10 @@ impl EventCorrelator {
         }
     }
 
-    /// Drops an order because another replica writes Events now. When it is our turn again, the same notice counts as
-    /// new.
-    pub(super) fn discard(&mut self, order: &Order) {
-        let topic = topic(&order.notice);
-        // If it was reported again in the meantime, that notice has its own place in the queue.
+    /// Drops a pending Event because another replica now leads. In a later term, the same notice counts as new.
+    pub(super) fn discard(&mut self, queued: &PendingEvent) {
+        let topic = topic(&queued.notice);
+        // If the notice was repeated meanwhile, it is queued again and needs its entry.
         if self.known.get(&topic).is_some_and(|known| !known.is_pending) {
             self.known.remove(&topic);
         }
@@ -160,19 +159,19 @@ mod tests {
     }
 
     #[test]
-    fn the_same_is_told_once_in_the_window_and_then_with_its_count() {
+    fn repeats_within_the_window_are_counted_into_a_series() {
         let now = Instant::now();
         let mut correlator = EventCorrelator::new(WINDOW);
-        assert!(correlator.take(notice("web", "x"), now));
-        let order = correlator.next().expect("an order");
-        assert_eq!((order.event.as_deref(), order.count), (None, 1));
-        correlator.written(&order, Some("web.1".to_owned()), now);
+        assert!(correlator.record(notice("web", "x"), now));
+        let queued = correlator.next().expect("a pending Event");
+        assert_eq!((queued.event.as_deref(), queued.count), (None, 1));
+        correlator.written(&queued, Some("web.1".to_owned()), now);
         for _ in 0..3 {
-            assert!(!correlator.take(notice("web", "x"), now + WINDOW / 2));
+            assert!(!correlator.record(notice("web", "x"), now + WINDOW / 2));
         }
-        assert!(correlator.take(notice("web", "x"), now + WINDOW));
-        let order = correlator.next().expect("an order");
-        assert_eq!((order.event.as_deref(), order.count), (Some("web.1"), 5));
+        assert!(correlator.record(notice("web", "x"), now + WINDOW));
+        let queued = correlator.next().expect("a pending Event");
+        assert_eq!((queued.event.as_deref(), queued.count), (Some("web.1"), 5));
         assert_eq!(correlator.counts, EventCounts { written: 1, repeated: 3, dropped: 0, failed: 0 });
     }
 
@@ -180,57 +179,57 @@ mod tests {
     fn another_note_after_the_window_is_another_event() {
         let now = Instant::now();
         let mut correlator = EventCorrelator::new(WINDOW);
-        correlator.take(notice("web", "x"), now);
-        let order = correlator.next().expect("an order");
-        correlator.written(&order, Some("web.1".to_owned()), now);
-        correlator.take(notice("web", "y"), now + WINDOW);
-        let order = correlator.next().expect("an order");
-        assert_eq!((order.event, order.count, order.notice.note.as_str()), (None, 1, "y"));
+        correlator.record(notice("web", "x"), now);
+        let queued = correlator.next().expect("a pending Event");
+        correlator.written(&queued, Some("web.1".to_owned()), now);
+        correlator.record(notice("web", "y"), now + WINDOW);
+        let queued = correlator.next().expect("a pending Event");
+        assert_eq!((queued.event, queued.count, queued.notice.note.as_str()), (None, 1, "y"));
     }
 
     #[test]
-    fn two_matters_of_one_reason_are_told_both() {
+    fn notices_with_different_topics_are_both_written() {
         let now = Instant::now();
         let mut correlator = EventCorrelator::new(WINDOW);
-        assert!(correlator.take(Notice { about: "one".into(), ..notice("web", "x") }, now));
-        assert!(correlator.take(Notice { about: "other".into(), ..notice("web", "y") }, now));
+        assert!(correlator.record(Notice { about: "one".into(), ..notice("web", "x") }, now));
+        assert!(correlator.record(Notice { about: "other".into(), ..notice("web", "y") }, now));
     }
 
     #[test]
-    fn what_could_not_be_written_may_be_told_again() {
+    fn a_failed_event_can_be_reported_again() {
         let now = Instant::now();
         let mut correlator = EventCorrelator::new(WINDOW);
-        correlator.take(notice("web", "x"), now);
-        let order = correlator.next().expect("an order");
-        correlator.written(&order, None, now);
-        assert!(correlator.take(notice("web", "x"), now));
+        correlator.record(notice("web", "x"), now);
+        let queued = correlator.next().expect("a pending Event");
+        correlator.written(&queued, None, now);
+        assert!(correlator.record(notice("web", "x"), now));
         assert_eq!(correlator.counts.failed, 1);
     }
 
     #[test]
-    fn what_was_told_again_while_it_was_tried_is_not_lost_with_the_try() {
+    fn discarding_an_event_keeps_a_queued_repeat() {
         let now = Instant::now();
         let mut correlator = EventCorrelator::new(WINDOW);
-        correlator.take(notice("web", "x"), now);
-        let order = correlator.next().expect("an order");
-        assert!(correlator.take(notice("web", "x"), now));
-        correlator.discard(&order);
-        let order = correlator.next().expect("the second");
-        correlator.discard(&order);
+        correlator.record(notice("web", "x"), now);
+        let queued = correlator.next().expect("a pending Event");
+        assert!(correlator.record(notice("web", "x"), now));
+        correlator.discard(&queued);
+        let queued = correlator.next().expect("the second");
+        correlator.discard(&queued);
         assert!(correlator.next().is_none());
-        assert!(correlator.take(notice("web", "x"), now), "as if for the first time");
+        assert!(correlator.record(notice("web", "x"), now), "as if for the first time");
     }
 
     #[test]
-    fn neither_what_waits_nor_what_is_remembered_grows_without_end() {
+    fn the_queue_and_the_cache_are_bounded() {
         let now = Instant::now();
         let mut correlator = EventCorrelator::new(WINDOW);
         for number in 0..10_000 {
-            correlator.take(notice(&format!("web{number}"), "x"), now);
+            correlator.record(notice(&format!("web{number}"), "x"), now);
         }
         assert!(correlator.pending.len() <= PENDING_LIMIT && correlator.known.len() <= KNOWN_LIMIT);
         assert_eq!(correlator.counts.dropped, 10_000 - PENDING_LIMIT as u64);
         while correlator.next().is_some() {}
-        assert!(correlator.take(notice("later", "x"), now + WINDOW), "the old ones are forgotten");
+        assert!(correlator.record(notice("later", "x"), now + WINDOW), "the old ones are forgotten");
     }
 }

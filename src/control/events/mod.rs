@@ -1,12 +1,11 @@
-//! Events (`events.k8s.io/v1`): what a person should know about an object, reported once.
+//! Writes deduplicated Kubernetes Events (`events.k8s.io/v1`).
 //!
-//! The same reason about the same object is written at most once in ten minutes. Repeats in between are counted, and
-//! then added to the same Event as a series. Callers never wait. While the API server is in trouble, an Event is
-//! retried for half a minute; one that cannot be written is counted and lost, since conditions, logs and metrics report
-//! the same.
+//! An Event with the same object and reason is written at most once in ten minutes. Repeats are counted and added to it
+//! as a series. Callers never block. If the API server fails, an Event is retried for half a minute and then dropped,
+//! because conditions, logs and metrics report the same problem.
 //!
-//! Only the holder of the lease writes Events, since every replica sees the same. While the holder is unknown, an Event
-//! waits as it does for the API server.
+//! Every replica sees the same problems, so only the leader writes Events. While the leader is unknown, Events are
+//! retried as during an outage.
 
 mod correlator;
 
@@ -23,30 +22,29 @@ use mcdns_model::check::causes;
 use serde_json::{Value, json};
 use tokio::{sync::watch, time::Instant};
 
-use self::correlator::{EventCorrelator, Order};
+use self::correlator::{EventCorrelator, PendingEvent};
 use crate::{
     Leadership,
     host::{
-        ApiError, CLUSTERS, DOMAINS, DRAINS, ENDPOINTS, EVENTS, EXTERNAL_DNS_ENDPOINTS, FEDERATED_INGRESSES,
-        FEDERATED_SERVICES, FEDERATED_STATUSES, Host, INGRESS_RECORDS, LEASES, POLICIES, Place, Resource,
-        SERVICE_RECORDS,
+        ApiError, ApiPath, CLUSTERS, DOMAINS, DRAINS, ENDPOINTS, EVENTS, EXTERNAL_DNS_ENDPOINTS, FEDERATED_INGRESSES,
+        FEDERATED_SERVICES, FEDERATED_STATUSES, Host, INGRESS_RECORDS, LEASES, POLICIES, Resource, SERVICE_RECORDS,
     },
-    time::precisely_now,
+    time::now_micros,
 };
 
 /// Time within which at most one Event is written for the same object and reason.
 const WINDOW: Duration = Duration::from_mins(10);
 /// Time between two Events, whatever they are about: 5 a second.
 const INTERVAL: Duration = Duration::from_millis(200);
-/// Time limit of one request.
+/// Timeout of one request.
 const LIMIT: Duration = Duration::from_secs(5);
-/// Delays between attempts to write an Event. Retries end when the delay exceeds [`LAST_WAIT`].
+/// Delays between attempts to write an Event. Retries end when the delay exceeds [`MAX_RETRY_DELAY`].
 const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::MAX };
 /// Longest wait: an Event is dropped after waits of 1, 2, 4, 8 and 16 s.
-const LAST_WAIT: Duration = Duration::from_secs(16);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(16);
 /// Longest `note` that Kubernetes accepts, in bytes.
 pub(crate) const NOTE_LIMIT: usize = 1024;
-/// Longest part of the object's name in the Event's; 253 are allowed for the whole.
+/// Maximum length of the object's name within the Event's name, which may have 253 characters.
 const NAME_LIMIT: usize = 200;
 /// Longest `reportingInstance` that Kubernetes accepts.
 const INSTANCE_LIMIT: usize = 128;
@@ -67,7 +65,7 @@ pub struct Regarding {
 }
 
 impl Regarding {
-    /// A Lease: it stands for mcdns itself where no other object is concerned.
+    /// The Lease, which represents mcdns itself in Events that concern no other object.
     pub fn lease(namespace: &str, name: &str) -> Self {
         Self {
             api_version: "coordination.k8s.io/v1".to_owned(),
@@ -78,7 +76,7 @@ impl Regarding {
         }
     }
 
-    /// Where it can be read; `None` for a kind that mcdns does not read.
+    /// The object's API resource; `None` for a kind that mcdns does not read.
     fn resource(&self) -> Option<Resource> {
         Some(match self.kind.as_str() {
             "Domain" => DOMAINS,
@@ -98,7 +96,7 @@ impl Regarding {
     }
 }
 
-/// Something to report about an object.
+/// A request to write an Event about an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notice {
     /// The object.
@@ -139,7 +137,7 @@ pub struct Recorder {
 pub fn recorder(client: Client, identity: &str, leadership: watch::Receiver<Leadership>) -> Recorder {
     let correlator = Arc::new(Mutex::new(EventCorrelator::new(WINDOW)));
     let (wake, woken) = watch::channel(());
-    let instance = cut(identity, INSTANCE_LIMIT).to_owned();
+    let instance = truncate(identity, INSTANCE_LIMIT).to_owned();
     let names = RandomState::new();
     let writer = EventWriter { host: Host::new(client), instance, leadership, names, correlator: correlator.clone() };
     tokio::spawn(writer.run(woken));
@@ -149,7 +147,7 @@ pub fn recorder(client: Client, identity: &str, leadership: watch::Receiver<Lead
 impl Recorder {
     /// Reports a notice as an Event, unless it repeats a recent one.
     pub fn tell(&self, notice: Notice) {
-        if lock(&self.correlator).take(notice, Instant::now()) {
+        if lock(&self.correlator).record(notice, Instant::now()) {
             self.wake.send_replace(());
         }
     }
@@ -174,45 +172,45 @@ struct EventWriter {
 
 impl EventWriter {
     async fn run(self, mut woken: watch::Receiver<()>) {
-        let mut complained = None;
+        let mut last_logged = None;
         loop {
-            let order = lock(&self.correlator).next();
-            let Some(order) = order else {
+            let queued = lock(&self.correlator).next();
+            let Some(queued) = queued else {
                 if woken.changed().await.is_err() {
                     return;
                 }
                 continue;
             };
-            let Some(outcome) = self.write_patiently(&order).await else {
-                lock(&self.correlator).discard(&order);
+            let Some(outcome) = self.write_with_retries(&queued).await else {
+                lock(&self.correlator).discard(&queued);
                 continue;
             };
             if let Err(error) = &outcome
-                && complained != Some(error.label())
+                && last_logged != Some(error.label())
             {
-                complained = Some(error.label());
+                last_logged = Some(error.label());
                 tracing::warn!(error = causes(error), "an Event was not written");
             }
-            lock(&self.correlator).written(&order, outcome.ok(), Instant::now());
+            lock(&self.correlator).written(&queued, outcome.ok(), Instant::now());
             tokio::time::sleep(INTERVAL).await;
         }
     }
 
-    /// Retries failures of the server, and waits while the holder of the lease is unknown: no other replica will report
-    /// our own writes. Returns the name of the Event; none if another replica writes.
-    async fn write_patiently(&self, order: &Order) -> Option<Result<String, ApiError>> {
+    /// Retries server errors, and waits while the leader is unknown, because no other replica can report this replica's
+    /// writes. Returns the name of the Event, or `None` if another replica leads.
+    async fn write_with_retries(&self, queued: &PendingEvent) -> Option<Result<String, ApiError>> {
         let mut wait = BACKOFF.first;
         loop {
-            let (left, is_follower) = {
+            let (remaining, is_follower) = {
                 let leadership = self.leadership.borrow();
                 (leadership.may_write(), matches!(*leadership, Leadership::Follower { .. }))
             };
-            match left {
-                Some(left) => match self.write(order, left.min(LIMIT)).await {
-                    Err(error) if error.is_of_the_server() && wait <= LAST_WAIT => {}
+            match remaining {
+                Some(remaining) => match self.write(queued, remaining.min(LIMIT)).await {
+                    Err(error) if error.is_server_wide() && wait <= MAX_RETRY_DELAY => {}
                     outcome => return Some(outcome),
                 },
-                None if is_follower || wait > LAST_WAIT => return None,
+                None if is_follower || wait > MAX_RETRY_DELAY => return None,
                 None => {}
             }
             tokio::time::sleep(wait).await;
@@ -221,41 +219,41 @@ impl EventWriter {
     }
 
     /// Returns the name of the Event.
-    async fn write(&self, order: &Order, limit: Duration) -> Result<String, ApiError> {
-        let namespace = &order.notice.regarding.namespace;
-        if let Some(name) = &order.event {
-            let series = json!({"series": {"count": order.count, "lastObservedTime": precisely_now()}});
-            match self.host.merge(Place::object(EVENTS, namespace, name), &series, limit).await {
+    async fn write(&self, queued: &PendingEvent, limit: Duration) -> Result<String, ApiError> {
+        let namespace = &queued.notice.regarding.namespace;
+        if let Some(name) = &queued.event {
+            let series = json!({"series": {"count": queued.count, "lastObservedTime": now_micros()}});
+            match self.host.merge(ApiPath::object(EVENTS, namespace, name), &series, limit).await {
                 Ok(_) => return Ok(name.clone()),
                 // Events live for an hour.
                 Err(ApiError::NotFound) => {}
                 Err(error) => return Err(error),
             }
         }
-        let uid = self.uid(&order.notice.regarding, limit).await?;
-        let (name, event) = self.event(order, uid);
-        self.host.create(Place::object(EVENTS, namespace, &name), &event, limit).await?;
+        let uid = self.uid(&queued.notice.regarding, limit).await?;
+        let (name, event) = self.event(queued, uid);
+        self.host.create(ApiPath::object(EVENTS, namespace, &name), &event, limit).await?;
         Ok(name)
     }
 
-    /// `metadata.uid` of the object. `kubectl describe` shows only Events that have it. None if there is no such object,
-    /// or if it may not be read.
+    /// `metadata.uid` of the object. `kubectl describe` shows only Events that have it. None if there is no such
+    /// object, or if it may not be read.
     async fn uid(&self, regarding: &Regarding, limit: Duration) -> Result<Option<String>, ApiError> {
         let Some(resource) = regarding.resource().filter(|_| regarding.uid.is_none()) else {
             return Ok(regarding.uid.clone());
         };
-        match self.host.read(Place::object(resource, &regarding.namespace, &regarding.name), limit).await {
+        match self.host.read(ApiPath::object(resource, &regarding.namespace, &regarding.name), limit).await {
             Ok(object) => Ok(object["metadata"]["uid"].as_str().map(str::to_owned)),
-            Err(error) if error.is_of_the_server() => Err(error),
+            Err(error) if error.is_server_wide() => Err(error),
             Err(_) => Ok(None),
         }
     }
 
-    fn event(&self, order: &Order, uid: Option<String>) -> (String, Value) {
-        let Notice { regarding, reason, note, is_warning, .. } = &order.notice;
-        let time = precisely_now();
-        let number = self.names.hash_one((&time, regarding, reason, &order.notice.about));
-        let name = format!("{}.{number:016x}", cut(&regarding.name, NAME_LIMIT).trim_end_matches(['.', '-']));
+    fn event(&self, queued: &PendingEvent, uid: Option<String>) -> (String, Value) {
+        let Notice { regarding, reason, note, is_warning, .. } = &queued.notice;
+        let time = now_micros();
+        let number = self.names.hash_one((&time, regarding, reason, &queued.notice.about));
+        let name = format!("{}.{number:016x}", truncate(&regarding.name, NAME_LIMIT).trim_end_matches(['.', '-']));
         let mut about = json!({
             "apiVersion": regarding.api_version,
             "kind": regarding.kind,
@@ -274,7 +272,7 @@ impl EventWriter {
             "reportingInstance": self.instance,
             "action": "Reconcile",
             "reason": reason,
-            "note": cut(note, NOTE_LIMIT),
+            "note": truncate(note, NOTE_LIMIT),
             "type": if *is_warning { "Warning" } else { "Normal" },
             "regarding": about,
         });
@@ -282,8 +280,8 @@ impl EventWriter {
     }
 }
 
-/// The longest prefix that fits, cut between characters.
-pub(crate) fn cut(text: &str, limit: usize) -> &str {
+/// Truncates text to `limit` bytes at a character boundary.
+pub(crate) fn truncate(text: &str, limit: usize) -> &str {
     let mut end = limit.min(text.len());
     while !text.is_char_boundary(end) {
         end -= 1;

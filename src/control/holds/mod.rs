@@ -4,8 +4,9 @@
 //!   read ──► adopt ──► compare with own holds ──► write if different ──► wait for either to change
 //! ```
 //!
-//! The leader makes the `ConfigMap` equal to its own holds. Unlike any other object, followers write it too, but only to
-//! add a release, a hold or a holder that the leader did not see. Every write names the version that was read.
+//! The leader makes the `ConfigMap` equal to its own holds. It is the only object that followers write too, and only to
+//! add a release, a hold or a holder that the leader did not see. Every write is conditional on the resource version
+//! that was read.
 
 mod store;
 
@@ -31,7 +32,7 @@ pub use self::store::StoreError;
 pub use crate::compat::AfterHolds;
 use crate::named::Problem;
 
-/// Time limit of one exchange.
+/// Timeout of one exchange.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the first objects of the host wait for the holds.
 const FIRST_READ: Duration = Duration::from_secs(5);
@@ -75,7 +76,7 @@ impl<S: Source> Source for DelayedSource<S> {
         Box::pin(async move {
             loop {
                 if let Some((_, deadline)) = self.waiting {
-                    // Without the holds, answers are still better than none.
+                    // After the deadline, serve without the holds rather than not at all.
                     let _ = timeout_at(deadline, has_read.wait_for(|has_read| *has_read)).await;
                 }
                 if let Some((event, _)) = self.waiting.take() {
@@ -194,7 +195,8 @@ impl Sharing {
             return Ok(stored.version);
         };
         let checksums: Vec<String> = own.checksums().map(str::to_owned).collect();
-        // What is missing at the start may have been deleted long ago, one object at a time.
+        // Objects that are missing at startup may have been deleted gradually, so a follower does not share those
+        // holds.
         if !std::mem::replace(&mut self.has_synced, true) {
             self.known.extend(checksums.iter().cloned());
         }

@@ -14,7 +14,7 @@ use crate::named::NamedObject;
 
 /// Key of the holds. Another format needs another key.
 const DATA_KEY: &str = "holds.v1.json.gz";
-/// Key of the list for people.
+/// Key of the human-readable summary.
 const SUMMARY_KEY: &str = "summary";
 /// A `ConfigMap` holds 1 MiB; the rest is for the summary.
 const MAX_COMPRESSED: usize = 960 << 10;

@@ -1,26 +1,26 @@
-//! Classifies the errors of an API server, with what a person has to do about them.
+//! Classifies API server errors by whether they can be retried or need an operator.
 
 use std::time::Duration;
 
 use http::{HeaderMap, StatusCode, header};
-use mcdns_model::check::said;
+use mcdns_model::check::said as sanitize;
 use serde_json::Value;
 
 /// Longest wait accepted from `Retry-After`; longer ones are cut to this.
-const LONGEST_WAIT: Duration = Duration::from_mins(5);
+const MAX_RETRY_AFTER: Duration = Duration::from_mins(5);
 
 /// How the message begins if an applied object does not fit its schema.
 const NOT_APPLICABLE: &str = "failed to create typed patch object";
 
 /// Why a request failed. Retry `Conflict` at once, after reading the object again; `Throttled`, `Unreachable`,
 /// `TimedOut`, `Server` and `Garbage` after a pause. `Forbidden`, `Unauthorized`, `KindMissing`, `Undeclared` and
-/// `Invalid` need a person and are retried occasionally. `NotFound` and `NotHolder` are results.
+/// `Invalid` need an operator and are retried occasionally. `NotFound` and `NotHolder` are results.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// 401: the credentials are refused.
     #[error("the API server refuses the credentials (401): {message}; renew the token")]
     Unauthorized {
-        /// What the server said.
+        /// The server's message.
         message: String,
     },
     /// 403 of the authorizer: a permission is missing.
@@ -43,7 +43,7 @@ pub enum ApiError {
     /// 500 of a server-side apply: the CRD lacks fields of the object, which is then refused as a whole.
     #[error("its CRD does not declare {}; install the CRDs of mcdns", fields.join(" and "))]
     Undeclared {
-        /// Paths without positions in lists, such as `.status.conditions`; of several in one place, only one is named.
+        /// Field paths without list indices, such as `.status.conditions`. The server names only one field per mapping.
         fields: Vec<String>,
     },
     /// 404: there is no such object.
@@ -52,14 +52,14 @@ pub enum ApiError {
     /// 409: the object has changed since it was read, or exists already.
     #[error("the object has changed in the meantime: {message}")]
     Conflict {
-        /// What the server said.
+        /// The server's message.
         message: String,
     },
     /// 400, 413, 415 or 422, a 403 of admission (a quota, a policy), or an invalid name: the server does not accept the
     /// object as it is.
     #[error("the API server does not accept the object: {message}")]
     Invalid {
-        /// What the server said.
+        /// The server's message.
         message: String,
     },
     /// 429.
@@ -73,7 +73,7 @@ pub enum ApiError {
     Server {
         /// HTTP status.
         code: u16,
-        /// What the server said.
+        /// The server's message.
         message: String,
         /// `Retry-After`.
         after: Option<Duration>,
@@ -87,7 +87,7 @@ pub enum ApiError {
         /// The time limit.
         limit: Duration,
     },
-    /// An answer that does not follow the Kubernetes API.
+    /// A malformed response.
     #[error("unexpected answer: {message}")]
     Garbage {
         /// What is wrong with it.
@@ -99,7 +99,7 @@ pub enum ApiError {
 }
 
 impl ApiError {
-    /// One word for labels of metrics.
+    /// The value for metric labels.
     pub fn label(&self) -> &'static str {
         match self {
             Self::Unauthorized { .. } => "unauthorized",
@@ -119,8 +119,8 @@ impl ApiError {
         }
     }
 
-    /// Whether it concerns the whole server, so that other requests should wait as well.
-    pub(crate) fn is_of_the_server(&self) -> bool {
+    /// Whether the error affects the entire server, so that other requests should wait too.
+    pub(crate) fn is_server_wide(&self) -> bool {
         match self {
             Self::Unreachable(_) | Self::TimedOut { .. } | Self::Throttled { .. } | Self::Unauthorized { .. } => true,
             Self::Server { code, .. } => *code == 503,
@@ -128,9 +128,9 @@ impl ApiError {
         }
     }
 
-    /// Whether it concerns the whole kind, so that a person has to act first: in the returned namespace, or in all of
-    /// them if that is empty.
-    pub(crate) fn is_of_the_kind(&self) -> Option<&str> {
+    /// If the error blocks all objects of the kind until an operator acts, returns the affected namespace. An empty
+    /// string means all namespaces.
+    pub(crate) fn blocked_namespace(&self) -> Option<&str> {
         match self {
             Self::Forbidden { namespace, .. } => Some(namespace),
             Self::KindMissing { .. } | Self::Undeclared { .. } => Some(""),
@@ -138,15 +138,15 @@ impl ApiError {
         }
     }
 
-    /// How long the server asks to wait.
-    pub(crate) fn after(&self) -> Option<Duration> {
+    /// The delay from `Retry-After`.
+    pub(crate) fn retry_after(&self) -> Option<Duration> {
         match self {
             Self::Throttled { after } | Self::Server { after, .. } => *after,
             _ => None,
         }
     }
 
-    /// One word in CamelCase for Events.
+    /// The reason for Events.
     pub(crate) fn reason(&self) -> &'static str {
         match self {
             Self::Unauthorized { .. } => "Unauthorized",
@@ -159,40 +159,40 @@ impl ApiError {
     }
 }
 
-/// The request, to name what is missing.
-pub(super) struct Asked<'a> {
+/// The resource of a failed request, for error messages.
+pub(super) struct RequestTarget<'a> {
     pub(super) group: &'a str,
     pub(super) resource: String,
     pub(super) named: bool,
 }
 
-pub(super) fn classify(code: StatusCode, headers: &HeaderMap, body: &[u8], asked: &Asked<'_>) -> ApiError {
+pub(super) fn classify(code: StatusCode, headers: &HeaderMap, body: &[u8], target: &RequestTarget<'_>) -> ApiError {
     let status: Value = serde_json::from_slice(body).unwrap_or(Value::Null);
     let text = status["message"].as_str().unwrap_or_default();
     let message = || match status["message"].as_str() {
-        Some(message) => said(message),
-        None => said(&String::from_utf8_lossy(body)),
+        Some(message) => sanitize(message),
+        None => sanitize(&String::from_utf8_lossy(body)),
     };
     let seconds = headers.get(header::RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
     let seconds = seconds.or(status["details"]["retryAfterSeconds"].as_u64());
-    let after = seconds.map(|seconds| Duration::from_secs(seconds).min(LONGEST_WAIT));
+    let after = seconds.map(|seconds| Duration::from_secs(seconds).min(MAX_RETRY_AFTER));
     match code.as_u16() {
         401 => ApiError::Unauthorized { message: message() },
         403 if has_cause(&status, "NamespaceTerminating") => ApiError::Terminating,
-        // Admission answers with 403 too, for an exhausted quota or a policy. No role would help there.
-        403 => missing(text, asked).unwrap_or_else(|| ApiError::Invalid { message: message() }),
+        // Admission also returns 403, for an exhausted quota or a policy. That is not an RBAC problem.
+        403 => missing_rule(text, target).unwrap_or_else(|| ApiError::Invalid { message: message() }),
         // A missing object is named in the details; a missing kind, or a proxy's 404, is not.
-        404 if asked.named && status["details"]["name"].is_string() => ApiError::NotFound,
+        404 if target.named && status["details"]["name"].is_string() => ApiError::NotFound,
         // For an object to create in a missing namespace, the details name the namespace.
         404 if status["details"]["kind"] == "namespaces" => ApiError::NotFound,
         404 => {
-            let group = if asked.group.is_empty() { "" } else { "." };
-            ApiError::KindMissing { resource: format!("{}{group}{}", asked.resource, asked.group) }
+            let group = if target.group.is_empty() { "" } else { "." };
+            ApiError::KindMissing { resource: format!("{}{group}{}", target.resource, target.group) }
         }
         409 => ApiError::Conflict { message: message() },
         400 | 413 | 415 | 422 => ApiError::Invalid { message: message() },
         429 => ApiError::Throttled { after },
-        // What is wrong with an applied object is reported as a failure of the server.
+        // The server reports schema violations of an applied object as 500.
         500 if text.starts_with(NOT_APPLICABLE) => {
             let fields = undeclared(text);
             if fields.is_empty() { ApiError::Invalid { message: message() } } else { ApiError::Undeclared { fields } }
@@ -212,7 +212,7 @@ fn undeclared(message: &str) -> Vec<String> {
     fields
 }
 
-/// A path without what is in brackets: the position in a list, or the keys of an item.
+/// Removes list indices and item keys, which are in brackets, from a field path.
 fn without_positions(path: &str) -> String {
     let parts = path.split('[').enumerate();
     parts
@@ -225,22 +225,22 @@ fn has_cause(status: &Value, reason: &str) -> bool {
     causes.into_iter().any(|cause| cause["reason"] == reason)
 }
 
-/// The missing rule, parsed from the authorizer's message; none if the message is from something else. It is more
+/// The missing rule, parsed from the authorizer's message; `None` if the message is from something else. It is more
 /// precise than the request: applying an object that does not exist also needs `create`.
-fn missing(message: &str, asked: &Asked<'_>) -> Option<ApiError> {
+fn missing_rule(message: &str, target: &RequestTarget<'_>) -> Option<ApiError> {
     let verb = between(message, " cannot ", " resource \"")?;
-    let resource = between(message, " resource \"", "\"").unwrap_or(&asked.resource);
-    let group = between(message, "API group \"", "\"").unwrap_or(asked.group);
+    let resource = between(message, " resource \"", "\"").unwrap_or(&target.resource);
+    let group = between(message, "API group \"", "\"").unwrap_or(target.group);
     let namespace = between(message, "in the namespace \"", "\"").unwrap_or_default().to_owned();
-    let place = if namespace.is_empty() { String::new() } else { format!(" (namespace {namespace})") };
-    let rule = format!("{{apiGroups: [\"{group}\"], resources: [\"{resource}\"], verbs: [\"{verb}\"]}}{place}");
+    let scope = if namespace.is_empty() { String::new() } else { format!(" (namespace {namespace})") };
+    let rule = format!("{{apiGroups: [\"{group}\"], resources: [\"{resource}\"], verbs: [\"{verb}\"]}}{scope}");
     Some(ApiError::Forbidden { rule, namespace })
 }
 
 fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
     let (_, rest) = text.split_once(start)?;
     let (inner, _) = rest.split_once(end)?;
-    // Anything long is not an RBAC term, and should not get into our messages.
+    // Long text is not an RBAC term, and must not end up in messages.
     (inner.len() <= 128 && !inner.contains(' ')).then_some(inner)
 }
 
@@ -251,14 +251,15 @@ mod tests {
     use super::*;
 
     fn classified(code: u16, body: &Value) -> ApiError {
-        let asked = Asked { group: "multiclusterdns.kubefed.io", resource: "dnsendpoints".to_owned(), named: true };
+        let target =
+            RequestTarget { group: "multiclusterdns.kubefed.io", resource: "dnsendpoints".to_owned(), named: true };
         let mut headers = HeaderMap::new();
         headers.insert(header::RETRY_AFTER, http::HeaderValue::from_static("7"));
-        classify(StatusCode::from_u16(code).expect("a code"), &headers, body.to_string().as_bytes(), &asked)
+        classify(StatusCode::from_u16(code).expect("a code"), &headers, body.to_string().as_bytes(), &target)
     }
 
     #[test]
-    fn a_missing_permission_names_the_rule_in_the_words_of_the_server() {
+    fn the_missing_rule_is_parsed_from_the_message() {
         let message = "dnsendpoints.multiclusterdns.kubefed.io \"service-web\" is forbidden: User \"x\" cannot create \
                        resource \"dnsendpoints\" in API group \"multiclusterdns.kubefed.io\" in the namespace \"shop\"";
         let error = classified(403, &json!({"message": message, "reason": "Forbidden"}));
@@ -267,11 +268,11 @@ mod tests {
             "a permission is missing; add to the role: {apiGroups: [\"multiclusterdns.kubefed.io\"], resources: \
              [\"dnsendpoints\"], verbs: [\"create\"]} (namespace shop)"
         );
-        assert_eq!(error.is_of_the_kind(), Some("shop"));
+        assert_eq!(error.blocked_namespace(), Some("shop"));
     }
 
     #[test]
-    fn what_admission_refuses_is_told_in_its_words_and_is_no_missing_permission() {
+    fn an_admission_denial_is_not_a_missing_permission() {
         for message in [
             "dnsendpoints.multiclusterdns.kubefed.io \"service-web\" is forbidden: exceeded quota: few, requested: \
              count/dnsendpoints.multiclusterdns.kubefed.io=1, used: 9, limited: 9",
@@ -280,8 +281,8 @@ mod tests {
              resource you can't set finalizers on",
         ] {
             let error = classified(403, &json!({"message": message, "reason": "Forbidden"}));
-            assert_eq!(error.is_of_the_kind(), None);
-            assert!(matches!(&error, ApiError::Invalid { message: told } if told == message), "{error}");
+            assert_eq!(error.blocked_namespace(), None);
+            assert!(matches!(&error, ApiError::Invalid { message: actual } if actual == message), "{error}");
         }
     }
 
@@ -295,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn an_object_that_does_not_fit_its_schema_is_no_failure_of_the_server() {
+    fn a_schema_violation_is_not_a_server_error() {
         let refused = |errors: &str| {
             let object = "(shop/web; multiclusterdns.kubefed.io/v1alpha1, Kind=DNSEndpoint)";
             classified(500, &json!({"message": format!("failed to create typed patch object {object}: {errors}")}))
@@ -314,15 +315,15 @@ mod tests {
     }
 
     #[test]
-    fn a_dying_namespace_is_no_missing_permission() {
-        let dying = json!({"reason": "Forbidden", "details": {"causes": [{"reason": "NamespaceTerminating"}]}});
-        assert!(matches!(classified(403, &dying), ApiError::Terminating));
+    fn a_terminating_namespace_is_not_a_missing_permission() {
+        let terminating = json!({"reason": "Forbidden", "details": {"causes": [{"reason": "NamespaceTerminating"}]}});
+        assert!(matches!(classified(403, &terminating), ApiError::Terminating));
     }
 
     #[test]
-    fn the_server_says_how_long_to_wait() {
-        assert_eq!(classified(429, &Value::Null).after(), Some(Duration::from_secs(7)));
-        assert!(classified(503, &Value::Null).is_of_the_server());
-        assert!(!classified(500, &Value::Null).is_of_the_server());
+    fn retry_after_and_server_wide_errors_are_recognized() {
+        assert_eq!(classified(429, &Value::Null).retry_after(), Some(Duration::from_secs(7)));
+        assert!(classified(503, &Value::Null).is_server_wide());
+        assert!(!classified(500, &Value::Null).is_server_wide());
     }
 }

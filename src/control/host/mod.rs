@@ -1,9 +1,8 @@
-//! Requests to an API server: one at a time, each with a time limit, each answered by JSON or by a classified error.
+//! A minimal API server client. Each request has a timeout, and returns JSON or a classified error.
 //!
-//! They do not use `kube::Api`, because a writer needs what that hides: `Retry-After`, whether a 404 means the object
-//! or its kind, and which permission is missing. Nothing is retried here. The given client should not retry either
-//! (`Config::default_retry = false`): kube's own retry sleeps within a request, which would then last longer than the
-//! lease that allowed it.
+//! `kube::Api` hides details that the writer needs: `Retry-After`, whether a 404 means the object or its kind, and
+//! which permission is missing. Nothing is retried here, and the given client should not retry either
+//! (`Config::default_retry = false`): kube sleeps within a request, which could then outlast the leader lease.
 
 mod error;
 
@@ -18,18 +17,17 @@ pub use error::ApiError;
 
 use crate::MANAGER;
 
-/// Largest answer that is read. An object in etcd is at most 1.5 MiB, so anything larger than this does not come from a
-/// Kubernetes server.
-const ANSWER_LIMIT: usize = 8 << 20;
+/// Maximum response size. Objects in etcd have at most 1.5 MiB, so a larger response is not from Kubernetes.
+const MAX_RESPONSE_SIZE: usize = 8 << 20;
 
-/// Objects in a page of a list: a kilobyte or two each, without what is not metadata.
+/// Page size of lists. The metadata of an object takes 1 to 2 KB.
 const PAGE: usize = 500;
-/// Asks for a list of metadata only, where the server supports that.
+/// The `Accept` header for a metadata-only list, with a fallback to full objects.
 const METADATA: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
-/// The same for one object.
+/// The `Accept` header for the metadata of one object.
 const OBJECT_METADATA: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json";
 
-/// A kind as written in a path.
+/// The group, version and resource of a kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Resource {
     /// API group; empty for the core group.
@@ -54,7 +52,7 @@ pub(crate) const SERVICE_RECORDS: Resource = dns("servicednsrecords");
 pub(crate) const INGRESS_RECORDS: Resource = dns("ingressdnsrecords");
 /// `domains`.
 pub(crate) const DOMAINS: Resource = dns("domains");
-/// `dnsendpoints` of our own group.
+/// `dnsendpoints` of KubeFed.
 pub(crate) const ENDPOINTS: Resource = dns("dnsendpoints");
 /// `dnsendpoints` of external-dns.
 pub(crate) const EXTERNAL_DNS_ENDPOINTS: Resource =
@@ -85,9 +83,9 @@ const fn dns(plural: &'static str) -> Resource {
     Resource { group: "multiclusterdns.kubefed.io", version: "v1alpha1", plural }
 }
 
-/// The address of an object in an API server, or of a part of it.
+/// The API path of a collection, an object or a subresource.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Place<'a> {
+pub(crate) struct ApiPath<'a> {
     pub(crate) resource: Resource,
     pub(crate) namespace: &'a str,
     /// Empty for the collection.
@@ -96,7 +94,7 @@ pub(crate) struct Place<'a> {
     pub(crate) subresource: &'static str,
 }
 
-impl<'a> Place<'a> {
+impl<'a> ApiPath<'a> {
     /// An object.
     pub(crate) fn object(resource: Resource, namespace: &'a str, name: &'a str) -> Self {
         Self { resource, namespace, name, subresource: "" }
@@ -110,25 +108,25 @@ impl<'a> Place<'a> {
     fn path(&self) -> Result<String, ApiError> {
         let Resource { group, version, plural } = self.resource;
         let mut path = if group.is_empty() { format!("/api/{version}") } else { format!("/apis/{group}/{version}") };
-        for (segment, word) in [("namespaces", self.namespace), (plural, self.name), (self.subresource, "")] {
-            if !is_segment(word) {
-                return Err(ApiError::Invalid { message: format!("{word:?} is not a valid object name") });
+        for (segment, value) in [("namespaces", self.namespace), (plural, self.name), (self.subresource, "")] {
+            if !is_segment(value) {
+                return Err(ApiError::Invalid { message: format!("{value:?} is not a valid object name") });
             }
             // A cluster-wide object has no namespace; an object to create has no name in the path.
-            if segment.is_empty() || (segment == "namespaces" && word.is_empty()) {
+            if segment.is_empty() || (segment == "namespaces" && value.is_empty()) {
                 continue;
             }
             path.push('/');
             path.push_str(segment);
-            if !word.is_empty() {
+            if !value.is_empty() {
                 path.push('/');
-                path.push_str(word);
+                path.push_str(value);
             }
         }
         Ok(path)
     }
 
-    /// As RBAC spells it.
+    /// The resource as written in an RBAC rule.
     fn rbac_resource(&self) -> String {
         if self.subresource.is_empty() {
             self.resource.plural.to_owned()
@@ -138,10 +136,10 @@ impl<'a> Place<'a> {
     }
 }
 
-/// Object names in Kubernetes are DNS names; this rejects whatever could redirect a path.
-fn is_segment(word: &str) -> bool {
-    !matches!(word, "." | "..")
-        && word.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b':'))
+/// Whether text is safe as a path segment. Object names are DNS names, so they always are.
+fn is_segment(value: &str) -> bool {
+    !matches!(value, "." | "..")
+        && value.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b':'))
 }
 
 /// A client of an API server.
@@ -169,46 +167,46 @@ impl Host {
         Self { client }
     }
 
-    pub(crate) async fn read(&self, place: Place<'_>, limit: Duration) -> Result<Value, ApiError> {
-        self.ask(Verb::Get, place, None, limit).await
+    pub(crate) async fn read(&self, target: ApiPath<'_>, limit: Duration) -> Result<Value, ApiError> {
+        self.send(Verb::Get, target, None, limit).await
     }
 
-    /// A page of everything of a kind, in all namespaces: `items` with their `metadata` alone. `metadata.continue` is
-    /// the token of the next page; the first has an empty one.
+    /// Lists one page of object metadata in all namespaces. `token` is `metadata.continue` of the previous page, or
+    /// empty.
     pub(crate) async fn list(&self, resource: Resource, token: &str, limit: Duration) -> Result<Value, ApiError> {
-        self.ask(Verb::List(token), Place::object(resource, "", ""), None, limit).await
+        self.send(Verb::List(token), ApiPath::object(resource, "", ""), None, limit).await
     }
 
-    pub(crate) async fn create(&self, place: Place<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
+    pub(crate) async fn create(&self, target: ApiPath<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
         // The name of the new object is in the body; the path is that of the collection, or of the subresource.
-        let place = if place.subresource.is_empty() { Place { name: "", ..place } } else { place };
-        self.ask(Verb::Create, place, Some(body), limit).await
+        let target = if target.subresource.is_empty() { ApiPath { name: "", ..target } } else { target };
+        self.send(Verb::Create, target, Some(body), limit).await
     }
 
-    /// Replaces an object. `metadata.resourceVersion` in the body is the fence: a conflict if it changed since.
-    pub(crate) async fn replace(&self, place: Place<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
-        self.ask(Verb::Update, place, Some(body), limit).await
+    /// Replaces an object. Fails with a conflict if `metadata.resourceVersion` in the body is outdated.
+    pub(crate) async fn replace(&self, target: ApiPath<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
+        self.send(Verb::Update, target, Some(body), limit).await
     }
 
-    /// Server-side apply, taking over fields that others have.
-    pub(crate) async fn apply(&self, place: Place<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
-        self.ask(Verb::Apply, place, Some(body), limit).await
+    /// Server-side apply, forcing conflicts with other field managers.
+    pub(crate) async fn apply(&self, target: ApiPath<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
+        self.send(Verb::Apply, target, Some(body), limit).await
     }
 
     /// Checks a server-side apply without storing anything.
-    pub(crate) async fn dry_run(&self, place: Place<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
-        self.ask(Verb::DryRunApply, place, Some(body), limit).await
+    pub(crate) async fn dry_run(&self, target: ApiPath<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
+        self.send(Verb::DryRunApply, target, Some(body), limit).await
     }
 
     /// JSON merge patch (RFC 7396).
-    pub(crate) async fn merge(&self, place: Place<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
-        self.ask(Verb::Merge, place, Some(body), limit).await
+    pub(crate) async fn merge(&self, target: ApiPath<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
+        self.send(Verb::Merge, target, Some(body), limit).await
     }
 
-    /// Deletes exactly the object with this uid at this version; a conflict if it is another by now.
+    /// Deletes an object, with its UID and resource version as preconditions.
     pub(crate) async fn delete(
         &self,
-        place: Place<'_>,
+        target: ApiPath<'_>,
         uid: &str,
         resource_version: &str,
         limit: Duration,
@@ -219,47 +217,47 @@ impl Host {
             "preconditions": {"uid": uid, "resourceVersion": resource_version},
             "propagationPolicy": "Background",
         });
-        self.ask(Verb::Delete, place, Some(&body), limit).await
+        self.send(Verb::Delete, target, Some(&body), limit).await
     }
 
     #[tracing::instrument(
         name = "request",
         level = "debug",
         skip_all,
-        fields(?verb, resource = place.rbac_resource(), namespace = place.namespace, name = place.name),
+        fields(?verb, resource = target.rbac_resource(), namespace = target.namespace, name = target.name),
         err(level = "debug")
     )]
-    async fn ask(
+    async fn send(
         &self,
         verb: Verb<'_>,
-        place: Place<'_>,
+        target: ApiPath<'_>,
         body: Option<&Value>,
         limit: Duration,
     ) -> Result<Value, ApiError> {
-        let request = verb.request(&place, body)?;
+        let request = verb.request(&target, body)?;
         let exchange = async {
-            let answer = self.client.send(request).await.map_err(|error| ApiError::Unreachable(Box::new(error)))?;
-            let (parts, body) = answer.into_parts();
-            let body = Limited::new(body, ANSWER_LIMIT).collect().await;
+            let response = self.client.send(request).await.map_err(|error| ApiError::Unreachable(Box::new(error)))?;
+            let (parts, body) = response.into_parts();
+            let body = Limited::new(body, MAX_RESPONSE_SIZE).collect().await;
             let body = body.map_err(|error| ApiError::Garbage { message: error.to_string() })?.to_bytes();
             if parts.status.is_success() {
                 return serde_json::from_slice(&body)
                     .map_err(|error| ApiError::Garbage { message: format!("not JSON: {error}") });
             }
-            let missing = error::Asked {
-                group: place.resource.group,
-                resource: place.rbac_resource(),
-                named: !place.name.is_empty(),
+            let requested = error::RequestTarget {
+                group: target.resource.group,
+                resource: target.rbac_resource(),
+                named: !target.name.is_empty(),
             };
-            Err(error::classify(parts.status, &parts.headers, &body, &missing))
+            Err(error::classify(parts.status, &parts.headers, &body, &requested))
         };
         tokio::time::timeout(limit, exchange).await.unwrap_or(Err(ApiError::TimedOut { limit }))
     }
 }
 
 impl Verb<'_> {
-    fn request(self, place: &Place<'_>, body: Option<&Value>) -> Result<Request<Body>, ApiError> {
-        let path = place.path()?;
+    fn request(self, target: &ApiPath<'_>, body: Option<&Value>) -> Result<Request<Body>, ApiError> {
+        let path = target.path()?;
         let (method, query, content) = match self {
             Self::Get => (Method::GET, String::new(), None),
             Self::List(token) if is_segment(token) => (Method::GET, format!("?limit={PAGE}&continue={token}"), None),
@@ -281,7 +279,7 @@ impl Verb<'_> {
         };
         let accept = match self {
             Self::List(_) => METADATA,
-            _ if place.resource == REPORTS => OBJECT_METADATA,
+            _ if target.resource == REPORTS => OBJECT_METADATA,
             _ => "application/json",
         };
         let mut request =
@@ -301,19 +299,19 @@ mod tests {
 
     #[test]
     fn paths_are_those_of_the_kubernetes_api() {
-        let path = |place: Place<'_>| place.path().expect("a path");
-        assert_eq!(path(Place::object(SECRETS, "fed", "c1-token")), "/api/v1/namespaces/fed/secrets/c1-token");
+        let path = |target: ApiPath<'_>| target.path().expect("a path");
+        assert_eq!(path(ApiPath::object(SECRETS, "fed", "c1-token")), "/api/v1/namespaces/fed/secrets/c1-token");
         assert_eq!(
-            path(Place::object(SERVICE_RECORDS, "shop", "web").sub("status")),
+            path(ApiPath::object(SERVICE_RECORDS, "shop", "web").sub("status")),
             "/apis/multiclusterdns.kubefed.io/v1alpha1/namespaces/shop/servicednsrecords/web/status"
         );
-        assert_eq!(path(Place::object(EVENTS, "shop", "")), "/apis/events.k8s.io/v1/namespaces/shop/events");
+        assert_eq!(path(ApiPath::object(EVENTS, "shop", "")), "/apis/events.k8s.io/v1/namespaces/shop/events");
     }
 
     #[test]
-    fn a_name_never_leads_a_path_elsewhere() {
+    fn names_cannot_escape_their_path_segment() {
         for name in ["..", ".", "a/b", "a?b", "a#b", "a%2fb", "a b"] {
-            assert!(Place::object(SECRETS, "fed", name).path().is_err(), "{name}");
+            assert!(ApiPath::object(SECRETS, "fed", name).path().is_err(), "{name}");
         }
     }
 }

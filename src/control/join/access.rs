@@ -24,11 +24,11 @@ pub(super) const EKS_KEYS: [&str; 3] = ["eks-cluster", "eks-region", "eks-role-a
 pub struct Access {
     /// The names of the sources that `resources` is for.
     pub sources: Vec<String>,
-    /// What is read in addition to [`READ`]: the names of resources by API group.
+    /// Resources that are read in addition to [`READ`], by API group.
     pub resources: BTreeMap<&'static str, BTreeSet<&'static str>>,
     /// Whether the Namespace `kube-system` may be read.
     pub identity: bool,
-    /// `None` keeps the kind of credential that the member has; a new member gets an expiring token.
+    /// `None` keeps the member's current kind of credential; a new member gets an expiring token.
     pub credential: Option<Credential>,
     /// Invalidate every earlier token of the `ServiceAccount`.
     pub revoke: bool,

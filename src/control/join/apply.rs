@@ -1,4 +1,4 @@
-//! Puts the objects into the clusters, in order.
+//! Applies the objects of a join to the member and the host.
 
 use std::collections::BTreeMap;
 
@@ -13,17 +13,19 @@ use serde_json::{Value, json};
 use super::{
     Access, Clients, ControlError, Credential, Existing, JoinOptions, JoinRequest, Joined, Place, Planned, Token,
     access::EKS_KEYS,
+    duplicates,
     objects::{
-        self, AUTHORITY, CONNECTION, JOINED_SERVER_ANNOTATION, account_of, is_of_another_host, is_ours, namespaced,
+        self, AUTHORITY, CONNECTION, JOINED_SERVER_ANNOTATION, account_of, is_created_by_join, is_of_another_host,
+        namespaced,
     },
-    token, twins, verify,
+    token, verify,
 };
 use crate::cordon;
 
 /// Field manager of everything that join writes.
 pub(crate) const MANAGER: &str = "mcdns-join";
 
-/// Joins the member. `say` gets a short text for each step.
+/// Joins the member. `progress` gets a message for each step.
 ///
 /// # Errors
 ///
@@ -33,9 +35,9 @@ pub async fn join(
     clients: &Clients,
     request: &JoinRequest,
     options: JoinOptions,
-    say: &mut dyn FnMut(String),
+    progress: &mut dyn FnMut(String),
 ) -> Result<Joined, ControlError> {
-    let (joined, _) = join_with_access(clients, request, options, &Access::default(), say).await?;
+    let (joined, _) = join_with_access(clients, request, options, &Access::default(), progress).await?;
     Ok(joined)
 }
 
@@ -49,7 +51,7 @@ pub async fn join_with_access(
     request: &JoinRequest,
     options: JoinOptions,
     access: &Access,
-    say: &mut dyn FnMut(String),
+    progress: &mut dyn FnMut(String),
 ) -> Result<(Joined, Credential), ControlError> {
     require_host(clients, request).await?;
     let host = objects::identity(&clients.host, Place::Host).await?;
@@ -61,32 +63,32 @@ pub async fn join_with_access(
         return Err(ControlError::Shape { what: "the context of the member".to_owned(), reason });
     }
     let in_member = access.member_objects(request);
-    let found = look(clients, request, &in_member, &host, options).await?;
-    // An existing twin must still be able to get a new token.
+    let found = check_existing(clients, request, &in_member, &host, options).await?;
+    // An existing member must be able to get a new token, even if it is a duplicate.
     if found.is_none() && options.existing != Existing::TakeOver {
-        twins::refuse_twin(clients, request, &host).await?;
+        duplicates::refuse_duplicate(clients, request, &host).await?;
     }
     let mut revocation = None;
     if access.revoke && !access.is_iam() {
-        say("revoking all earlier tokens".to_owned());
+        progress("revoking all earlier tokens".to_owned());
         revocation = Some(token::revoke(&clients.member, request, options.timeout).await?);
     }
     let (deferred, now): (Vec<_>, Vec<_>) =
         in_member.iter().cloned().partition(|object| access.revoke && object.kind() == "RoleBinding");
-    apply_in_member(&clients.member, now, &host, say).await?;
+    apply_in_member(&clients.member, now, &host, progress).await?;
     let token = if access.is_iam() {
         Token { secret: String::new(), expires: NEVER_EXPIRES.to_owned() }
     } else {
-        say("getting a token for the ServiceAccount".to_owned());
+        progress("getting a token for the ServiceAccount".to_owned());
         match in_member.iter().find(|object| object.kind() == "Secret") {
             Some(secret) => token::of_secret(&clients.member, secret, options.timeout).await?,
             None => token::request(&clients.member, request).await?,
         }
     };
     for object in access.host_objects(request, &token) {
-        say(format!("applying {object} in the host"));
+        progress(format!("applying {object} in the host"));
         if let Some(found) = found.as_ref().filter(|_| object.kind() == "KubeFedCluster") {
-            update_cluster(&clients.host, object, found, options.existing, say).await?;
+            update_cluster(&clients.host, object, found, options.existing, progress).await?;
         } else {
             let applied = apply(&clients.host, Place::Host, &object).await?;
             remove_stale_keys(&clients.host, &object, &applied).await?;
@@ -96,9 +98,9 @@ pub async fn join_with_access(
         token::delete_secret(&clients.member, request).await?;
     }
     if let Some(revocation) = revocation {
-        say("waiting until the member rejects the earlier tokens".to_owned());
+        progress("waiting until the member rejects the earlier tokens".to_owned());
         revocation.until_enforced().await;
-        apply_in_member(&clients.member, deferred, &host, say).await?;
+        apply_in_member(&clients.member, deferred, &host, progress).await?;
     }
     let (excess, (unanswered, missing)) = if access.is_iam() {
         // Only mcdns has the AWS identity, so nothing can be verified here.
@@ -106,8 +108,8 @@ pub async fn join_with_access(
         (None, (None, Vec::new()))
     } else {
         let excess = kubefedctl_binding(clients, request).await?;
-        say("waiting for the member to accept its token".to_owned());
-        (excess, verify::verify(request, &in_member, &token, options.timeout, say).await)
+        progress("waiting for the member to accept its token".to_owned());
+        (excess, verify::verify(request, &in_member, &token, options.timeout, progress).await)
     };
     let annotations = found.and_then(|found| found.metadata.annotations).unwrap_or_default();
     let is_cordoned = cordon::is_cordon(annotations.get(CORDON_ANNOTATION).map(String::as_str));
@@ -118,11 +120,11 @@ async fn apply_in_member(
     member: &kube::Client,
     objects: Vec<Planned>,
     host: &str,
-    say: &mut dyn FnMut(String),
+    progress: &mut dyn FnMut(String),
 ) -> Result<(), ControlError> {
     let mut account = None;
     for object in objects {
-        say(format!("applying {object} in the member"));
+        progress(format!("applying {object} in the member"));
         let object = match object.kind() {
             "Namespace" => {
                 create_namespace(member, &object).await?;
@@ -149,9 +151,10 @@ async fn require_host(clients: &Clients, request: &JoinRequest) -> Result<(), Co
     namespace.map(|_| ()).ok_or_else(|| ControlError::NoNamespace(request.namespace.clone()))
 }
 
-/// The request with the names that an earlier join of this member gave. They contain the name that the host had in the
-/// kubeconfig of whoever joined it, and under other names a second `ServiceAccount` would outlive the member.
-/// Also returns the kind of credential that the member has.
+/// Reuses the object names of an earlier join, and returns the member's kind of credential.
+///
+/// The names contain the host's name in the first operator's kubeconfig. Different names would create a second
+/// `ServiceAccount`, which unjoin would leave behind.
 async fn with_known_names(
     clients: &Clients,
     request: &JoinRequest,
@@ -163,7 +166,7 @@ async fn with_known_names(
     let Some(name) = name else { return Ok((request.clone(), None)) };
     let secrets = namespaced(&clients.host, "v1", "Secret", &request.namespace);
     let secret = secrets.get_opt(name).await.map_err(ControlError::api(format!("read Secret {name}"), Place::Host))?;
-    let Some(secret) = secret.filter(is_ours) else { return Ok((request.clone(), None)) };
+    let Some(secret) = secret.filter(is_created_by_join) else { return Ok((request.clone(), None)) };
     let account = account_of(&secret).filter(|(namespace, _)| *namespace == request.namespace);
     let before = format!("{}-", request.member);
     let host = account.and_then(|(_, account)| account.strip_prefix(&before)).unwrap_or(&request.host);
@@ -171,7 +174,7 @@ async fn with_known_names(
     Ok((JoinRequest { host: host.to_owned(), secret_name, ..request.clone() }, Some(Credential::of_secret(&secret))))
 }
 
-/// The binding by which kubefedctl has granted everything to the same `ServiceAccount`, if it is there.
+/// Finds the binding with which kubefedctl has granted all permissions to the same `ServiceAccount`.
 async fn kubefedctl_binding(clients: &Clients, request: &JoinRequest) -> Result<Option<String>, ControlError> {
     let name = format!("kubefed-controller-manager:{}", request.service_account());
     let resource = objects::resource("rbac.authorization.k8s.io/v1", "ClusterRoleBinding");
@@ -180,8 +183,8 @@ async fn kubefedctl_binding(clients: &Clients, request: &JoinRequest) -> Result<
     Ok(found.map(|_| name))
 }
 
-/// Checks what must be in place before anything is written, and returns the KubeFedCluster if there is one.
-async fn look(
+/// Checks for conflicting objects before anything is written. Returns the existing KubeFedCluster.
+async fn check_existing(
     clients: &Clients,
     request: &JoinRequest,
     in_member: &[Planned],
@@ -190,8 +193,8 @@ async fn look(
 ) -> Result<Option<DynamicObject>, ControlError> {
     // Read first, so that a wrong context is reported before half of the work is done.
     let in_host = objects::host_objects(request, &Token::placeholder());
-    let placed = |place| move |object| (place, object);
-    let all = in_host.iter().map(placed(Place::Host)).chain(in_member.iter().map(placed(Place::Member)));
+    let in_cluster = |place| move |object| (place, object);
+    let all = in_host.iter().map(in_cluster(Place::Host)).chain(in_member.iter().map(in_cluster(Place::Member)));
     let mut member = None;
     for (place, object) in all {
         let client = if place == Place::Host { &clients.host } else { &clients.member };
@@ -203,7 +206,7 @@ async fn look(
             let help = "it belongs to another member, which would lose its token; choose another --secret-name";
             return Err(ControlError::Exists { object: object.to_string(), place, ours: true, help });
         }
-        let (ours, is_member) = (is_ours(&found), object.kind() == "KubeFedCluster");
+        let (ours, is_member) = (is_created_by_join(&found), object.kind() == "KubeFedCluster");
         let is_foreign = place == Place::Member && is_of_another_host(&found, host);
         let is_same = is_member && is_same_cluster(&found, request);
         if is_member {
@@ -213,7 +216,7 @@ async fn look(
             continue;
         }
         let is_repeated = options.existing == Existing::Repeat && ours && is_same;
-        // Our own objects without a KubeFedCluster are from an interrupted join, which is completed.
+        // Objects that join created, without a KubeFedCluster, are from an interrupted join, which is now completed.
         if is_member && !is_repeated || !ours || is_foreign {
             let help = match (is_member, is_same) {
                 _ if is_foreign => {
@@ -237,8 +240,8 @@ async fn look(
     Ok(member)
 }
 
-/// True if the KubeFedCluster is of the requested server. People change `apiEndpoint` to an address that mcdns can
-/// reach, so the server that it joined with counts as well.
+/// Whether the KubeFedCluster refers to the requested server. Operators may change `apiEndpoint` to an address that
+/// mcdns can reach, so the original address counts too.
 fn is_same_cluster(found: &DynamicObject, request: &JoinRequest) -> bool {
     let joined = found.metadata.annotations.as_ref().and_then(|all| all.get(JOINED_SERVER_ANNOTATION));
     found.data["spec"]["apiEndpoint"] == *request.endpoint.url || joined == Some(&request.endpoint.url)
@@ -265,15 +268,15 @@ pub(crate) fn api(client: &kube::Client, object: &Planned) -> Api<DynamicObject>
 /// An existing namespace is left unchanged: its labels belong to somebody else.
 async fn create_namespace(client: &kube::Client, object: &Planned) -> Result<(), ControlError> {
     let namespaces = api(client, object);
-    let doing = || ControlError::api(format!("create {object}"), Place::Member);
-    if namespaces.get_opt(object.name()).await.map_err(doing())?.is_some() {
+    let api_error = || ControlError::api(format!("create {object}"), Place::Member);
+    if namespaces.get_opt(object.name()).await.map_err(api_error())?.is_some() {
         return Ok(());
     }
     let wanted: DynamicObject = serde_json::from_value(object.value().clone())
         .map_err(|error| ControlError::Shape { what: object.to_string(), reason: error.to_string() })?;
     match namespaces.create(&PostParams::default(), &wanted).await {
         Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
-        other => other.map(|_| ()).map_err(doing()),
+        other => other.map(|_| ()).map_err(api_error()),
     }
 }
 
@@ -283,22 +286,22 @@ async fn apply(client: &kube::Client, place: Place, object: &Planned) -> Result<
     applied.map_err(ControlError::api(format!("apply {object}"), place))
 }
 
-/// Brings a KubeFedCluster up to date. Where only the token is renewed, an `apiEndpoint` that people have changed since
-/// stays; where everything is taken over, no older setting of the connection does.
+/// Updates a KubeFedCluster. A repeated join keeps an edited `apiEndpoint`; a takeover replaces all connection
+/// settings.
 async fn update_cluster(
     client: &kube::Client,
     wanted: Planned,
     found: &DynamicObject,
     existing: Existing,
-    say: &mut dyn FnMut(String),
+    progress: &mut dyn FnMut(String),
 ) -> Result<(), ControlError> {
     let endpoint = &found.data["spec"]["apiEndpoint"];
     if existing == Existing::Repeat && *endpoint != wanted.value()["spec"]["apiEndpoint"] {
-        say(format!(
+        progress(format!(
             "its apiEndpoint stays {}, as changed since it joined; that address was not checked",
             endpoint.as_str().unwrap_or_default()
         ));
-        return apply(client, Place::Host, &wanted.reached_as(found)).await.map(|_| ());
+        return apply(client, Place::Host, &wanted.with_connection_of(found)).await.map(|_| ());
     }
     let applied = apply(client, Place::Host, &wanted).await?;
     if existing != Existing::TakeOver {
@@ -314,9 +317,8 @@ async fn update_cluster(
     merge(client, &wanted, json!({"spec": stale})).await
 }
 
-/// Removes what an earlier join left in the Secret and this one does not write: another kind of credential, or an
-/// authority that the member's certificate would be checked against. An apply leaves these keys, as Kubernetes does not
-/// count them among the fields of `stringData`.
+/// Removes keys that an earlier join left in the Secret: another kind of credential, or an outdated CA. Server-side
+/// apply keeps them, because it does not track them as fields of `stringData`.
 async fn remove_stale_keys(
     client: &kube::Client,
     wanted: &Planned,
@@ -331,7 +333,7 @@ async fn remove_stale_keys(
     merge(client, wanted, json!({"data": stale})).await
 }
 
-/// Merges a change into an object of the host, for what an apply leaves there.
+/// Sends a merge patch to the host, to remove fields that an apply leaves.
 async fn merge(client: &kube::Client, object: &Planned, change: Value) -> Result<(), ControlError> {
     let patch = Patch::Merge(change);
     let patched = api(client, object).patch(object.name(), &PatchParams::default(), &patch).await;

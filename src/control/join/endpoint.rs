@@ -1,6 +1,6 @@
-//! Where a member's API server is and how its certificate is checked, from the operator's kubeconfig.
+//! Reads the URL and TLS settings of a member's API server from the operator's kubeconfig.
 //!
-//! Nothing of the kubeconfig's user is used: the host gets a token of the member's own.
+//! The kubeconfig's user credentials are never used: the host gets a token that the member issues.
 
 use std::{fs, io, path::PathBuf};
 
@@ -12,10 +12,10 @@ use thiserror::Error;
 /// How a member is reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberEndpoint {
-    /// URL of the API server. Its host is in lower case: a host name means the same in either, and the admission of
-    /// KubeFed refuses capitals, as EKS gives them.
+    /// URL of the API server. The host is lower-cased, because KubeFed's admission webhook rejects the upper-case names
+    /// of EKS.
     pub url: String,
-    /// Certificates of the authority, PEM; none where the kubeconfig trusts what this machine trusts.
+    /// The CA certificates in PEM format; `None` if the kubeconfig relies on the system's roots.
     pub authority: Option<String>,
     /// True if the certificate of the server is not checked.
     pub insecure: bool,
@@ -23,7 +23,7 @@ pub struct MemberEndpoint {
     pub proxy: Option<String>,
 }
 
-/// Why the endpoint of a member cannot be read from a kubeconfig. A person has to correct it.
+/// Why the endpoint of a member cannot be read from a kubeconfig. An operator has to correct it.
 #[derive(Debug, Error)]
 pub enum EndpointError {
     /// No such context.
@@ -34,7 +34,7 @@ pub enum EndpointError {
         /// All existing contexts.
         known: String,
     },
-    /// The context points nowhere.
+    /// The context refers to an unknown cluster.
     #[error("context `{context}` names the cluster `{cluster}`, which the kubeconfig does not have")]
     NoCluster {
         /// The context.
@@ -49,10 +49,10 @@ pub enum EndpointError {
     Server {
         /// The cluster.
         cluster: String,
-        /// As written.
+        /// The URL in the kubeconfig.
         server: String,
     },
-    /// Not encrypted: mcdns sends no token there.
+    /// The URL is plain HTTP, over which mcdns sends no token.
     #[error(
         "cluster `{cluster}` of the kubeconfig has the server `{server}`, where the token would be sent in the \
          clear, so mcdns refuses to use it\n  help: name an https address of the API server"
@@ -60,7 +60,7 @@ pub enum EndpointError {
     Clear {
         /// The cluster.
         cluster: String,
-        /// As written.
+        /// The URL in the kubeconfig.
         server: String,
     },
     /// The file of the authority cannot be read.
@@ -68,7 +68,7 @@ pub enum EndpointError {
     AuthorityFile {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
     /// The inline authority is not valid.
@@ -80,26 +80,27 @@ pub enum EndpointError {
 }
 
 impl MemberEndpoint {
-    /// The API server of a context, with what a person should know about it. Files are read.
+    /// Returns the API server of a context, and warnings about it. Reads the CA file, if any.
     ///
     /// # Errors
     ///
-    /// What is missing or cannot be read.
+    /// The context, its cluster, its URL or its CA is missing or invalid.
     pub fn of(kubeconfig: &Kubeconfig, context: &str) -> Result<(Self, Vec<String>), EndpointError> {
         Self::for_kind(kubeconfig, context, "KubeFedCluster")
     }
 
-    /// As [`Self::of`], with the kind of object that the warnings name. It is no interface.
+    /// As [`Self::of`], with the kind of object that the warnings name. Not part of the stable API.
     #[doc(hidden)]
     pub fn for_kind(kubeconfig: &Kubeconfig, context: &str, kind: &str) -> Result<(Self, Vec<String>), EndpointError> {
-        let named = kubeconfig.contexts.iter().find(|one| one.name == context);
-        let Some(named) = named.and_then(|one| one.context.as_ref()) else {
-            let known: Vec<&str> = kubeconfig.contexts.iter().map(|one| one.name.as_str()).collect();
+        let named = kubeconfig.contexts.iter().find(|entry| entry.name == context);
+        let Some(named) = named.and_then(|entry| entry.context.as_ref()) else {
+            let known: Vec<&str> = kubeconfig.contexts.iter().map(|entry| entry.name.as_str()).collect();
             let known = if known.is_empty() { "none at all".to_owned() } else { known.join(", ") };
             return Err(EndpointError::NoContext { context: context.to_owned(), known });
         };
         let name = &named.cluster;
-        let cluster = kubeconfig.clusters.iter().find(|one| one.name == *name).and_then(|one| one.cluster.as_ref());
+        let cluster =
+            kubeconfig.clusters.iter().find(|entry| entry.name == *name).and_then(|entry| entry.cluster.as_ref());
         let Some(cluster) = cluster else {
             return Err(EndpointError::NoCluster { context: context.to_owned(), cluster: name.clone() });
         };
@@ -161,7 +162,7 @@ impl MemberEndpoint {
     }
 }
 
-/// The URL with its host in lower case and without a final slash; none if it is not a valid URL.
+/// The URL with its host in lower case and without a final slash; `None` if it is not a valid URL.
 fn lower_case_host(server: &str) -> Option<String> {
     let (scheme, rest) = server.split_once("://")?;
     let scheme = scheme.to_ascii_lowercase();
@@ -205,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_as_eks_writes_it_is_lower_case_and_its_authority_is_kept() {
+    fn an_eks_host_is_lower_cased_and_its_ca_is_kept() {
         let (endpoint, warnings) =
             of("server: 'https://0A1B2C.GR7.eu-west-1.EKS.amazonaws.com', certificate-authority-data: DATA");
         assert_eq!(endpoint.url, "https://0a1b2c.gr7.eu-west-1.eks.amazonaws.com");
@@ -214,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_and_its_capitals_stay() {
+    fn the_path_keeps_its_case() {
         let (endpoint, _) = of("server: 'https://Rancher.example/k8s/clusters/C-1/', proxy-url: 'http://proxy:3128'");
         assert_eq!(endpoint.url, "https://rancher.example/k8s/clusters/C-1");
         assert_eq!(endpoint.proxy.as_deref(), Some("http://proxy:3128"));
@@ -230,8 +231,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_odd_is_said() {
-        for (cluster, said) in [
+    fn risky_settings_get_a_warning() {
+        for (cluster, expected) in [
             (
                 "server: 'https://a.example', insecure-skip-tls-verify: true, certificate-authority-data: DATA",
                 "insecure",
@@ -243,17 +244,17 @@ mod tests {
         ] {
             let (endpoint, warnings) = of(cluster);
             assert_eq!(warnings.len(), 1, "{warnings:?}");
-            assert!(warnings[0].contains(said), "{warnings:?}");
+            assert!(warnings[0].contains(expected), "{warnings:?}");
             assert_eq!(endpoint.authority.is_some(), cluster.contains("DATA") && !endpoint.insecure);
         }
     }
 
     #[test]
-    fn what_is_missing_is_named() {
-        let whole = kubeconfig("server: 'https://a.example'");
+    fn errors_name_the_missing_or_invalid_part() {
+        let valid = kubeconfig("server: 'https://a.example'");
         for (kubeconfig, context, expected) in [
-            (&whole, "nope", "its contexts are me@Prod.eksctl.io, arn:aws:eks:r:1:cluster/x"),
-            (&whole, "arn:aws:eks:r:1:cluster/x", "names the cluster `gone`"),
+            (&valid, "nope", "its contexts are me@Prod.eksctl.io, arn:aws:eks:r:1:cluster/x"),
+            (&valid, "arn:aws:eks:r:1:cluster/x", "names the cluster `gone`"),
             (&kubeconfig("server: a.example"), "me@Prod.eksctl.io", "not an https URL"),
             (&kubeconfig("server: 'HTTP://a.example'"), "me@Prod.eksctl.io", "in the clear"),
             (&kubeconfig("server: 'https://'"), "me@Prod.eksctl.io", "not an https URL"),

@@ -1,4 +1,4 @@
-//! Short texts for errors of an API server's client.
+//! Formats errors of the Kubernetes client as short messages with help.
 
 use std::{error::Error, fmt};
 
@@ -31,7 +31,7 @@ impl fmt::Display for Failure {
 }
 
 impl Failure {
-    /// True if there was no answer, or none from the API server itself.
+    /// Whether the API server is unreachable or unavailable, rather than refusing the request.
     pub fn is_silence(&self) -> bool {
         match &self.0 {
             kube::Error::Api(status) => status.code >= 500,
@@ -48,7 +48,7 @@ impl Failure {
                     "\n  help: the credentials of the context are not accepted; log in again (aws sso login, for \
                      instance)"
                 }
-                // This is a 403 too, and permissions have nothing to do with it.
+                // A terminating namespace also causes a 403, which is not about permissions.
                 403 if status.message.contains("being terminated") => "\n  help: try again when the namespace is gone",
                 403 => {
                     "\n  help: joining and leaving need an administrator of both clusters, for instance in ClusterRole \
@@ -73,14 +73,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_an_api_server_says_is_said_without_the_object_around_it() {
+    fn an_api_error_shows_only_its_message() {
         let status = serde_json::json!({"status": "Failure", "code": 403, "reason": "Forbidden", "message": "secrets is forbidden"});
         let status = serde_json::from_value(status).expect("a Status");
         assert_eq!(Failure(kube::Error::Api(status)).to_string(), "secrets is forbidden");
     }
 
     #[test]
-    fn a_cause_is_said_once() {
+    fn a_cause_is_not_repeated() {
         let inner = std::io::Error::other("connection refused");
         let error = kube::Error::ReadEvents(inner);
         assert_eq!(Failure(error).to_string(), "Error reading events stream: connection refused");

@@ -16,8 +16,8 @@ const INSTALLED: &str = "app.kubernetes.io/part-of=mcdns";
 
 /// Returns the options in the settings of each installation that uses this system namespace.
 ///
-/// The settings are in a `ConfigMap` in that namespace, or in the namespace of a `ServiceAccount` that the chart has bound
-/// there. Other namespaces are not searched, so that their users cannot choose the rights of members.
+/// The settings are in a `ConfigMap` in that namespace, or in the namespace of a `ServiceAccount` that the chart has
+/// bound there. Other namespaces are not searched, so that their users cannot choose the rights of members.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! Joins a member: what `mcdns join` does.
+//! Implements `mcdns join`, which registers a member cluster with the host.
 //!
 //! ```text
 //!   kubeconfig of the operator ─► MemberEndpoint ┐
@@ -10,8 +10,9 @@
 //! ```
 //!
 //! The flags and objects are those of `kubefedctl join` (KubeFed v0.6.1), but the member grants only what mcdns needs,
-//! and by default the token comes from `TokenRequest`: Kubernetes 1.24 and later create no Secret for a `ServiceAccount`.
-//! [`Access`] adds the rights of the enabled sources, or replaces the `ServiceAccount` with IAM authentication.
+//! and by default the token comes from `TokenRequest`: Kubernetes 1.24 and later create no Secret for a
+//! `ServiceAccount`. [`Access`] adds the rights of the enabled sources, or replaces the `ServiceAccount` with IAM
+//! authentication.
 //!
 //! Invariants:
 //!
@@ -21,6 +22,7 @@
 
 mod access;
 mod apply;
+mod duplicates;
 mod endpoint;
 mod failure;
 mod installed;
@@ -29,7 +31,6 @@ pub mod objects;
 #[cfg(test)]
 mod tests;
 mod token;
-mod twins;
 mod verify;
 
 use std::time::Duration;
@@ -56,11 +57,11 @@ pub(crate) use token::{of_secret as token_of_secret, request_token};
 pub struct JoinRequest {
     /// Name of the member.
     pub member: MemberName,
-    /// Name of the host, used in the name of the `ServiceAccount`; of no effect where the member has joined before.
+    /// Name of the host, used in the name of the `ServiceAccount`. Ignored if the member has joined before.
     pub host: String,
     /// System namespace, in host and member.
     pub namespace: String,
-    /// Name of the Secret; none for the one that the member has, else `MEMBER-mcdns`.
+    /// Name of the Secret; by default the member's existing Secret, or else `MEMBER-mcdns`.
     pub secret_name: Option<String>,
     /// How the member is reached.
     pub endpoint: MemberEndpoint,
@@ -78,20 +79,20 @@ pub struct Clients {
 /// Options of a join.
 #[derive(Debug, Clone, Copy)]
 pub struct JoinOptions {
-    /// What to do where the member, or an object of one of the names, exists already.
+    /// How to handle existing objects.
     pub existing: Existing,
     /// How long to wait until the member accepts the new token.
     pub timeout: Duration,
 }
 
-/// What to do where the member, or an object of one of the names, exists already.
+/// How to handle an existing member, or an existing object with a required name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Existing {
-    /// Stop.
+    /// Fail.
     Refuse,
-    /// Stop, unless it is what an earlier join of the same cluster made; that is brought up to date.
+    /// Update the objects of an earlier join of the same cluster, and fail on any other.
     Repeat,
-    /// Bring everything up to date, and take over what somebody else made.
+    /// Update all objects, including those that another tool created.
     TakeOver,
 }
 
@@ -100,16 +101,16 @@ pub enum Existing {
 pub struct Token {
     /// The token itself.
     pub secret: String,
-    /// When it ends, RFC 3339.
+    /// The expiry time, in RFC 3339 format.
     pub expires: String,
 }
 
 /// The result of a join.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Joined {
-    /// When the token ends, RFC 3339.
+    /// The token's expiry time, in RFC 3339 format.
     pub expires: String,
-    /// Why the member did not accept the new token in time; none if it did.
+    /// Why the member did not accept the new token in time; `None` if it did.
     pub unanswered: Option<String>,
     /// Permissions that the new token should have and lacks.
     pub missing: Vec<String>,
@@ -125,11 +126,11 @@ pub enum ControlError {
     /// An API server refuses, or does not answer.
     #[error("cannot {what} in the {place} cluster{}", source.help())]
     Api {
-        /// What was tried.
+        /// The failed action.
         what: String,
-        /// Where.
+        /// The cluster.
         place: Place,
-        /// What the client says.
+        /// The client's error.
         source: Box<Failure>,
     },
     /// The host does not have the kind KubeFedCluster.
@@ -149,7 +150,7 @@ pub enum ControlError {
     Exists {
         /// `Kind namespace/name`.
         object: String,
-        /// Where.
+        /// The cluster.
         place: Place,
         /// True if join created it.
         ours: bool,
@@ -163,15 +164,15 @@ pub enum ControlError {
         namespace: String,
         /// Name looked for.
         name: String,
-        /// Those that are there, or what to do.
+        /// The existing clusters, or other help.
         known: String,
     },
     /// An object is not as expected, which is a bug in this program or in the server.
     #[error("{what} is not as expected: {reason}")]
     Shape {
-        /// Which.
+        /// The object.
         what: String,
-        /// Why.
+        /// The cause.
         reason: String,
     },
     /// Targets of the cluster are still in statuses.
@@ -181,14 +182,14 @@ pub enum ControlError {
          --force"
     )]
     NotDrained {
-        /// How many, in words: `2 records still have`.
+        /// The start of the message, such as `2 records still have`.
         records: String,
         /// One of them.
         first: String,
         /// The cluster.
         cluster: String,
     },
-    /// The context leads to another cluster than the member.
+    /// The context points to a different cluster than the member.
     #[error(
         "{cluster} joined from {joined}, but the context points to {server}, which has none of its \
          objects\n  help: specify the member's context with --cluster-context, or use --force to leave its \
@@ -211,9 +212,9 @@ pub enum ControlError {
     MemberGone {
         /// The cluster.
         cluster: String,
-        /// What stays.
+        /// The objects that would be left behind.
         left: String,
-        /// What the client says.
+        /// The client's error.
         source: Box<Failure>,
     },
 }

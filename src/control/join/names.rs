@@ -9,11 +9,11 @@ use std::{fmt, str::FromStr};
 use thiserror::Error;
 
 /// Longest name of an object (Kubernetes: DNS-1123 subdomain).
-const LONGEST: usize = 253;
+const MAX_NAME: usize = 253;
 /// Longest label of it.
-const LONGEST_LABEL: usize = 63;
+const MAX_LABEL: usize = 63;
 /// Longest name of a member, such that `NAME-mcdns` and `mcdns:NAME-…` are valid names too.
-const LONGEST_MEMBER: usize = 200;
+const MAX_MEMBER_NAME: usize = 200;
 
 /// Name of a member: that of its KubeFedCluster, a DNS-1123 subdomain.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,48 +47,48 @@ impl FromStr for MemberName {
     type Err = NameError;
 
     fn from_str(text: &str) -> Result<Self, NameError> {
-        let suggestion = valid(text, LONGEST_MEMBER);
+        let suggestion = sanitize(text, MAX_MEMBER_NAME);
         if suggestion == text { Ok(Self(suggestion)) } else { Err(NameError { given: text.to_owned(), suggestion }) }
     }
 }
 
 /// Name of the `ServiceAccount` in the member, as kubefedctl has it (`CLUSTER-HOST`), made valid.
 pub fn service_account_name(member: &MemberName, host: &str) -> String {
-    valid(&format!("{member}-{host}"), LONGEST)
+    sanitize(&format!("{member}-{host}"), MAX_NAME)
 }
 
 /// Name of the Secret in the member that holds the non-expiring token of a `ServiceAccount`.
 pub(super) fn token_secret_name(service_account: &str) -> String {
-    valid(&format!("mcdns-token.{service_account}"), LONGEST)
+    sanitize(&format!("mcdns-token.{service_account}"), MAX_NAME)
 }
 
-/// The text itself if it can be the name of an object.
+/// Validates an object name.
 ///
 /// # Errors
 ///
-/// What would be right.
+/// The name is invalid. The message suggests a valid name.
 pub fn object_name(text: &str) -> Result<String, String> {
-    let nearest = valid(text, LONGEST);
+    let nearest = sanitize(text, MAX_NAME);
     if nearest == text { Ok(nearest) } else { Err(format!("invalid object name; try {nearest}")) }
 }
 
 /// The nearest DNS-1123 subdomain of at most `longest` octets.
-fn valid(text: &str, longest: usize) -> String {
+fn sanitize(text: &str, longest: usize) -> String {
     let plain: String = text
         .chars()
-        .map(|one| match one.to_ascii_lowercase() {
-            one @ ('a'..='z' | '0'..='9' | '.' | '-') => one,
+        .map(|character| match character.to_ascii_lowercase() {
+            character @ ('a'..='z' | '0'..='9' | '.' | '-') => character,
             _ => '-',
         })
         .collect();
-    let labels = plain.split('.').map(|label| cut(label.trim_matches('-'), LONGEST_LABEL));
+    let labels = plain.split('.').map(|label| truncate(label.trim_matches('-'), MAX_LABEL));
     let joined = labels.filter(|label| !label.is_empty()).collect::<Vec<_>>().join(".");
-    let name = cut(&joined, longest);
+    let name = truncate(&joined, longest);
     if name.is_empty() { "cluster".to_owned() } else { name.to_owned() }
 }
 
 /// At most `longest` octets of an ASCII text, with a letter or digit at the end.
-fn cut(text: &str, longest: usize) -> &str {
+fn truncate(text: &str, longest: usize) -> &str {
     text[..text.len().min(longest)].trim_end_matches(['-', '.'])
 }
 
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_are_none_get_a_suggestion() {
+    fn invalid_names_get_a_suggestion() {
         for (given, suggested) in [
             ("Prod", "prod"),
             ("admin@Prod.eu-west-1.eksctl.io", "admin-prod.eu-west-1.eksctl.io"),
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn valid_names_stay() {
+    fn valid_names_are_accepted() {
         for name in ["c1", "eu-west-1.prod", "0"] {
             assert_eq!(name.parse::<MemberName>().expect(name).as_str(), name);
         }

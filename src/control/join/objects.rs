@@ -36,17 +36,17 @@ pub use mcdns_api::token::{EXPIRES_ANNOTATION, SERVICE_ACCOUNT_ANNOTATION};
 
 /// Annotation of created objects: the member of the host that they belong to.
 pub const MEMBER_ANNOTATION: &str = "mcdns.io/member";
-/// Annotation of the objects in the member: the [`identity`] of the host that they belong to. Two hosts may call a member,
-/// and be called in kubeconfigs, alike.
+/// Annotation of the objects in the member: the [`identity`] of their host. Names are not enough, because two hosts may
+/// have the same context name and the same name for a member.
 pub(super) const HOST_ANNOTATION: &str = "mcdns.io/host";
-/// Annotation of the KubeFedCluster: the server in the kubeconfig that it joined with. It tells the cluster when
+/// Annotation of the KubeFedCluster: the server URL at the time of the join. It identifies the cluster after
 /// `spec.apiEndpoint` has been changed to an address that mcdns can reach.
 pub const JOINED_SERVER_ANNOTATION: &str = "mcdns.io/joined-server";
 
-/// The fields of a KubeFedCluster's `spec` that say how it is reached.
+/// The connection fields in a KubeFedCluster's `spec`.
 pub(super) const CONNECTION: &[&str] = &["apiEndpoint", "caBundle", "disabledTLSValidations", "proxyURL"];
 
-/// Key of the Secret with the authority of the member.
+/// Key of the member's CA certificate in the Secret.
 pub(super) const AUTHORITY: &str = "ca.crt";
 
 /// Label with the tool that manages an object.
@@ -54,7 +54,7 @@ const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// Its value.
 const MCDNS: &str = "mcdns";
 
-/// Which cluster.
+/// One of the two clusters of a join.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Place {
     /// The cluster that joins.
@@ -103,16 +103,16 @@ pub fn member_objects(request: &JoinRequest) -> Vec<Planned> {
     let rbac = "rbac.authorization.k8s.io/v1";
     let subjects = json!([{"kind": "ServiceAccount", "name": account, "namespace": namespace}]);
     let role_ref = |kind: &str| json!({"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": role.as_str()});
-    let everywhere = || metadata(member, None, &role);
-    let here = || metadata(member, Some(namespace), &role);
+    let cluster_scoped = || metadata(member, None, &role);
+    let in_namespace = || metadata(member, Some(namespace), &role);
     let binding = |kind: &str, metadata: Value, role: &str| json!({"apiVersion": rbac, "kind": kind, "metadata": metadata, "roleRef": role_ref(role), "subjects": subjects});
     [
         json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata(member, None, namespace)}),
         json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata(member, Some(namespace), &account)}),
-        json!({"apiVersion": rbac, "kind": "ClusterRole", "metadata": everywhere(), "rules": rules}),
-        binding("ClusterRoleBinding", everywhere(), "ClusterRole"),
-        json!({"apiVersion": rbac, "kind": "Role", "metadata": here(), "rules": own_token}),
-        binding("RoleBinding", here(), "Role"),
+        json!({"apiVersion": rbac, "kind": "ClusterRole", "metadata": cluster_scoped(), "rules": rules}),
+        binding("ClusterRoleBinding", cluster_scoped(), "ClusterRole"),
+        json!({"apiVersion": rbac, "kind": "Role", "metadata": in_namespace(), "rules": own_token}),
+        binding("RoleBinding", in_namespace(), "Role"),
     ]
     .map(Planned)
     .into()
@@ -170,11 +170,11 @@ pub(crate) fn role_name(service_account: &str) -> String {
 }
 
 /// True if join created the object, according to its label.
-pub(crate) fn is_ours(object: &DynamicObject) -> bool {
+pub(crate) fn is_created_by_join(object: &DynamicObject) -> bool {
     object.metadata.labels.as_ref().and_then(|labels| labels.get(MANAGED_BY)).is_some_and(|value| value == MCDNS)
 }
 
-/// What tells a cluster from others, by convention: the UID of its namespace `kube-system`.
+/// The conventional ID of a cluster: the UID of its namespace `kube-system`.
 pub(crate) async fn identity(cluster: &Client, place: Place) -> Result<String, ControlError> {
     let namespaces = Api::<DynamicObject>::all_with(cluster.clone(), &resource("v1", "Namespace"));
     let found = namespaces.get_opt("kube-system").await;
@@ -182,7 +182,7 @@ pub(crate) async fn identity(cluster: &Client, place: Place) -> Result<String, C
     Ok(found.and_then(|namespace| namespace.uid()).unwrap_or_default())
 }
 
-/// True if an object in a member was made for another host than the one with this [`identity`].
+/// Whether an object in a member belongs to a host with a different [`identity`].
 pub(crate) fn is_of_another_host(object: &DynamicObject, host: &str) -> bool {
     object.metadata.annotations.as_ref().and_then(|all| all.get(HOST_ANNOTATION)).is_some_and(|other| other != host)
 }
@@ -192,7 +192,7 @@ pub(crate) fn is_of_another_member(object: &DynamicObject, member: &str) -> bool
     account_of(object).is_some() && object.annotations().get(MEMBER_ANNOTATION).is_some_and(|other| other != member)
 }
 
-/// Namespace and name of the `ServiceAccount` that the token in a member's Secret is of.
+/// Namespace and name of the `ServiceAccount` whose token is in a member's Secret.
 pub(crate) fn account_of(secret: &DynamicObject) -> Option<(&str, &str)> {
     secret.annotations().get(SERVICE_ACCOUNT_ANNOTATION)?.split_once('/')
 }
@@ -205,7 +205,7 @@ pub(crate) fn namespaced(client: &Client, api_version: &str, kind: &str, namespa
 /// The API resource of a kind that join creates.
 pub(crate) fn resource(api_version: &str, kind: &str) -> ApiResource {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    // Every plural here is the regular one.
+    // All these kinds have regular plurals.
     ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind))
 }
 
@@ -218,21 +218,21 @@ fn metadata(member: &str, namespace: Option<&str>, name: &str) -> Value {
 }
 
 impl Planned {
-    /// The same object in a member, marked as made for the host with this [`identity`].
+    /// Annotates an object in a member with the [`identity`] of its host.
     pub(super) fn of_host(mut self, host: &str) -> Self {
         self.0["metadata"]["annotations"][HOST_ANNOTATION] = host.into();
         self
     }
 
-    /// The same token Secret, bound to the UID of its `ServiceAccount`. Without that, the token controller could take it
-    /// for a Secret of a deleted account of the same name.
+    /// Binds a token Secret to the UID of its `ServiceAccount`. Otherwise the token controller could attribute it to a
+    /// deleted account with the same name.
     pub(super) fn of_account(mut self, uid: Option<&str>) -> Self {
         self.0["metadata"]["annotations"]["kubernetes.io/service-account.uid"] = uid.into();
         self
     }
 
-    /// The same KubeFedCluster, reached as the existing one is.
-    pub(super) fn reached_as(mut self, existing: &DynamicObject) -> Self {
+    /// Copies the connection fields of the existing KubeFedCluster.
+    pub(super) fn with_connection_of(mut self, existing: &DynamicObject) -> Self {
         let is_connection = |field: &String| CONNECTION.contains(&field.as_str());
         if let Some(spec) = self.0["spec"].as_object_mut() {
             spec.retain(|field, _| !is_connection(field));
@@ -244,7 +244,7 @@ impl Planned {
         self
     }
 
-    /// The object as Kubernetes reads it.
+    /// The manifest.
     pub fn value(&self) -> &Value {
         &self.0
     }
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn the_objects_and_their_order() {
+    fn objects_are_listed_in_creation_order() {
         assert_eq!(
             named(&member_objects(&request())),
             [
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn the_permissions_are_these_and_no_others() {
+    fn roles_grant_only_the_required_permissions() {
         let objects = member_objects(&request());
         let rules = |kind: &str| {
             let object = objects.iter().find(|object| object.kind() == kind).expect("it is made");
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn the_secret_says_whose_token_it_is_and_until_when() {
+    fn the_secret_records_the_account_and_the_expiry() {
         let token = Token { secret: "t".to_owned(), expires: "2027-01-01T00:00:00Z".to_owned() };
         let objects = host_objects(&request(), &token);
         assert_eq!(
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_kubeconfig_says_of_the_way_is_passed_on() {
+    fn connection_settings_are_copied_from_the_kubeconfig() {
         let mut request = request();
         request.secret_name = Some("mine".to_owned());
         request.endpoint.authority = None;

@@ -70,7 +70,7 @@ fn request() -> JoinRequest {
         host: "host".to_owned(),
         namespace: NS.to_owned(),
         secret_name: None,
-        // Nobody is there, so what the token may do is not found out here.
+        // Nothing listens here, so the token's permissions are not verified.
         endpoint: MemberEndpoint {
             url: "http://127.0.0.1:1".to_owned(),
             authority: None,
@@ -107,7 +107,7 @@ fn record_with_targets() -> Value {
 }
 
 #[tokio::test]
-async fn the_objects_are_made_in_their_order_and_the_cluster_last() {
+async fn objects_are_created_in_order_with_the_cluster_last() {
     let (host, member) = (new_host(), new_member());
     let joined = join_with(&host, &member, Existing::Repeat).await.expect("it joins");
     assert_eq!(joined.expires, "2030-01-01T00:00:00Z");
@@ -130,7 +130,7 @@ async fn the_objects_are_made_in_their_order_and_the_cluster_last() {
 
 #[tokio::test]
 async fn a_cluster_that_is_a_member_under_another_name_is_refused() {
-    for (url, identity, joined_by, is_twin) in [
+    for (url, identity, joined_by, is_duplicate) in [
         ("http://127.0.0.1:1", "member", "other host", true),
         ("https://c0.example", "this host", "other host", true),
         ("https://c0.example", "member", "this host", true),
@@ -142,8 +142,8 @@ async fn a_cluster_that_is_a_member_under_another_name_is_refused() {
         let annotations = json!({"mcdns.io/member": "c0", "mcdns.io/host": joined_by});
         let metadata = json!({"labels": {"app.kubernetes.io/managed-by": "mcdns"}, "annotations": annotations});
         member.put_at(&CLUSTER_ROLE.replace("c1", "c0"), json!({"metadata": metadata}));
-        if is_twin {
-            let error = join_with(&host, &member, Existing::Repeat).await.expect_err("a twin").to_string();
+        if is_duplicate {
+            let error = join_with(&host, &member, Existing::Repeat).await.expect_err("a duplicate").to_string();
             assert!(error.contains("kube-federation-system/c0"), "{error}");
             assert_eq!((take_writes(&host).len(), take_writes(&member).len()), (0, 0));
             join_with(&host, &member, Existing::TakeOver).await.expect("a rename");
@@ -179,7 +179,7 @@ async fn a_join_can_be_repeated_unless_that_is_refused_or_it_is_another_cluster(
 }
 
 #[tokio::test]
-async fn a_changed_endpoint_stays_when_the_token_is_renewed_and_goes_when_everything_is_taken_over() {
+async fn an_edited_endpoint_survives_a_rejoin_but_not_a_takeover() {
     let (host, member) = (new_host(), new_member());
     join_with(&host, &member, Existing::Repeat).await.expect("it joins");
     let joined = stored_cluster(&host).expect("it has joined");
@@ -199,10 +199,10 @@ async fn a_changed_endpoint_stays_when_the_token_is_renewed_and_goes_when_everyt
 }
 
 #[tokio::test]
-async fn an_authority_that_the_kubeconfig_does_not_name_any_more_is_forgotten() {
+async fn a_rejoin_removes_a_ca_that_the_kubeconfig_no_longer_has() {
     let (host, member) = (new_host(), new_member());
     join_with(&host, &member, Existing::Repeat).await.expect("it joins");
-    // As an API server keeps what an earlier join gave it.
+    // A real API server stores the `stringData` of the earlier join in `data`.
     let mut secret = host.get(SECRET).expect("a Secret");
     secret["data"] = json!({"token": "dDBrZW4=", "ca.crt": "UEVN"});
     host.put_at(SECRET, secret);
@@ -218,25 +218,25 @@ async fn a_join_that_was_interrupted_is_completed() {
         server.fail(part, Fault::Status(500));
         let error = join_with(&host, &member, Existing::Repeat).await.expect_err(part);
         assert!(matches!(error, ControlError::Api { .. }), "{error}");
-        server.mend();
+        server.clear_faults();
     }
     join_with(&host, &member, Existing::Repeat).await.expect("it is completed");
     assert!(stored_cluster(&host).is_some());
 }
 
 #[tokio::test]
-async fn what_somebody_else_made_is_not_touched() {
+async fn foreign_objects_are_not_modified() {
     for (path, kind) in [(SERVICE_ACCOUNT, "ServiceAccount"), (CLUSTER_ROLE, "ClusterRole")] {
         let (host, member) = (new_host(), new_member());
         member.put_at(path, json!({}));
-        let error = join_with(&host, &member, Existing::Repeat).await.expect_err("somebody's").to_string();
+        let error = join_with(&host, &member, Existing::Repeat).await.expect_err("a foreign object").to_string();
         assert!(error.contains(kind) && error.contains("was not created by mcdns join"), "{error}");
         assert_eq!((take_writes(&host).len(), take_writes(&member).len()), (0, 0));
     }
 }
 
 #[tokio::test]
-async fn who_joins_a_member_again_keeps_its_names_whatever_their_kubeconfig_calls_the_host() {
+async fn a_rejoin_keeps_object_names_whatever_the_host_context_is_called() {
     let (host, member) = (new_host(), new_member());
     let before = member.objects();
     let clients = Clients { host: host.client(), member: member.client() };
@@ -253,7 +253,7 @@ async fn who_joins_a_member_again_keeps_its_names_whatever_their_kubeconfig_call
 }
 
 #[tokio::test]
-async fn two_hosts_that_are_called_alike_do_not_share_an_account() {
+async fn two_hosts_with_the_same_name_do_not_share_an_account() {
     let (old, new, member) = (new_host(), install(new_cluster("new host")), new_member());
     join_with(&old, &member, Existing::Repeat).await.expect("it joins");
     let error = join_with(&new, &member, Existing::Repeat).await.expect_err("it is taken").to_string();
@@ -265,7 +265,7 @@ async fn two_hosts_that_are_called_alike_do_not_share_an_account() {
 }
 
 #[tokio::test]
-async fn what_kubefedctl_grants_to_the_same_account_is_told() {
+async fn a_kubefedctl_binding_of_the_same_account_is_reported() {
     let (host, member) = (new_host(), new_member());
     let binding = "kubefed-controller-manager:c1-host";
     let path = format!("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{binding}");
@@ -281,7 +281,7 @@ async fn what_kubefedctl_grants_to_the_same_account_is_told() {
 }
 
 #[tokio::test]
-async fn a_host_without_crds_or_namespace_is_told_what_to_install() {
+async fn missing_crds_or_a_missing_namespace_are_reported() {
     let member = new_member();
     let error = join_with(&new_member(), &member, Existing::Repeat).await.expect_err("no CRDs").to_string();
     assert!(error.contains("or install the CRDs first: kubectl apply -f deploy/crds"), "{error}");
@@ -301,7 +301,7 @@ async fn a_cordon_is_an_annotation_and_nothing_else() {
     let before = stored_cluster(&host);
     assert_eq!(cordon::set(&host.client(), NS, "c1", Some("why")).await.expect("cordoned"), None);
     assert_eq!(stored_cluster(&host).expect("there")["metadata"]["annotations"]["mcdns.io/cordon"], "why");
-    // Again without a reason: the one that is there stays.
+    // A second cordon without a reason keeps the first reason.
     assert_eq!(cordon::set(&host.client(), NS, "c1", Some("")).await.expect("again").as_deref(), Some("why"));
     assert_eq!(cordon::set(&host.client(), NS, "c1", None).await.expect("back").as_deref(), Some("why"));
     let mut after = stored_cluster(&host).expect("there");
@@ -310,7 +310,7 @@ async fn a_cordon_is_an_annotation_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn leaving_undoes_joining() {
+async fn unjoin_undoes_join() {
     let (host, member) = (new_host(), new_member());
     let before = member.objects();
     join_with(&host, &member, Existing::Repeat).await.expect("it joins");
@@ -355,7 +355,7 @@ async fn a_context_that_leads_to_another_cluster_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_member_that_joins_again_while_it_is_cordoned_is_told_so() {
+async fn a_rejoin_reports_an_existing_cordon() {
     let (host, member) = (new_host(), new_member());
     assert!(!join_with(&host, &member, Existing::Repeat).await.expect("it joins").is_cordoned);
     cordon::set(&host.client(), NS, "c1", Some("unjoin")).await.expect("it is cordoned");
@@ -363,7 +363,7 @@ async fn a_member_that_joins_again_while_it_is_cordoned_is_told_so() {
 }
 
 #[tokio::test]
-async fn a_secret_that_join_did_not_make_stays() {
+async fn unjoin_keeps_a_secret_that_join_did_not_create() {
     let (host, member) = (new_host(), new_member());
     join_with(&host, &member, Existing::Repeat).await.expect("it joins");
     let path = format!("/api/v1/namespaces/{NS}/secrets/c1-mcdns");
@@ -377,7 +377,7 @@ async fn a_secret_that_join_did_not_make_stays() {
 }
 
 #[tokio::test]
-async fn the_namespace_stays_where_others_live_in_it_or_it_is_the_hosts() {
+async fn unjoin_keeps_a_namespace_that_is_in_use_or_belongs_to_the_host() {
     let (host, member) = (new_host(), new_member());
     join_with(&host, &member, Existing::Repeat).await.expect("it joins");
     member.put_at(&format!("/api/v1/namespaces/{NS}/secrets/theirs"), json!({}));
@@ -403,7 +403,7 @@ async fn nothing_is_deleted_before_records_have_lost_their_targets() {
     assert!(error.contains("1 record still has targets of c1"), "{error}");
     assert!(error.contains("ServiceDNSRecord shop/web") && error.contains("--force"), "{error}");
     assert_eq!((take_writes(&host), take_writes(&member).len()), (vec!["PATCH kubefedclusters/c1".to_owned()], 0));
-    // It is cordoned, so the records follow, and the wait ends.
+    // Once the cordon has removed the targets, the wait ends.
     let later = host.clone();
     let follow = tokio::spawn(async move {
         tokio::time::sleep(Duration::from_secs(2)).await;
@@ -415,7 +415,7 @@ async fn nothing_is_deleted_before_records_have_lost_their_targets() {
 }
 
 #[tokio::test]
-async fn a_member_that_is_gone_stops_the_command_unless_it_is_forced() {
+async fn an_unreachable_member_fails_unjoin_unless_forced() {
     let (host, member) = (new_host(), new_member());
     join_with(&host, &member, Existing::Repeat).await.expect("it joins");
     member.fail("/", Fault::Status(500));
@@ -426,7 +426,7 @@ async fn a_member_that_is_gone_stops_the_command_unless_it_is_forced() {
     let unjoined = unjoin_with(&host, Some(&member), true).await.expect("it is forced");
     assert!(unjoined.left[0].starts_with("ServiceAccount kube-federation-system/c1-host"), "{:?}", unjoined.left);
     assert!(stored_cluster(&host).is_none() && host.get(SECRET).is_none());
-    // Forced again, there is nothing to do, and that is no error.
+    // A repeated forced unjoin has nothing to do, and succeeds.
     assert!(!unjoin_with(&host, None, true).await.expect("nothing is left").was_member);
     let error = unjoin_with(&host, Some(&member), false).await.expect_err("unknown").to_string();
     assert!(error.contains("has no KubeFedCluster"), "{error}");

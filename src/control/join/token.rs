@@ -11,12 +11,12 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::{
     ControlError, JoinRequest, Place, Planned, Token,
     apply::api,
-    objects::{self, is_of_another_host, is_ours, namespaced},
+    objects::{self, is_created_by_join, is_of_another_host, namespaced},
 };
 use crate::unjoin::delete;
 
 /// Requested token lifetime: a year. Servers may give less (EKS a day); mcdns renews it in time.
-const LIFE_SECONDS: i64 = 365 * 24 * 3600;
+const LIFETIME_SECONDS: i64 = 365 * 24 * 3600;
 /// How long an API server may still accept a revoked token: it caches authentications for 10 s.
 const AUTHENTICATION_CACHE: Duration = Duration::from_secs(15);
 /// Pause between two reads of an object that a controller is about to change.
@@ -34,7 +34,7 @@ impl Revocation {
 
 /// Revokes every token of the `ServiceAccount` by deleting it: a token is bound to the account's UID.
 ///
-/// The `RoleBinding` that allows `TokenRequest` goes first, and must not be created again before
+/// The `RoleBinding` that allows `TokenRequest` is deleted first, and must not be created again before
 /// [`Revocation::until_enforced`]. Until then, an old token could obtain a token of the new account of the same name.
 pub(super) async fn revoke(
     member: &Client,
@@ -59,7 +59,7 @@ pub(super) async fn delete_account(member: &Client, request: &JoinRequest, host:
         let objects = api(member, object);
         let found = objects.get_opt(object.name()).await;
         let found = found.map_err(ControlError::api(format!("read {object}"), Place::Member))?;
-        if found.is_some_and(|found| is_ours(&found) && !is_of_another_host(&found, host)) {
+        if found.is_some_and(|found| is_created_by_join(&found) && !is_of_another_host(&found, host)) {
             delete(&objects, Place::Member, object.kind(), object.name()).await?;
         }
     }
@@ -75,7 +75,7 @@ pub(super) async fn delete_secret(member: &Client, request: &JoinRequest) -> Res
         Err(kube::Error::Api(status)) if status.code == 403 => None,
         other => other.map_err(ControlError::api(format!("read {secret}"), Place::Member))?,
     };
-    if found.is_some_and(|found| is_ours(&found)) {
+    if found.is_some_and(|found| is_created_by_join(&found)) {
         delete(&secrets, Place::Member, "Secret", secret.name()).await?;
     }
     Ok(())
@@ -103,12 +103,13 @@ pub(crate) async fn request_token(client: &Client, namespace: &str, account: &st
     let accounts = namespaced(client, "v1", "ServiceAccount", namespace);
     let wanted = json!({
         "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "metadata": {},
-        "spec": {"expirationSeconds": LIFE_SECONDS},
+        "spec": {"expirationSeconds": LIFETIME_SECONDS},
     });
-    let given: Value = accounts.create_subresource("token", account, &PostParams::default(), &wanted).await.map_err(
-        ControlError::api(format!("request a token of ServiceAccount {namespace}/{account}"), Place::Member),
-    )?;
-    let text = |field: &str| given["status"][field].as_str().filter(|text| !text.is_empty()).map(str::to_owned);
+    let response: Value =
+        accounts.create_subresource("token", account, &PostParams::default(), &wanted).await.map_err(
+            ControlError::api(format!("request a token of ServiceAccount {namespace}/{account}"), Place::Member),
+        )?;
+    let text = |field: &str| response["status"][field].as_str().filter(|text| !text.is_empty()).map(str::to_owned);
     match (text("token"), text("expirationTimestamp")) {
         (Some(secret), Some(expires)) => Ok(Token { secret, expires }),
         _ => Err(ControlError::Shape {

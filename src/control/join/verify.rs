@@ -13,16 +13,16 @@ use super::{Failure, JoinRequest, Planned, Token};
 /// Pause between attempts. It takes a moment until the authorizer knows new roles.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Waits for at most `patience` until the member answers `/readyz` with the token and grants all permissions. Returns
+/// Waits for at most `timeout` until the member answers `/readyz` with the token and grants all permissions. Returns
 /// why it did not answer, and which permissions are missing.
 pub(super) async fn verify(
     request: &JoinRequest,
     granted: &[Planned],
     token: &Token,
-    patience: Duration,
-    say: &mut dyn FnMut(String),
+    timeout: Duration,
+    progress: &mut dyn FnMut(String),
 ) -> (Option<String>, Vec<String>) {
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + timeout;
     let client = match client(request, token) {
         Ok(client) => client,
         Err(reason) => return (Some(reason), Vec::new()),
@@ -34,13 +34,13 @@ pub(super) async fn verify(
             Ok(Err(why)) => reason = why,
             Err(_) => return (Some(reason), Vec::new()),
         }
-        say(format!("waiting for the member to accept its token; {reason}"));
+        progress(format!("waiting for the member to accept its token; {reason}"));
         if Instant::now() + PAUSE >= deadline {
             return (Some(reason), Vec::new());
         }
         sleep(PAUSE).await;
     }
-    say("checking the permissions of the token".to_owned());
+    progress("checking the permissions of the token".to_owned());
     let mut missing: Vec<String> = Vec::new();
     let mut waiting = permissions(granted);
     loop {
@@ -110,11 +110,11 @@ async fn allowed(client: &Client, attributes: &Value) -> Result<bool, String> {
         .header(http::header::CONTENT_TYPE, "application/json")
         .body(body)
         .map_err(|error| error.to_string())?;
-    let answer: Value = client.request(request).await.map_err(|error| Failure(error).to_string())?;
-    Ok(answer["status"]["allowed"] == true)
+    let response: Value = client.request(request).await.map_err(|error| Failure(error).to_string())?;
+    Ok(response["status"]["allowed"] == true)
 }
 
-/// The permissions that the roles among these objects grant: in words, and as the `spec` of a `SelfSubjectAccessReview`.
+/// The permissions that the roles among these objects grant: as text, and as the `spec` of a `SelfSubjectAccessReview`.
 fn permissions(granted: &[Planned]) -> Vec<(String, Value)> {
     fn items<'a>(rule: &'a Value, key: &str) -> impl Iterator<Item = &'a str> + use<'a> {
         rule[key].as_array().into_iter().flatten().filter_map(Value::as_str)

@@ -1,4 +1,4 @@
-//! The rounds of the election: read the lease, judge it by our own clock, then take it, renew it or wait.
+//! One round of leader election: read the Lease, check its expiry by the local clock, then acquire, renew or wait.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -11,8 +11,8 @@ use tokio::time::Instant;
 
 use super::{LONGEST_DURATION, Leadership, LeaseOptions, RELEASE_LIMIT, Stage, Term};
 use crate::{
-    host::{ApiError, Host, LEASES, Place},
-    time::precisely_now,
+    host::{ApiError, ApiPath, Host, LEASES},
+    time::now_micros,
 };
 
 /// The result of a round.
@@ -22,8 +22,8 @@ pub(super) struct Round {
     pub(super) next: Instant,
 }
 
-/// The lease as last seen (`null` if there was none), with the time on our clock at which that version was first seen.
-struct Seen {
+/// The last observed Lease (`null` if absent), and the local time at which that version was first observed.
+struct ObservedLease {
     lease: Value,
     since: Instant,
 }
@@ -31,7 +31,7 @@ struct Seen {
 pub(super) struct Election {
     host: Host,
     options: LeaseOptions,
-    seen: Option<Seen>,
+    seen: Option<ObservedLease>,
     term: Option<Term>,
     /// Number of the current or last term.
     epoch: u64,
@@ -56,9 +56,8 @@ impl Election {
         // A holder need not read first: it knows the version that it wrote itself.
         let known = self.seen.as_ref().filter(|_| held).map(|seen| seen.lease.clone());
         let outcome = match self.attempt(known, started).await {
-            // The version check failed. Usually the cause is our own earlier renewal that was carried out without an
-            // answer reaching us; the term then continues. Until the lease has been read, the current term simply runs
-            // on, and it ends before others may take over.
+            // The usual cause is an earlier renewal that succeeded but whose response was lost, so the term continues.
+            // If another replica holds the Lease, the current term still ends before that replica may write.
             Err(ApiError::Conflict { .. }) => self.attempt(None, Instant::now()).await,
             outcome => outcome,
         };
@@ -66,7 +65,7 @@ impl Election {
         Round { leadership, next: started + self.pause() }
     }
 
-    /// The leadership after a failed round: a holder stays one until the end of its term.
+    /// The leadership after a failed round: a leader remains the leader until its term ends.
     fn failed(&self, error: &ApiError) -> Leadership {
         match (&self.term, &self.seen) {
             (Some(term), Some(seen)) if term.left().is_some() => {
@@ -87,31 +86,31 @@ impl Election {
     async fn attempt(&mut self, known: Option<Value>, started: Instant) -> Result<Leadership, ApiError> {
         let lease = match known {
             Some(lease) => lease,
-            None => match self.host.read(self.place(), self.limit()).await {
+            None => match self.host.read(self.api_path(), self.limit()).await {
                 Ok(lease) => lease,
                 Err(ApiError::NotFound) => Value::Null,
                 Err(error) => return Err(error),
             },
         };
-        // Now, and not when the request started: what was renewed in between must count as seen after that.
-        self.see(&lease, Instant::now());
+        // Use the current time, not the start of the request, because the Lease may have been renewed in between.
+        self.observe(&lease, Instant::now());
         let holder = text(&lease["spec"]["holderIdentity"]);
-        let ours = holder == self.options.identity;
-        if !ours {
+        let is_holder = holder == self.options.identity;
+        if !is_holder {
             self.term = None;
         }
-        if !ours && !self.may_take(holder.is_empty()) {
+        if !is_holder && !self.may_acquire(holder.is_empty()) {
             return Ok(Leadership::Follower { holder: Some(holder).filter(|holder| !holder.is_empty()) });
         }
         if lease.is_null() {
             return self.create(started).await;
         }
-        self.take(lease, ours, started).await
+        self.acquire_or_renew(lease, is_holder, started).await
     }
 
-    /// Whether we may take the lease: it was released, or unchanged for its whole duration by our clock, and no other
-    /// replica that could write more is kept out.
-    fn may_take(&self, released: bool) -> bool {
+    /// Whether this replica may acquire the Lease: it was released, or is unchanged for its duration by the local
+    /// clock. A replica that is not fully synced waits longer, so that a synced replica wins.
+    fn may_acquire(&self, released: bool) -> bool {
         let Some(seen) = &self.seen else { return false };
         let seconds = seen.lease["spec"]["leaseDurationSeconds"].as_u64().filter(|seconds| *seconds > 0);
         let duration = seconds.map_or(self.options.duration, Duration::from_secs).min(LONGEST_DURATION);
@@ -124,16 +123,16 @@ impl Election {
         })
     }
 
-    fn see(&mut self, lease: &Value, at: Instant) {
+    fn observe(&mut self, lease: &Value, at: Instant) {
         let unchanged = self.seen.as_ref().is_some_and(|seen| record(&seen.lease) == record(lease));
         let since = self.seen.as_ref().filter(|_| unchanged).map_or(at, |seen| seen.since);
-        self.seen = Some(Seen { lease: lease.clone(), since });
+        self.seen = Some(ObservedLease { lease: lease.clone(), since });
     }
 
     async fn create(&mut self, started: Instant) -> Result<Leadership, ApiError> {
         self.term = None;
         self.seen = None;
-        let now = precisely_now();
+        let now = now_micros();
         let lease = json!({
             "apiVersion": "coordination.k8s.io/v1",
             "kind": "Lease",
@@ -146,27 +145,32 @@ impl Election {
                 "renewTime": now,
             },
         });
-        let written = self.host.create(self.place(), &lease, self.limit()).await?;
+        let written = self.host.create(self.api_path(), &lease, self.limit()).await?;
         Ok(self.held(written, started))
     }
 
-    /// Takes or renews the lease. Fields that are not ours stay as they were read.
-    async fn take(&mut self, mut lease: Value, ours: bool, started: Instant) -> Result<Leadership, ApiError> {
-        let now = precisely_now();
+    /// Acquires or renews the Lease, preserving unknown fields.
+    async fn acquire_or_renew(
+        &mut self,
+        mut lease: Value,
+        is_holder: bool,
+        started: Instant,
+    ) -> Result<Leadership, ApiError> {
+        let now = now_micros();
         if !lease["spec"].is_object() {
             lease["spec"] = json!({});
         }
         let spec = &mut lease["spec"];
-        if !ours {
+        if !is_holder {
             spec["acquireTime"] = json!(now);
             spec["holderIdentity"] = json!(self.options.identity);
             spec["leaseTransitions"] = json!(spec["leaseTransitions"].as_i64().unwrap_or(0).saturating_add(1));
         }
         spec["leaseDurationSeconds"] = json!(self.options.duration.as_secs());
         spec["renewTime"] = json!(now);
-        match self.host.replace(self.place(), &lease, self.limit()).await {
+        match self.host.replace(self.api_path(), &lease, self.limit()).await {
             Ok(written) => Ok(self.held(written, started)),
-            // It was deleted: whoever creates it next has it.
+            // The Lease was deleted, so the first replica to create it wins.
             Err(ApiError::NotFound) => self.create(started).await,
             Err(error) => Err(error),
         }
@@ -179,18 +183,18 @@ impl Election {
         let term = Term::starting(started, self.options.renew_deadline);
         self.term = Some(term);
         let leadership = holder(&written, term, self.epoch);
-        self.seen = Some(Seen { lease: written, since: started });
+        self.seen = Some(ObservedLease { lease: written, since: started });
         leadership
     }
 
-    /// Releases the lease if we hold it, so that others can take it at once.
+    /// Releases the lease if this replica holds it, so that others can take it at once.
     pub(super) async fn release(mut self) {
         let Some(seen) = self.seen.take().filter(|_| self.term.is_some()) else { return };
-        let mut outcome = self.give_up(seen.lease).await;
+        let mut outcome = self.clear_holder(seen.lease).await;
         if matches!(outcome, Err(ApiError::Conflict { .. })) {
             // A renewal that the release interrupted may have been carried out.
-            outcome = match self.host.read(self.place(), RELEASE_LIMIT / 3).await {
-                Ok(lease) => self.give_up(lease).await,
+            outcome = match self.host.read(self.api_path(), RELEASE_LIMIT / 3).await {
+                Ok(lease) => self.clear_holder(lease).await,
                 Err(error) => Err(error),
             };
         }
@@ -200,22 +204,22 @@ impl Election {
         }
     }
 
-    async fn give_up(&self, mut lease: Value) -> Result<(), ApiError> {
+    async fn clear_holder(&self, mut lease: Value) -> Result<(), ApiError> {
         if text(&lease["spec"]["holderIdentity"]) != self.options.identity {
             return Ok(());
         }
         lease["spec"]["holderIdentity"] = json!("");
         lease["spec"]["leaseDurationSeconds"] = json!(1);
-        lease["spec"]["renewTime"] = json!(precisely_now());
-        self.host.replace(self.place(), &lease, RELEASE_LIMIT / 3).await?;
+        lease["spec"]["renewTime"] = json!(now_micros());
+        self.host.replace(self.api_path(), &lease, RELEASE_LIMIT / 3).await?;
         Ok(())
     }
 
-    fn place(&self) -> Place<'_> {
-        Place::object(LEASES, &self.options.namespace, &self.options.name)
+    fn api_path(&self) -> ApiPath<'_> {
+        ApiPath::object(LEASES, &self.options.namespace, &self.options.name)
     }
 
-    /// Time limit of one request: two fit in before a holder has to stop.
+    /// The request timeout, which allows two attempts before the renew deadline.
     fn limit(&self) -> Duration {
         let left = self.term.and_then(|term| term.left());
         let share = self.options.renew_deadline / 2;

@@ -1,4 +1,4 @@
-//! Which replica may write: a Lease of `coordination.k8s.io/v1`, held by one.
+//! Leader election with a Lease (`coordination.k8s.io/v1`). Only the leader writes.
 //!
 //! ```text
 //!                 record unchanged for its duration, or given up
@@ -19,13 +19,13 @@
 //!   this deadline and is checked before each request, so a slow loop does no harm.
 //! * `resourceVersion` is the fence: if two replicas take over at once, the second is refused. A holder whose renewal
 //!   is refused reads the lease before it gives up: an earlier renewal that timed out may have been carried out.
-//! * A replica that could write only little leaves the lease to others ([`Stage`]).
+//! * A replica that is not fully synced leaves the lease to others ([`Stage`]).
 //! * The monotonic clock does not advance while a machine is suspended. So a term also ends by the wall clock; setting
 //!   that forward costs at most one round without writing.
 //!
 //! The identity must be unique to the process ([`unique`]): a reused one counts as the same holder, which does not wait
 //! for the end of the lease. Pod name and process id are not enough: a `StatefulSet` pod that was force-deleted on an
-//! unreachable node keeps running beside its successor, which has the same name, and both are process 1.
+//! unreachable node keeps running next to its successor, which has the same name, and both are process 1.
 
 mod election;
 
@@ -45,32 +45,33 @@ use tokio::{
 use self::election::{Election, Round};
 use crate::host::Host;
 
-/// Longest duration of a lease. A follower waits no longer for any holder: an hour written by mistake must not stop
-/// writing for an hour. So no replica may count on more either.
+/// The maximum lease duration. Followers never wait longer, so that a mistaken value of an hour does not stop writes
+/// for an hour. A leader therefore must not rely on a longer duration.
 pub const LONGEST_DURATION: Duration = mcdns_config::LONGEST_LEASE;
 
 /// How long releasing the lease may take. After that the process goes on, and the others wait until the lease expires.
 const RELEASE_LIMIT: Duration = Duration::from_secs(3);
 
-/// How much of what the holder writes could be written by this replica now. It never goes back.
+/// How far this replica's initial sync has progressed, which decides what it can write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
-    /// Nothing; the lease is left to others.
+    /// It can write nothing, and does not acquire the lease.
     Shut,
-    /// What does not depend on objects in members. The lease is taken only after it was free for a whole duration.
+    /// The host is listed, so it can write what does not depend on members. It acquires the lease only after that was
+    /// free for a full duration.
     Listed,
-    /// Everything.
+    /// It can write everything.
     Open,
 }
 
-/// Which Lease to compete for, and its times.
+/// The Lease to compete for, and the timing of the election.
 #[derive(Debug, Clone)]
 pub struct LeaseOptions {
     /// Namespace of the Lease: the system namespace.
     pub namespace: String,
     /// Name of the Lease.
     pub name: String,
-    /// Who we are; unique to this process, as [`unique`] makes it.
+    /// The holder identity, which must be unique to this process; see [`unique`].
     pub identity: String,
     /// Time without a renewal after which others take over. Whole seconds.
     pub duration: Duration,
@@ -78,12 +79,12 @@ pub struct LeaseOptions {
     pub renew_deadline: Duration,
     /// Time between two rounds, for the holder and for followers.
     pub retry: Duration,
-    /// How much could be written.
+    /// The progress of the initial sync.
     pub stage: watch::Receiver<Stage>,
 }
 
 impl LeaseOptions {
-    /// The usual times of Kubernetes' own controllers: 15 s, 10 s, 2 s; for who could write everything.
+    /// Options for a fully synced replica, with the timing of Kubernetes' own controllers: 15 s, 10 s and 2 s.
     pub fn new(namespace: impl Into<String>, identity: impl Into<String>) -> Self {
         Self {
             namespace: namespace.into(),
@@ -114,7 +115,7 @@ pub enum Leadership {
     },
     /// Another replica may write.
     Follower {
-        /// The holder; none if nobody holds the lease.
+        /// The holder; `None` if nobody holds the lease.
         holder: Option<String>,
     },
     /// The holder is unknown, for this reason. This replica does not write.
@@ -135,7 +136,7 @@ impl Term {
         Self { monotonic: start + length, wall: SystemTime::now() + left }
     }
 
-    /// The time left; none if the term is over.
+    /// The time left; `None` if the term is over.
     pub fn left(&self) -> Option<Duration> {
         let by_wall = self.wall.duration_since(SystemTime::now()).ok()?;
         let left = self.monotonic.checked_duration_since(Instant::now())?;
@@ -145,7 +146,7 @@ impl Term {
 }
 
 impl Leadership {
-    /// How long writing is still allowed; none if it is not.
+    /// How long writing is still allowed; `None` if it is not.
     pub fn may_write(&self) -> Option<Duration> {
         match self {
             Self::Holder { term, .. } => term.left(),
@@ -153,7 +154,7 @@ impl Leadership {
         }
     }
 
-    /// The number of the term in which writing is allowed now; none if it is not.
+    /// The number of the term in which writing is allowed now; `None` if it is not.
     pub fn epoch(&self) -> Option<u64> {
         match self {
             Self::Holder { epoch, term, .. } => term.left().map(|_| *epoch),
@@ -174,7 +175,7 @@ pub struct LeaseHandle {
 pub fn unique(name: &str) -> String {
     let mut octets = [0; 16];
     if let Err(error) = getrandom::fill(&mut octets) {
-        // Seeds of the standard library are random too, though not of that many bits.
+        // Fall back to the standard library's hash seed, which has fewer random bits.
         tracing::debug!(%error, "the system has no random numbers");
         octets[..8].copy_from_slice(&RandomState::new().hash_one(SystemTime::now()).to_be_bytes());
     }
@@ -233,7 +234,7 @@ async fn compete(
         }
         tokio::select! {
             () = tokio::time::sleep_until(next) => {}
-            // More could be written now. Nobody says so any more once that is everything.
+            // The sync has progressed, so this replica may now be allowed to acquire the lease.
             Ok(()) = stage.changed() => {}
             _ = &mut released => break,
         }

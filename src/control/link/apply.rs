@@ -1,4 +1,4 @@
-//! Carries out the plan of a link, and checks the result.
+//! Applies the plan of a link, and checks the result.
 
 use jiff::Timestamp;
 
@@ -11,7 +11,7 @@ pub async fn apply(
     sites: &[Installation],
     plan: &Plan,
     mut non_expiring: Option<bool>,
-    say: &dyn Fn(String),
+    progress: &dyn Fn(String),
 ) -> Result<Option<Timestamp>, LinkError> {
     let token = |holder: usize, server: usize| SiteToken {
         holder: (&hosts[holder], &sites[holder].name),
@@ -38,7 +38,7 @@ pub async fn apply(
         let (host, name) = (&hosts[*index], &sites[*index].name);
         match step {
             Step::Apply(object) => {
-                say(format!("{object} in {name}"));
+                progress(format!("{object} in {name}"));
                 host.apply(object).await?;
             }
             Step::Delete(object) => {
@@ -53,7 +53,8 @@ pub async fn apply(
     Ok(expiries.into_iter().min())
 }
 
-/// Records at an agent that the plan removes servers. Unlike a server, it reads no report that would tell it.
+/// Records in an agent's host which servers the plan removes. Agents read no reports, so they cannot find out
+/// otherwise.
 async fn note_unlinks(host: &Host, agent: &Installation, plan: &Plan) -> Result<(), LinkError> {
     for (name, site) in agent.sites.iter().filter(|(name, _)| !plan.sites.contains_key(*name)) {
         if let Some(own) = host.sites().await?.get(&agent.name) {

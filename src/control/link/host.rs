@@ -77,8 +77,8 @@ impl Host {
         let sites = self.sites().await?;
         let (name, site, map) = self.settings().await?;
         if site.is_agent == endpoint.is_some() {
-            let (role, word) = if site.is_agent { ("an agent", "with") } else { ("a server", "without") };
-            let help = format!("name it {word} --agent, or change its site.role");
+            let (role, preposition) = if site.is_agent { ("an agent", "with") } else { ("a server", "without") };
+            let help = format!("name it {preposition} --agent, or change its site.role");
             return refuse(format!("context {context} is installed as {role}"), help);
         }
         let clusters = cordon::clusters(client, namespace).list(&ListParams::default()).await;
@@ -107,7 +107,7 @@ impl Host {
         Ok(self.settings().await?.1.lease)
     }
 
-    /// Creates the deleted ones of these Sites again.
+    /// Recreates those Sites that were deleted.
     pub async fn restore(&self, sites: &SiteObjects) -> Result<(), LinkError> {
         for (name, site) in sites.iter().filter(|(_, site)| site.is_deleted) {
             // Under the link's own manager, its next apply would remove the record of unlinks.

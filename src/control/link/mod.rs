@@ -1,4 +1,4 @@
-//! Links and unlinks sites with the operator's credentials. This module is no interface.
+//! Links and unlinks sites with the operator's credentials. This module is not part of the stable API.
 //!
 //! [`Host`] reads the installation in each cluster, [`plan()`] turns the installations into steps without any I/O, and
 //! [`apply()`] carries the steps out.
@@ -94,7 +94,7 @@ pub enum LinkError {
     /// An API server refuses, or does not answer.
     #[error("cannot {what} in context {context}{}", source.help())]
     Api {
-        /// What was tried.
+        /// The failed action.
         what: String,
         /// The kubeconfig context.
         context: String,

@@ -61,7 +61,7 @@ pub struct LinkOptions {
     pub namespaces: Option<Vec<String>>,
     /// Whether the limit of namespaces is removed.
     pub all_namespaces: bool,
-    /// Whether a new cluster may take the place of a linked site with its name.
+    /// Whether a new cluster may replace the linked site with the same name.
     pub replace: bool,
 }
 
@@ -180,9 +180,10 @@ fn check(all: &[Installation], known: &SiteObjects, options: &LinkOptions) -> Re
             }
             _ => {}
         }
-        // The servers of an agent are only replaced on the word of a linked server that the agent knows.
-        let is_ours = all.iter().any(|server| server.is_server() && server.knows(server) && site.knows(server));
-        let linked = if site.is_server() || is_ours { known } else { &site.sites };
+        // An agent's list of servers is only replaced if the command names a linked server that the agent knows.
+        let has_known_server =
+            all.iter().any(|server| server.is_server() && server.knows(server) && site.knows(server));
+        let linked = if site.is_server() || has_known_server { known } else { &site.sites };
         let is_left_out =
             |(name, found): &(&String, &Site)| found.is_server() && all.iter().all(|one| one.name != **name);
         if let Some((server, _)) = linked.iter().find(is_left_out) {
@@ -259,7 +260,7 @@ fn wanted_sites(
     Ok(sites)
 }
 
-/// Adds how a server is reached. A connection whose `apiEndpoint` the operator has changed stays.
+/// Adds a server's connection settings. Keeps the existing settings if the operator has edited `apiEndpoint`.
 fn with_connection(name: &str, site: &Site, endpoint: &MemberEndpoint, existing: Option<&Site>) -> Site {
     let mut site = site.clone();
     let is_edited =

@@ -33,7 +33,7 @@ fn linked() -> Vec<Installation> {
     all
 }
 
-fn carry_out(all: &mut [Installation], steps: &[(usize, Step)]) {
+fn apply_steps(all: &mut [Installation], steps: &[(usize, Step)]) {
     for (index, step) in steps {
         let sites = &mut all[*index].sites;
         match step {
@@ -48,10 +48,10 @@ fn carry_out(all: &mut [Installation], steps: &[(usize, Step)]) {
     }
 }
 
-/// Links with a clock that stands still.
+/// Plans and applies a link at a fixed time.
 fn link(all: &mut [Installation], options: &LinkOptions) -> Plan {
     let plan = plan(SYSTEM, all, options, 100).unwrap();
-    carry_out(all, &plan.steps);
+    apply_steps(all, &plan.steps);
     plan
 }
 
@@ -66,7 +66,7 @@ fn check_interruptions(start: &[Installation], check: impl Fn(&SiteObjects)) {
     let steps = plan(SYSTEM, start, &LinkOptions::default(), 100).unwrap().steps;
     for done in 0..=steps.len() {
         let mut all = start.to_vec();
-        carry_out(&mut all, &steps[..done]);
+        apply_steps(&mut all, &steps[..done]);
         for (site, _) in all.iter().zip(start).filter(|(_, before)| before.sites.is_empty()) {
             assert!(!site.sites.contains_key(&site.name) || site.sites.len() == all.len(), "{done}");
         }

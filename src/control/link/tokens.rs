@@ -30,7 +30,7 @@ pub(super) struct SiteToken<'a> {
 }
 
 impl SiteToken<'_> {
-    /// Whether the server has issued a non-expiring token. The holder's Secret is no proof, as an agent can edit it.
+    /// Whether the server has issued a non-expiring token. The holder's Secret is not trusted: an agent can edit it.
     pub(super) async fn is_non_expiring(&self) -> Result<bool, LinkError> {
         self.server.0.has(&Objects { system: &self.server.0.namespace, name: self.holder.1 }.token_source()).await
     }

@@ -24,8 +24,10 @@ impl Site {
     }
 }
 
-/// Whether the server with these Sites has ended a link. A missing Site alone may be due to a restore, and the annotation
-/// alone to an interrupted command, unless it is on the Site that it names.
+/// Whether the server with these Sites has ended a link.
+///
+/// This needs both the annotation and the absence of the Site: a restore can also remove a Site, and an interrupted
+/// command can leave only the annotation. An annotation on the unlinked Site itself is sufficient.
 pub fn has_unlinked(sites: &SiteObjects, name: &str, epoch: u64) -> bool {
     sites.get(name).is_none_or(|site| site.spec.epoch != epoch || site.unlinked().any(|one| one == (name, epoch)))
         && sites.values().flat_map(Site::unlinked).any(|(other, last)| other == name && epoch <= last)

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 use crate::{
     ApiError,
-    host::{Host, Place, REPORTS},
+    host::{ApiPath, Host, REPORTS},
 };
 
 #[derive(Debug, Error)]
@@ -34,8 +34,8 @@ pub(crate) enum WriteError {
 
 impl WriteError {
     /// How long the API server asks to wait, if it does.
-    pub(crate) fn after(&self) -> Option<Duration> {
-        if let Self::Write(error) = self { error.after() } else { None }
+    pub(crate) fn retry_after(&self) -> Option<Duration> {
+        if let Self::Write(error) = self { error.retry_after() } else { None }
     }
 }
 
@@ -45,7 +45,7 @@ pub(crate) struct Store {
     host: Host,
     namespace: String,
     name: String,
-    /// The time limit of one request.
+    /// Timeout of one request.
     limit: Duration,
     /// The resource version of each object. Every write names it, so a deposed leader overwrites nothing.
     versions: BTreeMap<String, Option<String>>,
@@ -96,13 +96,13 @@ impl Store {
     async fn send(&self, name: &str, spec: &SiteReportSpec) -> Result<Option<String>, WriteError> {
         let version = self.versions.get(name).and_then(Option::as_ref);
         let mut object = json!({"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": name}, "spec": spec});
-        let place = Place::object(REPORTS, &self.namespace, name);
+        let api_path = ApiPath::object(REPORTS, &self.namespace, name);
         let written = if let Some(version) = version {
             // One empty entry clears the managed fields, which are half of the metadata in every response and event.
             object["metadata"] = json!({"name": name, "resourceVersion": version, "managedFields": [{}]});
-            self.host.replace(place, &object, self.limit).await
+            self.host.replace(api_path, &object, self.limit).await
         } else {
-            self.host.create(place, &object, self.limit).await
+            self.host.create(api_path, &object, self.limit).await
         };
         match written {
             Ok(object) => Ok(object["metadata"]["resourceVersion"].as_str().map(str::to_owned)),
@@ -144,9 +144,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_response_does_not_repeat_the_data() {
-        let (host, place) = (Host::new(ApiServer::host().client()), Place::object(REPORTS, "system", "r"));
+        let (host, api_path) = (Host::new(ApiServer::host().client()), ApiPath::object(REPORTS, "system", "r"));
         let object = json!({"metadata": {"name": "r"}, "spec": {"data": "A".repeat(10_000)}});
-        let response = host.create(place, &object, Duration::from_mins(1)).await.expect("a new object");
+        let response = host.create(api_path, &object, Duration::from_mins(1)).await.expect("a new object");
         assert!(response.to_string().len() < 500, "{response}");
     }
 }

@@ -26,7 +26,7 @@ use tokio::{
 use super::Server;
 use crate::{
     ApiError,
-    host::{Host, LEASES, Place},
+    host::{ApiPath, Host, LEASES},
     report::{
         ReportChanges,
         store::{Store, WriteError},
@@ -59,7 +59,7 @@ pub(super) struct Context {
     pub(super) changes: ReportChanges,
 }
 
-/// The writes to one server. They share nothing with those to others, so a dead server delays no other.
+/// The writes to one server. Deliveries are independent, so a dead server delays no other.
 pub(super) struct Delivery {
     pub(super) context: Context,
     pub(super) site: SiteName,
@@ -79,21 +79,22 @@ enum Job {
 }
 
 impl Delivery {
-    /// What currently fails.
+    /// The first current error.
     pub(super) fn problem(&self) -> Option<String> {
         self.errors.borrow().iter().flatten().next().cloned()
     }
 
-    /// Renews the Lease. A leader adds the sequence number of its report, which shows that the report follows the site.
+    /// Renews the heartbeat Lease. A leader adds the sequence number of its report, to confirm that the report is
+    /// current.
     pub(super) async fn send_heartbeats(&self) {
         let (api, mut sequence, mut failures) = (Host::new(self.server.client.clone()), self.sequence.subscribe(), 0);
-        let place = Place::object(LEASES, &self.server.namespace, HEARTBEAT_LEASE);
+        let api_path = ApiPath::object(LEASES, &self.server.namespace, HEARTBEAT_LEASE);
         let site = self.site.clone();
         let view =
             move |state: &State| state.sites().roster.peers().get(&site)?.report.as_deref().map(ReceivedVersion::of);
-        // A replica whose runtime hangs must fall silent.
+        // Each heartbeat waits for the runtime, so a hung replica stops sending them.
         while let Some(seen) = self.context.runtime.view(view.clone()).await {
-            let (started, time) = (Instant::now(), time::precisely_now());
+            let (started, time) = (Instant::now(), time::now_micros());
             let mut annotations = json!({heartbeat::EPOCH: self.epoch.to_string()});
             if let Some(seen) = seen {
                 annotations[heartbeat::SEEN_SEQUENCE] = json!(seen.sequence.to_string());
@@ -106,8 +107,8 @@ impl Delivery {
             }
             let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": {"renewTime": time},
                 "metadata": {"name": HEARTBEAT_LEASE, "annotations": annotations}});
-            let result = match api.merge(place, &lease, LEASE_LIMIT).await {
-                Err(ApiError::NotFound) => api.create(place, &lease, LEASE_LIMIT).await,
+            let result = match api.merge(api_path, &lease, LEASE_LIMIT).await {
+                Err(ApiError::NotFound) => api.create(api_path, &lease, LEASE_LIMIT).await,
                 result => result,
             };
             if let Err(error) = result {
@@ -116,8 +117,9 @@ impl Delivery {
             }
             failures = 0;
             self.set_error(Job::Heartbeat, None);
-            let is_news = |now: &Option<u64>| confirmed.is_none() && now.is_some() && self.context.leadership.holds();
-            let _ = timeout_at(started + HEARTBEAT_PERIOD, sequence.wait_for(is_news)).await;
+            let is_newly_confirmed =
+                |now: &Option<u64>| confirmed.is_none() && now.is_some() && self.context.leadership.holds();
+            let _ = timeout_at(started + HEARTBEAT_PERIOD, sequence.wait_for(is_newly_confirmed)).await;
         }
     }
 
@@ -133,7 +135,7 @@ impl Delivery {
             if let WriteError::Changed = error {
                 sleep(FIRST_RETRY).await;
             } else {
-                let requested = sleep(error.after().unwrap_or_default());
+                let requested = sleep(error.retry_after().unwrap_or_default());
                 tokio::join!(self.pause(Job::Report, error_chain(&error), &mut failures), requested);
             }
         }
@@ -199,7 +201,7 @@ impl Delivery {
             if let Ok(Renewal::Renewed(expires)) = result {
                 tracing::info!(secret = secret.name, expires = time::of(expires), "the token for a site was renewed");
             }
-            let error = result.err().filter(|error| !error.is_passing()).map(|error| match error {
+            let error = result.err().filter(|error| !error.is_transient()).map(|error| match error {
                 TokenError::Member { expires, source } => format!("{}; it expires at {expires}", error_chain(&source)),
                 TokenError::Annotation { name, annotation } => format!("{annotation} of Secret {name} is invalid"),
                 error => error_chain(&error),

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     ApiError,
-    host::{Host, POLICIES, Place, Resource},
+    host::{ApiPath, Host, POLICIES, Resource},
     time,
 };
 
@@ -27,7 +27,7 @@ const LIMIT: Duration = Duration::from_secs(5);
 /// The pause after each write.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Writes the statuses that differ, if this replica leads. Returns a problem that a person has to solve.
+/// Writes the statuses that differ, if this replica leads. Returns a problem that an operator has to solve.
 pub(super) async fn write(
     context: Context,
     objects: Arc<SiteObjects>,
@@ -54,9 +54,9 @@ pub(super) async fn write(
         let mut patch = json!({"status": status});
         // Only a null removes the time of an earlier epoch.
         patch["status"]["firstReportTime"] = json!(status.first_report_time);
-        match host.merge(Place::object(SITES, &context.namespace, name).sub("status"), &patch, LIMIT).await {
+        match host.merge(ApiPath::object(SITES, &context.namespace, name).sub("status"), &patch, LIMIT).await {
             Ok(_) | Err(ApiError::NotFound) => sleep(PAUSE).await,
-            Err(error) if error.is_of_the_server() => return None,
+            Err(error) if error.is_server_wide() => return None,
             Err(error) => return Some(format!("site {name}: its status cannot be written: {}", error_chain(&error))),
         }
     }

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault};
 use tokio::sync::watch;
 
-use crate::stage::{Stage, api_server, endpoint_path, holder, holder_again, wall};
+use crate::fixture::{Fixture, api_server, endpoint_path, leader, leader_in_term, unix_time};
 
 const CLUSTER: &str = "/apis/core.kubefed.io/v1beta1/namespaces/fed/kubefedclusters/c1";
 const DOMAIN: &str = "/apis/multiclusterdns.kubefed.io/v1alpha1/namespaces/fed/domains/galactic";
@@ -46,14 +46,14 @@ fn verdict(is_ready: bool, probed: i64) -> Verdict {
     }
 }
 
-fn cluster(stage: &Stage) -> Value {
-    stage.server.get(CLUSTER).expect("a cluster")["status"].clone()
+fn cluster(fixture: &Fixture) -> Value {
+    fixture.server.get(CLUSTER).expect("a cluster")["status"].clone()
 }
 
-/// A stage with a cluster whose region a person has set.
-fn stage() -> Stage {
-    let stage = Stage::new();
-    stage.server.put_at(
+/// A fixture with a cluster whose region an operator has set.
+fn fixture() -> Fixture {
+    let fixture = Fixture::new();
+    fixture.server.put_at(
         CLUSTER,
         json!({"metadata": {"namespace": "fed"}, "spec": {"apiEndpoint": "https://c1"},
         "status": {"region": "us", "zones": ["us1"], "conditions": [
@@ -61,16 +61,16 @@ fn stage() -> Stage {
              "lastProbeTime": "2020-01-01T00:00:00Z", "lastTransitionTime": "2020-01-01T00:00:00Z"},
         ]}}),
     );
-    stage
+    fixture
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_gets_conditions_as_kubefed_has_them_and_keeps_what_a_person_set() {
-    let stage = stage();
-    stage.idle(Duration::from_secs(1)).await;
-    stage.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5000)))]);
-    stage.server.until("written", |server| !server.writes_to("kubefedclusters").is_empty()).await;
-    let status = cluster(&stage);
+async fn a_cluster_gets_kubefed_conditions_and_keeps_a_manual_region() {
+    let fixture = fixture();
+    fixture.idle(Duration::from_secs(1)).await;
+    fixture.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5000)))]);
+    fixture.server.until("written", |server| !server.writes_to("kubefedclusters").is_empty()).await;
+    let status = cluster(&fixture);
     assert_eq!((&status["region"], &status["zones"]), (&json!("us"), &json!(["us1"])));
     assert_eq!(
         status["conditions"],
@@ -81,203 +81,203 @@ async fn a_cluster_gets_conditions_as_kubefed_has_them_and_keeps_what_a_person_s
              "lastProbeTime": "1970-01-01T01:23:20Z", "lastTransitionTime": "1970-01-01T00:16:40Z"},
         ])
     );
-    // What the nodes say goes before.
-    let told = Verdict { region: Some("eu".into()), availability_zones: vec!["eu1".into()], ..verdict(true, 5010) };
-    stage.writer.verdicts(vec![("c1".into(), Some(told))]);
-    stage.server.until("the new region", |server| server.get(CLUSTER).expect("it")["status"]["region"] == "eu").await;
+    // Node labels take precedence.
+    let labelled = Verdict { region: Some("eu".into()), availability_zones: vec!["eu1".into()], ..verdict(true, 5010) };
+    fixture.writer.verdicts(vec![("c1".into(), Some(labelled))]);
+    fixture.server.until("the new region", |server| server.get(CLUSTER).expect("it")["status"]["region"] == "eu").await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_region_without_zones_has_not_those_of_the_old_one() {
-    let stage = stage();
-    stage.server.edit(CLUSTER, |cluster| cluster["status"] = json!({}));
-    let told = |region: &str, zones: &[&str], probed| {
+async fn a_new_region_drops_the_old_availability_zones() {
+    let fixture = fixture();
+    fixture.server.edit(CLUSTER, |cluster| cluster["status"] = json!({}));
+    let probe = |region: &str, zones: &[&str], probed| {
         let availability_zones = zones.iter().map(|zone| (*zone).into()).collect();
         let verdict = Verdict { region: Some(region.into()), availability_zones, ..verdict(true, probed) };
-        stage.writer.verdicts(vec![("c1".into(), Some(verdict))]);
+        fixture.writer.verdicts(vec![("c1".into(), Some(verdict))]);
     };
-    told("eu", &["eu1"], 5000);
-    stage.idle(Duration::from_secs(1)).await;
-    assert_eq!((&cluster(&stage)["region"], &cluster(&stage)["zones"]), (&json!("eu"), &json!(["eu1"])));
-    // The same region, from nodes that say no zone: what was known stays.
-    told("eu", &[], 5010);
-    stage.idle(Duration::from_secs(20)).await;
-    assert_eq!((&cluster(&stage)["region"], &cluster(&stage)["zones"]), (&json!("eu"), &json!(["eu1"])));
-    told("ap", &[], 5020);
-    stage.idle(Duration::from_secs(20)).await;
-    assert_eq!((&cluster(&stage)["region"], &cluster(&stage)["zones"]), (&json!("ap"), &Value::Null));
+    probe("eu", &["eu1"], 5000);
+    fixture.idle(Duration::from_secs(1)).await;
+    assert_eq!((&cluster(&fixture)["region"], &cluster(&fixture)["zones"]), (&json!("eu"), &json!(["eu1"])));
+    // If the region is unchanged and the nodes have no availability zone, the existing values are kept.
+    probe("eu", &[], 5010);
+    fixture.idle(Duration::from_secs(20)).await;
+    assert_eq!((&cluster(&fixture)["region"], &cluster(&fixture)["zones"]), (&json!("eu"), &json!(["eu1"])));
+    probe("ap", &[], 5020);
+    fixture.idle(Duration::from_secs(20)).await;
+    assert_eq!((&cluster(&fixture)["region"], &cluster(&fixture)["zones"]), (&json!("ap"), &Value::Null));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_time_of_a_probe_is_written_once_a_period_and_a_flip_at_once() {
-    let stage = stage();
-    stage.idle(Duration::from_secs(1)).await;
+async fn probe_times_are_written_once_per_period_and_health_changes_at_once() {
+    let fixture = fixture();
+    fixture.idle(Duration::from_secs(1)).await;
     for second in 0..100 {
-        stage.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5000 + second)))]);
-        stage.idle(Duration::from_secs(1)).await;
+        fixture.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5000 + second)))]);
+        fixture.idle(Duration::from_secs(1)).await;
     }
-    let writes = stage.server.writes_to("kubefedclusters").len();
+    let writes = fixture.server.writes_to("kubefedclusters").len();
     assert!((10..=12).contains(&writes), "{writes} writes in a hundred seconds");
-    stage.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5101)))]);
-    stage.idle(Duration::from_millis(300)).await;
-    assert_eq!(cluster(&stage)["conditions"][0]["reason"], "Unauthorized");
-    let event = stage.until_event("Unauthorized").await;
+    fixture.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5101)))]);
+    fixture.idle(Duration::from_millis(300)).await;
+    assert_eq!(cluster(&fixture)["conditions"][0]["reason"], "Unauthorized");
+    let event = fixture.until_event("Unauthorized").await;
     assert_eq!(event["note"], "the token is refused; run mcdns join again");
-    stage.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5102)))]);
-    let event = stage.until_event("ClusterReady").await;
+    fixture.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5102)))]);
+    let event = fixture.until_event("ClusterReady").await;
     assert_eq!((&event["type"], &event["regarding"]["kind"]), (&json!("Normal"), &json!("KubeFedCluster")));
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_others_act_on_does_not_wait_for_a_change_of_all_records() {
-    let stage = stage();
-    stage.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
-    stage.idle(Duration::from_secs(1)).await;
+async fn health_and_serials_do_not_wait_for_a_backlog_of_records() {
+    let fixture = fixture();
+    fixture.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
+    fixture.idle(Duration::from_secs(1)).await;
     for number in 0..1000 {
-        stage.want(&format!("r{number:04}"), "192.0.2.1", false);
+        fixture.want(&format!("r{number:04}"), "192.0.2.1", false);
     }
-    stage.idle(Duration::from_secs(1)).await;
+    fixture.idle(Duration::from_secs(1)).await;
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
-    stage.writer.publish(vec![PublishedZone { domain, serial: 7, digest: "a".to_owned() }]);
-    stage.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5000)))]);
-    stage.idle(Duration::from_secs(1)).await;
-    assert_eq!(cluster(&stage)["conditions"][0]["reason"], "Unauthorized");
-    let annotations = &stage.server.get(DOMAIN).expect("it")["metadata"]["annotations"];
+    fixture.writer.publish(vec![PublishedZone { domain, serial: 7, digest: "a".to_owned() }]);
+    fixture.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5000)))]);
+    fixture.idle(Duration::from_secs(1)).await;
+    assert_eq!(cluster(&fixture)["conditions"][0]["reason"], "Unauthorized");
+    let annotations = &fixture.server.get(DOMAIN).expect("it")["metadata"]["annotations"];
     assert_eq!(annotations["mcdns.io/published"], "{\"digest\":\"a\",\"serial\":7}");
     // Records are written in no particular order.
-    let unwritten = (0..1000).filter(|number| stage.server.get(&endpoint_path(&format!("r{number:04}"))).is_none());
+    let unwritten = (0..1000).filter(|number| fixture.server.get(&endpoint_path(&format!("r{number:04}"))).is_none());
     assert!(unwritten.count() > 500, "the records are being written still");
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_edit_that_the_watch_has_not_told_yet_is_not_undone() {
-    let stage = stage();
-    stage.idle(Duration::from_secs(1)).await;
-    // The write meets a newer version than it was made from.
+async fn an_edit_that_the_watch_has_not_reported_is_not_undone() {
+    let fixture = fixture();
+    fixture.idle(Duration::from_secs(1)).await;
+    // The first write conflicts with a newer version.
     let conflict = json!({"kind": "Status", "code": 409, "reason": "Conflict"});
-    stage.server.fail_times("kubefedclusters/c1/status", Fault::Response(409, conflict), 1);
-    stage.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5000)))]);
-    stage.server.until("written", |server| server.writes_to("kubefedclusters").len() == 2).await;
-    let reads = stage.server.log().iter().filter(|one| one.method == "GET").count();
+    fixture.server.fail_times("kubefedclusters/c1/status", Fault::Response(409, conflict), 1);
+    fixture.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5000)))]);
+    fixture.server.until("written", |server| server.writes_to("kubefedclusters").len() == 2).await;
+    let reads = fixture.server.log().iter().filter(|one| one.method == "GET").count();
     assert_eq!(reads, 1);
-    let writes = stage.server.writes_to("kubefedclusters");
+    let writes = fixture.server.writes_to("kubefedclusters");
     assert!(writes.iter().all(|write| write.body["metadata"]["resourceVersion"].is_string()));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_that_somebody_else_judges_from_now_on_is_left_to_them() {
-    let stage = stage();
-    stage.idle(Duration::from_secs(1)).await;
-    stage.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5000)))]);
-    stage.server.until("written", |server| !server.writes_to("kubefedclusters").is_empty()).await;
-    stage.idle(Duration::from_secs(1)).await;
-    let before = stage.server.writes_to("kubefedclusters").len();
-    stage.writer.verdicts(vec![("c1".into(), None)]);
-    stage.server.edit(CLUSTER, |cluster| {
+async fn a_status_that_another_controller_maintains_is_not_written() {
+    let fixture = fixture();
+    fixture.idle(Duration::from_secs(1)).await;
+    fixture.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5000)))]);
+    fixture.server.until("written", |server| !server.writes_to("kubefedclusters").is_empty()).await;
+    fixture.idle(Duration::from_secs(1)).await;
+    let before = fixture.server.writes_to("kubefedclusters").len();
+    fixture.writer.verdicts(vec![("c1".into(), None)]);
+    fixture.server.edit(CLUSTER, |cluster| {
         cluster["status"]["conditions"] = json!([{"type": "Ready", "status": "True", "reason": "ClusterReady"}]);
         cluster["metadata"]["managedFields"] = json!([{"manager": "hyperfed", "fieldsV1": {"f:status": {}}}]);
     });
-    stage.writer.members(vec![("c1".into(), Some(vec![condition("Held", "True", "ManyObjectsGone")]))]);
-    stage.idle(Duration::from_hours(2)).await;
-    assert_eq!(stage.server.writes_to("kubefedclusters").len(), before);
-    stage.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5010)))]);
-    stage.idle(Duration::from_secs(1)).await;
-    assert_eq!(cluster(&stage)["conditions"][0]["reason"], "Unauthorized", "it is ours again");
+    fixture.writer.members(vec![("c1".into(), Some(vec![condition("Held", "True", "ManyObjectsGone")]))]);
+    fixture.idle(Duration::from_hours(2)).await;
+    assert_eq!(fixture.server.writes_to("kubefedclusters").len(), before);
+    fixture.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5010)))]);
+    fixture.idle(Duration::from_secs(1)).await;
+    assert_eq!(cluster(&fixture)["conditions"][0]["reason"], "Unauthorized", "mcdns maintains it again");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_cluster_that_is_gone_is_not_written() {
-    let stage = stage();
-    stage.idle(Duration::from_secs(1)).await;
-    stage.server.delete_at(CLUSTER);
-    stage.idle(Duration::from_secs(1)).await;
-    stage.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5000)))]);
-    stage.idle(Duration::from_mins(1)).await;
-    assert!(stage.server.log().is_empty());
+    let fixture = fixture();
+    fixture.idle(Duration::from_secs(1)).await;
+    fixture.server.delete_at(CLUSTER);
+    fixture.idle(Duration::from_secs(1)).await;
+    fixture.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5000)))]);
+    fixture.idle(Duration::from_mins(1)).await;
+    assert!(fixture.server.log().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_domain_says_what_was_published_at_most_once_a_second() {
-    let stage = Stage::new();
+async fn the_serial_annotation_is_written_at_most_once_a_second() {
+    let fixture = Fixture::new();
     let annotations = json!({"owner": "dns-team"});
-    stage.server.put_at(DOMAIN, json!({"metadata": {"annotations": annotations}, "domain": "example.com"}));
+    fixture.server.put_at(DOMAIN, json!({"metadata": {"annotations": annotations}, "domain": "example.com"}));
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
     for serial in 1..=100 {
         let zone = PublishedZone { domain: domain.clone(), serial, digest: format!("{serial:x}") };
-        stage.writer.publish(vec![zone]);
-        stage.idle(Duration::from_millis(50)).await;
+        fixture.writer.publish(vec![zone]);
+        fixture.idle(Duration::from_millis(50)).await;
     }
-    stage.idle(Duration::from_secs(2)).await;
-    let annotations = stage.server.get(DOMAIN).expect("it")["metadata"]["annotations"].clone();
+    fixture.idle(Duration::from_secs(2)).await;
+    let annotations = fixture.server.get(DOMAIN).expect("it")["metadata"]["annotations"].clone();
     assert_eq!(annotations["mcdns.io/published"], "{\"digest\":\"64\",\"serial\":100}");
     assert_eq!(annotations["owner"], "dns-team");
-    let writes = stage.server.writes_to("domains").len();
+    let writes = fixture.server.writes_to("domains").len();
     assert!((4..=7).contains(&writes), "{writes} writes in five seconds");
-    stage.idle(Duration::from_hours(3)).await;
-    assert_eq!(stage.server.writes_to("domains").len(), writes);
-    // Somebody removes it.
-    stage.server.edit(DOMAIN, |domain| domain["metadata"]["annotations"] = json!({}));
-    stage.idle(Duration::from_secs(2)).await;
-    assert_eq!(stage.server.writes_to("domains").len(), writes + 1);
+    fixture.idle(Duration::from_hours(3)).await;
+    assert_eq!(fixture.server.writes_to("domains").len(), writes);
+    // Another client removes the annotation.
+    fixture.server.edit(DOMAIN, |domain| domain["metadata"]["annotations"] = json!({}));
+    fixture.idle(Duration::from_secs(2)).await;
+    assert_eq!(fixture.server.writes_to("domains").len(), writes + 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_serial_never_goes_back_behind_what_another_replica_has_published() {
-    let stage = Stage::new();
-    stage.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
+async fn a_newer_serial_of_another_replica_is_kept() {
+    let fixture = Fixture::new();
+    fixture.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
     let publish = |serial: u32, digest: &str| {
-        stage.writer.publish(vec![PublishedZone { domain: domain.clone(), serial, digest: digest.to_owned() }]);
+        fixture.writer.publish(vec![PublishedZone { domain: domain.clone(), serial, digest: digest.to_owned() }]);
     };
     let other = |serial: u32| {
-        stage.server.edit(DOMAIN, |domain| {
+        fixture.server.edit(DOMAIN, |domain| {
             let text = json!({"serial": serial, "digest": "other"}).to_string();
             domain["metadata"]["annotations"] = json!({"mcdns.io/published": text});
         });
     };
-    let stands = || {
-        let annotations = stage.server.get(DOMAIN).expect("it")["metadata"]["annotations"].clone();
+    let stored_serial = || {
+        let annotations = fixture.server.get(DOMAIN).expect("it")["metadata"]["annotations"].clone();
         let text = annotations["mcdns.io/published"].as_str().expect("a text").to_owned();
         serde_json::from_str::<Value>(&text).expect("JSON")["serial"].clone()
     };
     publish(41, "a");
-    stage.idle(Duration::from_secs(2)).await;
-    assert_eq!(stands(), 41);
-    stage.leadership.send_replace(Leadership::Follower { holder: Some("other".to_owned()) });
-    stage.idle(Duration::from_secs(2)).await;
+    fixture.idle(Duration::from_secs(2)).await;
+    assert_eq!(stored_serial(), 41);
+    fixture.leadership.send_replace(Leadership::Follower { holder: Some("other".to_owned()) });
+    fixture.idle(Duration::from_secs(2)).await;
     other(50);
-    stage.leadership.send_replace(holder_again(2));
-    stage.idle(Duration::from_hours(1)).await;
-    assert_eq!(stands(), 50, "what was wanted in the term before is not wanted in this one");
-    // What is asked for by somebody who has not seen that yet, and then by one who has.
+    fixture.leadership.send_replace(leader_in_term(2));
+    fixture.idle(Duration::from_hours(1)).await;
+    assert_eq!(stored_serial(), 50, "the serial of the previous term is dropped");
+    // A lower serial is ignored, and a higher serial is written.
     publish(42, "b");
-    stage.idle(Duration::from_hours(1)).await;
-    assert_eq!(stands(), 50);
+    fixture.idle(Duration::from_hours(1)).await;
+    assert_eq!(stored_serial(), 50);
     publish(51, "b");
-    stage.idle(Duration::from_secs(2)).await;
-    assert_eq!(stands(), 51);
+    fixture.idle(Duration::from_secs(2)).await;
+    assert_eq!(stored_serial(), 51);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_serial_that_comes_between_reading_and_writing_is_a_conflict() {
-    let stage = Stage::new();
-    stage.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
-    stage.idle(Duration::from_secs(1)).await;
+async fn a_conflicting_serial_write_is_retried_after_a_read() {
+    let fixture = Fixture::new();
+    fixture.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
+    fixture.idle(Duration::from_secs(1)).await;
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
     let conflict = json!({"kind": "Status", "code": 409, "reason": "Conflict"});
-    stage.server.fail_times("/domains/galactic", Fault::Response(409, conflict), 1);
-    stage.writer.publish(vec![PublishedZone { domain, serial: 42, digest: "a".to_owned() }]);
-    stage.idle(Duration::from_secs(2)).await;
-    let writes = stage.server.writes_to("domains");
+    fixture.server.fail_times("/domains/galactic", Fault::Response(409, conflict), 1);
+    fixture.writer.publish(vec![PublishedZone { domain, serial: 42, digest: "a".to_owned() }]);
+    fixture.idle(Duration::from_secs(2)).await;
+    let writes = fixture.server.writes_to("domains");
     assert_eq!(writes.iter().map(|write| write.status).collect::<Vec<_>>(), [409, 200]);
     assert!(writes.iter().all(|write| write.body["metadata"]["resourceVersion"].is_string()));
-    assert!(stage.server.log().iter().any(|one| one.method == "GET"), "what stands is read before it is tried again");
+    assert!(fixture.server.log().iter().any(|one| one.method == "GET"), "the object is read before the retry");
 }
 
 fn condition(kind: &str, status: &str, reason: &str) -> Condition {
     Condition {
         last_transition_time: None,
-        message: "said".to_owned(),
+        message: "a message".to_owned(),
         observed_generation: Some(1),
         reason: reason.to_owned(),
         status: status.to_owned(),
@@ -286,94 +286,98 @@ fn condition(kind: &str, status: &str, reason: &str) -> Condition {
 }
 
 /// `Ready=True (Served)` and so on.
-fn conditions(stage: &Stage, path: &str) -> Vec<String> {
-    let status = stage.server.get(path).expect("it")["status"].clone();
+fn conditions(fixture: &Fixture, path: &str) -> Vec<String> {
+    let status = fixture.server.get(path).expect("it")["status"].clone();
     let conditions = status["conditions"].as_array().into_iter().flatten();
     let text = |one: &Value, field: &str| one[field].as_str().unwrap_or_default().to_owned();
     conditions.map(|one| format!("{}={} ({})", text(one, "type"), text(one, "status"), text(one, "reason"))).collect()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_domain_says_that_it_is_served_what_is_held_and_that_nothing_is_any_more() {
-    let stage = Stage::new();
-    stage.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
+async fn domain_conditions_show_the_start_and_end_of_a_hold() {
+    let fixture = Fixture::new();
+    fixture.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
     let ready = condition("Ready", "True", "Served");
     let held = condition("Held", "True", "ManyObjectsGone");
-    stage.writer.domains(vec![(domain.clone(), Some(vec![ready.clone()]))]);
-    stage.idle(Duration::from_secs(2)).await;
-    assert_eq!(conditions(&stage, DOMAIN), ["Ready=True (Served)"]);
-    stage.writer.domains(vec![(domain.clone(), Some(vec![ready.clone(), held]))]);
-    let event = stage.until_event("ManyObjectsGone").await;
+    fixture.writer.domains(vec![(domain.clone(), Some(vec![ready.clone()]))]);
+    fixture.idle(Duration::from_secs(2)).await;
+    assert_eq!(conditions(&fixture, DOMAIN), ["Ready=True (Served)"]);
+    fixture.writer.domains(vec![(domain.clone(), Some(vec![ready.clone(), held]))]);
+    let event = fixture.until_event("ManyObjectsGone").await;
     assert_eq!((&event["type"], &event["regarding"]["kind"]), (&json!("Warning"), &json!("Domain")));
-    assert_eq!(conditions(&stage, DOMAIN), ["Ready=True (Served)", "Held=True (ManyObjectsGone)"]);
-    stage.writer.domains(vec![(domain.clone(), Some(vec![ready.clone()]))]);
-    stage.idle(Duration::from_secs(2)).await;
-    assert_eq!(conditions(&stage, DOMAIN), ["Ready=True (Served)", "Held=False (NothingHeld)"]);
-    let writes = stage.server.writes_to("domains").len();
-    stage.writer.domains(vec![(domain, Some(vec![ready]))]);
-    stage.idle(Duration::from_hours(3)).await;
-    assert_eq!(stage.server.writes_to("domains").len(), writes, "nothing changed");
+    assert_eq!(conditions(&fixture, DOMAIN), ["Ready=True (Served)", "Held=True (ManyObjectsGone)"]);
+    fixture.writer.domains(vec![(domain.clone(), Some(vec![ready.clone()]))]);
+    fixture.idle(Duration::from_secs(2)).await;
+    assert_eq!(conditions(&fixture, DOMAIN), ["Ready=True (Served)", "Held=False (NothingHeld)"]);
+    let writes = fixture.server.writes_to("domains").len();
+    fixture.writer.domains(vec![(domain, Some(vec![ready]))]);
+    fixture.idle(Duration::from_hours(3)).await;
+    assert_eq!(fixture.server.writes_to("domains").len(), writes, "nothing changed");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_host_whose_domains_have_no_status_is_told_so_once_and_left_alone_until_they_have() {
-    let stage = Stage::new();
-    stage.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
+async fn a_domain_crd_without_status_is_reported_once_and_skipped_until_replaced() {
+    let fixture = Fixture::new();
+    fixture.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
-    // As a CRD without the subresource answers: it names the object.
+    // Without the status subresource, the 404 names the object.
     let missing = json!({"kind": "Status", "code": 404, "reason": "NotFound",
         "details": {"name": "galactic", "kind": "domains"}});
-    stage.server.fail("domains/galactic/status", Fault::Response(404, missing));
+    fixture.server.fail("domains/galactic/status", Fault::Response(404, missing));
     for reason in ["Served", "DomainShared", "Served", "DomainShared"] {
-        stage.writer.domains(vec![(domain.clone(), Some(vec![condition("Ready", "True", reason)]))]);
-        stage.idle(Duration::from_mins(1)).await;
+        fixture.writer.domains(vec![(domain.clone(), Some(vec![condition("Ready", "True", reason)]))]);
+        fixture.idle(Duration::from_mins(1)).await;
     }
-    let event = stage.until_event("KindMissing").await;
+    let event = fixture.until_event("KindMissing").await;
     assert_eq!(event["regarding"]["kind"], "Lease");
-    assert_eq!(stage.server.writes_to("domains").len(), 1);
-    stage.server.mend();
-    stage.idle(Duration::from_secs(15)).await;
-    assert_eq!(conditions(&stage, DOMAIN), ["Ready=True (DomainShared)"]);
+    assert_eq!(fixture.server.writes_to("domains").len(), 1);
+    fixture.server.clear_faults();
+    fixture.idle(Duration::from_secs(15)).await;
+    assert_eq!(conditions(&fixture, DOMAIN), ["Ready=True (DomainShared)"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_held_or_unreadable_of_a_member_stands_beside_its_health() {
-    let stage = stage();
-    stage.idle(Duration::from_secs(1)).await;
+async fn held_and_unreadable_conditions_are_written_with_member_health() {
+    let fixture = fixture();
+    fixture.idle(Duration::from_secs(1)).await;
     let held = condition("Held", "True", "ManyObjectsGone");
     let unreadable = condition("ServiceUnreadable", "True", "Forbidden");
-    stage.writer.members(vec![("c1".into(), Some(vec![held, unreadable.clone()]))]);
-    stage.idle(Duration::from_secs(1)).await;
-    assert!(stage.server.writes_to("kubefedclusters").is_empty(), "its status may be somebody else's");
-    stage.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5000)))]);
-    stage.idle(Duration::from_secs(1)).await;
+    fixture.writer.members(vec![("c1".into(), Some(vec![held, unreadable.clone()]))]);
+    fixture.idle(Duration::from_secs(1)).await;
+    assert!(fixture.server.writes_to("kubefedclusters").is_empty(), "its status may be somebody else's");
+    fixture.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5000)))]);
+    fixture.idle(Duration::from_secs(1)).await;
     let healthy = ["Ready=True (ClusterReady)", "Offline=False (ClusterReachable)"];
     let forbidden = "ServiceUnreadable=True (Forbidden)";
-    assert_eq!(conditions(&stage, CLUSTER), [healthy[0], healthy[1], "Held=True (ManyObjectsGone)", forbidden]);
-    stage.writer.members(vec![("c1".into(), Some(vec![unreadable]))]);
-    stage.idle(Duration::from_secs(1)).await;
-    assert_eq!(conditions(&stage, CLUSTER), [healthy[0], healthy[1], forbidden, "Held=False (NothingHeld)"]);
-    stage.writer.members(vec![("c1".into(), None)]);
-    stage.idle(Duration::from_secs(1)).await;
+    assert_eq!(conditions(&fixture, CLUSTER), [healthy[0], healthy[1], "Held=True (ManyObjectsGone)", forbidden]);
+    fixture.writer.members(vec![("c1".into(), Some(vec![unreadable]))]);
+    fixture.idle(Duration::from_secs(1)).await;
+    assert_eq!(conditions(&fixture, CLUSTER), [healthy[0], healthy[1], forbidden, "Held=False (NothingHeld)"]);
+    fixture.writer.members(vec![("c1".into(), None)]);
+    fixture.idle(Duration::from_secs(1)).await;
     let over = ["ServiceUnreadable=False (Readable)", "Held=False (NothingHeld)"];
-    assert_eq!(conditions(&stage, CLUSTER), [healthy[0], healthy[1], over[0], over[1]]);
+    assert_eq!(conditions(&fixture, CLUSTER), [healthy[0], healthy[1], over[0], over[1]]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn where_a_webhook_refuses_other_conditions_health_is_written_alone() {
-    let stage = stage();
-    stage.idle(Duration::from_secs(1)).await;
+async fn only_health_is_written_if_a_webhook_rejects_other_conditions() {
+    let fixture = fixture();
+    fixture.idle(Duration::from_secs(1)).await;
     let denied = json!({"kind": "Status", "code": 400, "reason": "BadRequest", "message":
         "admission webhook \"kubefedclusters.core.kubefed.io\" denied the request: Unsupported value: \"Held\""});
-    stage.server.fail_times("kubefedclusters/c1/status", Fault::Response(400, denied), 1);
-    stage.writer.members(vec![("c1".into(), Some(vec![condition("Held", "True", "ManyObjectsGone")]))]);
-    stage.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5000)))]);
-    stage.idle(Duration::from_secs(1)).await;
+    fixture.server.fail_times("kubefedclusters/c1/status", Fault::Response(400, denied), 1);
+    fixture.writer.members(vec![("c1".into(), Some(vec![condition("Held", "True", "ManyObjectsGone")]))]);
+    fixture.writer.verdicts(vec![("c1".into(), Some(verdict(true, 5000)))]);
+    fixture.idle(Duration::from_secs(1)).await;
     let healthy = ["Ready=True (ClusterReady)", "Offline=False (ClusterReachable)"];
-    assert_eq!(conditions(&stage, CLUSTER), healthy);
-    stage.idle(Duration::from_hours(1)).await;
-    assert_eq!(conditions(&stage, CLUSTER), [healthy[0], healthy[1], "Held=True (ManyObjectsGone)"], "it is gone");
+    assert_eq!(conditions(&fixture, CLUSTER), healthy);
+    fixture.idle(Duration::from_hours(1)).await;
+    assert_eq!(
+        conditions(&fixture, CLUSTER),
+        [healthy[0], healthy[1], "Held=True (ManyObjectsGone)"],
+        "the webhook is gone"
+    );
 }
 
 fn secret(server: &ApiServer, expires: &str) {
@@ -396,7 +400,7 @@ fn secret_ref() -> SecretRef {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_token_is_replaced_after_a_tenth_of_its_life_and_nothing_else_of_the_secret() {
+async fn a_token_is_renewed_after_a_tenth_of_its_lifetime_and_other_keys_are_kept() {
     let (host, member) = (api_server(), api_server());
     secret(&host, "2026-01-02T00:00:00Z");
     next_token(&member, "2026-01-03T00:00:00Z");
@@ -419,7 +423,7 @@ async fn a_token_is_replaced_after_a_tenth_of_its_life_and_nothing_else_of_the_s
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_token_that_ends_no_later_and_a_secret_that_is_not_ours_are_left_alone() {
+async fn a_token_without_a_later_expiry_and_a_foreign_secret_cause_no_write() {
     let (host, member) = (api_server(), api_server());
     secret(&host, "2026-01-02T00:00:00Z");
     next_token(&member, "2026-01-02T00:00:00Z");
@@ -445,9 +449,9 @@ impl Members for OneMember {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_holder_keeps_tokens_renewed_and_tells_when_it_cannot() {
+async fn the_leader_renews_tokens_and_reports_failures() {
     let (host, member) = (api_server(), api_server());
-    let in_hours = |hours: i64| jiff::Timestamp::from_second(wall() + hours * 3600).expect("a time").to_string();
+    let in_hours = |hours: i64| jiff::Timestamp::from_second(unix_time() + hours * 3600).expect("a time").to_string();
     let expires = in_hours(1);
     secret(&host, &expires);
     host.put_at(CLUSTER, json!({"metadata": {"name": "c1", "namespace": "fed"}}));
@@ -458,11 +462,11 @@ async fn the_holder_keeps_tokens_renewed_and_tells_when_it_cannot() {
     tokio::time::sleep(Duration::from_mins(10)).await;
     assert!(host.writes_to("").is_empty() && member.log().is_empty(), "a follower leaves it to the holder");
 
-    leadership.send_replace(holder());
-    let is_told = |one: &&Value| one["reason"] == "TokenRenewalFailed";
-    host.until("it is told", |server| server.objects().values().any(|one| is_told(&one))).await;
+    leadership.send_replace(leader());
+    let is_failure_event = |one: &&Value| one["reason"] == "TokenRenewalFailed";
+    host.until("the Event is written", |server| server.objects().values().any(|one| is_failure_event(&one))).await;
     let objects = host.objects();
-    let event = objects.values().find(is_told).expect("the Event");
+    let event = objects.values().find(is_failure_event).expect("the Event");
     let remedy = format!("the old one expires at {expires}; join the cluster again before that");
     assert!(event["note"].as_str().is_some_and(|note| note.contains(&remedy)), "{event}");
     let uid = &objects[CLUSTER]["metadata"]["uid"];
@@ -475,9 +479,9 @@ async fn the_holder_keeps_tokens_renewed_and_tells_when_it_cannot() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_token_that_has_expired_is_replaced_by_whoever_can() {
+async fn a_follower_replaces_an_expired_token() {
     let (host, member) = (api_server(), api_server());
-    let in_hours = |hours: i64| jiff::Timestamp::from_second(wall() + hours * 3600).expect("a time").to_string();
+    let in_hours = |hours: i64| jiff::Timestamp::from_second(unix_time() + hours * 3600).expect("a time").to_string();
     secret(&host, &in_hours(-1));
     next_token(&member, &in_hours(24));
     let (_leadership, receiver) = watch::channel(Leadership::Follower { holder: None });
@@ -489,7 +493,7 @@ async fn a_token_that_has_expired_is_replaced_by_whoever_can() {
 #[tokio::test(start_paused = true)]
 async fn an_event_that_is_repeated_becomes_a_series() {
     let server = api_server();
-    let (_leadership, receiver) = watch::channel(holder());
+    let (_leadership, receiver) = watch::channel(leader());
     let recorder = recorder(server.client(), "replica-1", receiver);
     let notice = Notice {
         regarding: Regarding {

@@ -10,7 +10,7 @@ use mcdns_core::{
 };
 use serde_json::json;
 
-use crate::stage::{ALL, Stage, Wanted, api_server, holder, key};
+use crate::fixture::{ALL, FakeDesired, Fixture, api_server, key, leader};
 
 const OWN: &str = "multiclusterdns.kubefed.io";
 const OTHER: &str = "externaldns.k8s.io";
@@ -29,56 +29,56 @@ fn wanted(name: &str, target: &str, unsettled: bool) -> DiscoveredEndpoints {
     DiscoveredEndpoints::Wanted { endpoints: vec![endpoint], unsettled }
 }
 
-fn set(wanted: &Wanted, name: &str, endpoints: DiscoveredEndpoints) {
+fn set(wanted: &FakeDesired, name: &str, endpoints: DiscoveredEndpoints) {
     wanted.discovered.lock().expect("no panic").insert(workload(name).endpoint_name(), endpoints);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_workload_gets_a_dnsendpoint_and_nothing_else() {
-    let (stage, path) = (Stage::new(), path(OWN, "fed", "web"));
+    let (fixture, path) = (Fixture::new(), path(OWN, "fed", "web"));
     let target = async |endpoints| {
-        set(&stage.wanted, "web", endpoints);
-        stage.writer.touch([Some("a.example"), None].map(|host| workload("web").record(host)), Urgency::Answers);
-        stage.idle(Duration::from_secs(1)).await;
-        stage.server.get(&path).map(|object| object["spec"]["endpoints"][0]["targets"][0].clone())
+        set(&fixture.wanted, "web", endpoints);
+        fixture.writer.touch([Some("a.example"), None].map(|host| workload("web").record(host)), Urgency::Answers);
+        fixture.idle(Duration::from_secs(1)).await;
+        fixture.server.get(&path).map(|object| object["spec"]["endpoints"][0]["targets"][0].clone())
     };
     assert_eq!(target(wanted("web", "192.0.2.1", false)).await, Some(json!("192.0.2.1")));
     assert_eq!(target(wanted("web", "192.0.2.2", true)).await, Some(json!("192.0.2.1")), "unsettled");
     assert_eq!(target(DiscoveredEndpoints::Unknown).await, Some(json!("192.0.2.1")));
     assert_eq!(target(wanted("web", "192.0.2.2", false)).await, Some(json!("192.0.2.2")));
-    assert_eq!(target(DiscoveredEndpoints::Unread).await, None, "this process saw it go");
-    assert!(stage.server.log().iter().all(|request| request.path == path));
+    assert_eq!(target(DiscoveredEndpoints::Unread).await, None, "this process saw its deletion");
+    assert!(fixture.server.log().iter().all(|request| request.path == path));
 }
 
 #[tokio::test(start_paused = true)]
-async fn leftovers_of_ours_are_deleted_once_every_member_is_read() {
-    let (server, desired) = (api_server(), Arc::<Wanted>::default());
+async fn owned_leftovers_are_deleted_once_every_member_is_read() {
+    let (server, desired) = (api_server(), Arc::<FakeDesired>::default());
     let others = [(path(OWN, "fed", "manual"), "kubectl"), (path(OWN, "other-installation", "web"), "mcdns")];
-    let ours = [path(OWN, "fed", "web"), path(OTHER, "fed", "web")].map(|path| (path, "mcdns"));
-    for (path, manager) in others.iter().chain(&ours) {
+    let owned = [path(OWN, "fed", "web"), path(OTHER, "fed", "web")].map(|path| (path, "mcdns"));
+    for (path, manager) in others.iter().chain(&owned) {
         let fields = json!([{"manager": manager, "fieldsV1": {"f:spec": {}}}]);
         let metadata = json!({"namespace": path.split('/').nth(5), "managedFields": fields});
         server.put_at(path, json!({"metadata": metadata, "spec": {"endpoints": []}}));
     }
     set(&desired, "web", DiscoveredEndpoints::Unread);
     let options = WriterOptions { endpoint_groups: vec![OWN.to_owned()], ..WriterOptions::new("fed") };
-    let stage = Stage::on(server, options, desired, holder());
-    stage.writer.stands_complete(&ALL);
-    let left = async || {
-        stage.idle(Duration::from_mins(5)).await;
-        others.iter().chain(&ours).map(|(path, _)| stage.server.get(path).is_some()).collect::<Vec<_>>()
+    let fixture = Fixture::on(server, options, desired, leader());
+    fixture.writer.stands_complete(&ALL);
+    let remaining = async || {
+        fixture.idle(Duration::from_mins(5)).await;
+        others.iter().chain(&owned).map(|(path, _)| fixture.server.get(path).is_some()).collect::<Vec<_>>()
     };
-    assert_eq!(left().await, [true; 4]);
-    set(&stage.wanted, "web", DiscoveredEndpoints::Gone);
-    assert_eq!(left().await, [true, true, false, false]);
+    assert_eq!(remaining().await, [true; 4]);
+    set(&fixture.wanted, "web", DiscoveredEndpoints::Gone);
+    assert_eq!(remaining().await, [true, true, false, false]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dnsendpoint_with_the_name_for_a_remote_record_is_ours_only_with_the_label() {
+async fn a_remote_record_owns_a_dnsendpoint_only_with_the_label() {
     const NAME: &str = "mcdns.servicednsrecord.shop.web";
     let path = format!("/apis/{OWN}/v1alpha1/namespaces/fed/dnsendpoints/{NAME}");
-    for (labels, is_ours) in [(json!({}), false), (json!({"mcdns.io/remote-record": "true"}), true)] {
-        let (server, desired) = (api_server(), Arc::<Wanted>::default());
+    for (labels, is_owned) in [(json!({}), false), (json!({"mcdns.io/remote-record": "true"}), true)] {
+        let (server, desired) = (api_server(), Arc::<FakeDesired>::default());
         let fields = json!([{"manager": "kubectl", "fieldsV1": {"f:spec": {}}}]);
         let metadata = json!({"namespace": "fed", "labels": labels, "managedFields": fields});
         server.put_at(&path, json!({"metadata": metadata, "spec": {"endpoints": []}}));
@@ -86,17 +86,17 @@ async fn a_dnsendpoint_with_the_name_for_a_remote_record_is_ours_only_with_the_l
         let endpoints = vec![DnsEndpoint::new(Metadata::named("fed", NAME), vec![EndpointItem::default()])];
         let endpoints = DiscoveredEndpoints::Wanted { endpoints, unsettled: false };
         desired.discovered.lock().expect("no panic").insert(NAME.to_owned(), endpoints);
-        let stage = Stage::on(server, WriterOptions::new("fed"), desired, holder());
-        stage.writer.stands_complete(&ALL);
+        let fixture = Fixture::on(server, WriterOptions::new("fed"), desired, leader());
+        fixture.writer.stands_complete(&ALL);
         let reconciled = async || {
-            stage.writer.touch([key("web")], Urgency::Answers);
-            stage.idle(Duration::from_mins(1)).await;
-            stage.server.get(&path)
+            fixture.writer.touch([key("web")], Urgency::Answers);
+            fixture.idle(Duration::from_mins(1)).await;
+            fixture.server.get(&path)
         };
         let after = reconciled().await;
-        assert_eq!(after != before, is_ours);
+        assert_eq!(after != before, is_owned);
         assert_eq!(after.expect("an object")["metadata"]["labels"], labels);
-        stage.wanted.discovered.lock().expect("no panic").clear();
-        assert_eq!(reconciled().await.is_none(), is_ours);
+        fixture.wanted.discovered.lock().expect("no panic").clear();
+        assert_eq!(reconciled().await.is_none(), is_owned);
     }
 }

@@ -1,4 +1,4 @@
-//! The Lease against an API server in the process, in simulated time.
+//! Leader election against an in-process API server, in simulated time.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use crate::stage::api_server;
+use crate::fixture::api_server;
 
 const PATH: &str = "/apis/coordination.k8s.io/v1/namespaces/fed/leases/mcdns";
 
@@ -18,9 +18,9 @@ fn compete(server: &ApiServer, identity: &str) -> LeaseHandle {
     lease::spawn(server.client(), LeaseOptions::new("fed", identity))
 }
 
-async fn until(handle: &LeaseHandle, what: &str, is_so: impl FnMut(&Leadership) -> bool) -> Leadership {
+async fn until(handle: &LeaseHandle, what: &str, predicate: impl FnMut(&Leadership) -> bool) -> Leadership {
     let mut leadership = handle.leadership.clone();
-    let wait = leadership.wait_for(is_so);
+    let wait = leadership.wait_for(predicate);
     let found = timeout(Duration::from_mins(30), wait).await;
     found.expect(what).expect("the loop lives").clone()
 }
@@ -38,7 +38,7 @@ fn spec(server: &ApiServer) -> Value {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_makes_the_lease_and_the_second_follows() {
+async fn the_first_replica_creates_the_lease_and_the_second_follows() {
     let server = api_server();
     let first = compete(&server, "a");
     let Leadership::Holder { transitions, .. } = until_holder(&first).await else { panic!("a holder") };
@@ -67,13 +67,13 @@ async fn of_two_processes_with_one_host_name_the_second_follows() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lapse_that_was_over_before_anybody_looked_begins_another_term() {
+async fn a_brief_loss_of_the_lease_starts_a_new_term() {
     let server = api_server();
     let handle = compete(&server, "a");
     let epoch = until_holder(&handle).await.epoch();
     tokio::time::sleep(Duration::from_mins(1)).await;
     assert_eq!(handle.leadership.borrow().epoch(), epoch, "renewed");
-    // Somebody has it for a moment.
+    // Another replica holds the lease briefly.
     server.edit(PATH, |lease| lease["spec"]["holderIdentity"] = json!("b"));
     until_follower(&handle, "b").await;
     server.edit(PATH, |lease| lease["spec"]["holderIdentity"] = json!(""));
@@ -107,9 +107,9 @@ async fn a_release_in_the_middle_of_a_renewal_gives_the_lease_up() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dead_holder_is_followed_after_its_lease_by_our_clock() {
+async fn a_dead_leader_is_replaced_after_the_duration_by_the_local_clock() {
     let server = api_server();
-    // Its clock is a year ahead, which says nothing.
+    // The timestamps are in the future, which must not matter.
     let spec = json!({"holderIdentity": "dead", "leaseDurationSeconds": 15, "leaseTransitions": 4,
         "acquireTime": "2099-01-01T00:00:00.000000Z", "renewTime": "2099-01-01T00:00:00.000000Z"});
     server.put_at(PATH, json!({"metadata": {"labels": {"team": "dns"}}, "spec": spec}));
@@ -134,12 +134,12 @@ async fn a_holder_that_cannot_renew_stops_before_another_may_start() {
     until(&first, "unknown", |now| matches!(now, Leadership::Unknown(_))).await;
     assert!(start.elapsed() <= Duration::from_secs(10), "{:?}", start.elapsed());
     assert!(first.leadership.borrow().may_write().is_none());
-    server.mend();
+    server.clear_faults();
     assert!(until_holder(&first).await.epoch() > epoch, "it is another term");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_term_ends_by_itself_even_if_nobody_says_so() {
+async fn a_term_expires_without_the_election_loop() {
     let server = api_server();
     let handle = compete(&server, "a");
     let held = until_holder(&handle).await;
@@ -173,7 +173,7 @@ async fn of_two_that_take_over_at_once_one_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_renewal_whose_answer_is_lost_is_no_loss() {
+async fn a_lost_renewal_response_does_not_end_the_term() {
     let server = api_server();
     let handle = compete(&server, "a");
     let epoch = until_holder(&handle).await.epoch();
@@ -185,10 +185,10 @@ async fn a_renewal_whose_answer_is_lost_is_no_loss() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_could_write_little_leaves_the_lease_to_others() {
-    for given_up in [false, true] {
+async fn an_unsynced_replica_leaves_the_lease_to_others() {
+    for is_released in [false, true] {
         let server = api_server();
-        if given_up {
+        if is_released {
             server.put_at(PATH, json!({"metadata": {}, "spec": {"holderIdentity": "", "leaseDurationSeconds": 1}}));
         }
         let (stage, stages) = watch::channel(Stage::Shut);
@@ -196,7 +196,7 @@ async fn who_could_write_little_leaves_the_lease_to_others() {
         let new = lease::spawn(server.client(), options);
         tokio::time::sleep(Duration::from_mins(5)).await;
         assert_eq!(*new.leadership.borrow(), Leadership::Follower { holder: None }, "it could write nothing");
-        // It could write something, and is the only one for a while.
+        // A partly synced replica acquires the lease if no other replica does.
         stage.send_replace(Stage::Listed);
         until_holder(&new).await;
         new.release().await;
@@ -211,12 +211,12 @@ async fn who_could_write_little_leaves_the_lease_to_others() {
         let start = Instant::now();
         stage.send_replace(Stage::Open);
         until_holder(&newer).await;
-        assert!(start.elapsed() < Duration::from_secs(19), "it waits for the end of the lease alone");
+        assert!(start.elapsed() < Duration::from_secs(19), "it waits only until the lease expires");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deleted_lease_is_made_again() {
+async fn a_deleted_lease_is_recreated() {
     let server = api_server();
     let handle = compete(&server, "a");
     until_holder(&handle).await;
@@ -235,6 +235,6 @@ async fn a_missing_permission_is_named() {
     let handle = compete(&server, "a");
     let is_named = |now: &Leadership| matches!(now, Leadership::Unknown(reason) if reason.contains("leases\"], verbs"));
     until(&handle, "a reason", is_named).await;
-    server.mend();
+    server.clear_faults();
     until_holder(&handle).await;
 }

@@ -4,10 +4,10 @@
 
 mod clusters;
 mod discovered;
+mod fixture;
 mod groups;
-mod kept;
 mod lease;
 mod records;
 mod refusals;
-mod stage;
 mod traffic;
+mod webhook;

@@ -1,4 +1,4 @@
-//! The statuses of TrafficPolicies and Drains, written from a real engine. The tests play the watch, so it can lag.
+//! The statuses of TrafficPolicies and Drains, written from a real engine. The tests simulate the watch, so it can lag.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard},
@@ -24,21 +24,21 @@ use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault};
 use tokio::{sync::watch, time::sleep};
 
-use crate::stage::{ALL, api_server, holder, holder_again, key, record_path};
+use crate::fixture::{ALL, api_server, key, leader_in_term, record_path};
 
 const POLICY: &str = "/apis/mcdns.io/v1alpha1/namespaces/shop/trafficpolicies/web";
 const DRAIN: &str = "/apis/mcdns.io/v1alpha1/namespaces/fed/drains/c1";
-/// Simulated time in which everything that is going to be written is written.
+/// Enough simulated time for all pending writes to finish.
 const QUIET: Duration = Duration::from_mins(2);
 
-struct Known {
+struct LeaderState {
     engine: Engine,
     findings: Vec<Diagnostic>,
     limitations: Vec<String>,
     now: Timestamp,
 }
 
-struct Leader(Mutex<Known>);
+struct Leader(Mutex<LeaderState>);
 
 impl Desired for Leader {
     fn objects(&self, key: &RecordKey) -> Option<RecordObjects> {
@@ -54,13 +54,13 @@ impl Desired for Leader {
     }
 
     fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {
-        let known = self.0.lock().expect("no panic");
-        object.status(&known.engine, &known.findings, |_| known.limitations.clone(), known.now)
+        let state = self.0.lock().expect("no panic");
+        object.status(&state.engine, &state.findings, |_| state.limitations.clone(), state.now)
     }
 
     fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
-        let known = self.0.lock().expect("no panic");
-        traffic::all(&known.engine, &known.findings)
+        let state = self.0.lock().expect("no panic");
+        traffic::all(&state.engine, &state.findings)
     }
 }
 
@@ -86,9 +86,10 @@ impl Host {
         };
         let engine = Engine::new(Options { system_namespace: "fed".into(), ..Options::default() })
             .with_views(&addresses.iter().map(view).collect::<Vec<_>>());
-        let known = Known { engine, findings: Vec::new(), limitations: Vec::new(), now: Timestamp(1_800_000_000_123) };
-        let (server, leader) = (api_server(), Arc::new(Leader(Mutex::new(known))));
-        let (leadership, receiver) = watch::channel(holder());
+        let state =
+            LeaderState { engine, findings: Vec::new(), limitations: Vec::new(), now: Timestamp(1_800_000_000_123) };
+        let (server, leader) = (api_server(), Arc::new(Leader(Mutex::new(state))));
+        let (leadership, receiver) = watch::channel(leader_in_term(1));
         let recorder = recorder(server.client(), "replica-1", receiver.clone());
         let writer = writer::spawn(server.client(), WriterOptions::new("fed"), leader.clone(), receiver, recorder);
         writer.stands_complete(&ALL);
@@ -120,16 +121,16 @@ impl Host {
         }
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn state(&self) -> MutexGuard<'_, LeaderState> {
         self.leader.0.lock().expect("no panic")
     }
 
     /// Passes a change to the engine, and what the engine reports to the writer.
     fn observe(&self, key: ObjectKey, object: Option<Object>) {
-        let mut known = self.known();
-        let now = Some(known.now);
-        let update = known.engine.observe(&[Observation { key, object: object.map(Arc::new) }], now);
-        drop(known);
+        let mut state = self.state();
+        let now = Some(state.now);
+        let update = state.engine.observe(&[Observation { key, object: object.map(Arc::new) }], now);
+        drop(state);
         self.writer.touch(update.records, Urgency::Answers);
         self.touch();
     }
@@ -156,7 +157,7 @@ impl Host {
     }
 
     fn watch_verdicts(&self) {
-        let report = self.known().engine.policy_report(&NamespacedName::new("shop", "web")).expect("a policy");
+        let report = self.state().engine.policy_report(&NamespacedName::new("shop", "web")).expect("a policy");
         self.watch(
             POLICY,
             ExtensionKind::PolicyStatus.host_key("shop", "web"),
@@ -178,7 +179,7 @@ impl Host {
 
     fn refuse(&self, key: ObjectKey, field: &str) {
         let finding = Finding { field: Some(field.to_owned()), ..Finding::new(FindingCode::WrongObject, "is invalid") };
-        self.known().findings.push(Diagnostic { subject: Some(key.into()), ..finding.into() });
+        self.state().findings.push(Diagnostic { subject: Some(key.into()), ..finding.into() });
         self.touch();
     }
 
@@ -220,7 +221,7 @@ async fn a_policy_status_is_written_once_and_keeps_its_transition_times() {
     let before = requests();
     host.watch_verdicts();
     assert_eq!((host.status(POLICY).await, requests()), (status, before), "its own write causes no request");
-    host.leadership.send_replace(holder_again(2));
+    host.leadership.send_replace(leader_in_term(2));
     sleep(QUIET).await;
     assert_eq!((requests(), host.server.writes_to(POLICY).len()), (before + 1, 1), "a new term only reads it");
 
@@ -231,7 +232,7 @@ async fn a_policy_status_is_written_once_and_keeps_its_transition_times() {
             one["lastTransitionTime"] = json!(old);
         }
     });
-    host.known().limitations = vec!["DNSEndpoints cannot express weights".to_owned()];
+    host.state().limitations = vec!["DNSEndpoints cannot express weights".to_owned()];
     host.touch();
     let status = host.status(POLICY).await;
     let expressed = condition(&status, "Expressed");
@@ -260,7 +261,7 @@ async fn a_follower_writes_nothing_until_it_leads() {
     host.create(POLICY);
     host.watch_policy();
     assert_eq!(host.status(POLICY).await, Value::Null);
-    host.leadership.send_replace(holder_again(2));
+    host.leadership.send_replace(leader_in_term(2));
     assert_eq!(condition(&host.status(POLICY).await, "Accepted")["status"], "True");
 }
 
@@ -305,7 +306,7 @@ async fn a_lagging_watch_never_restarts_a_drain() {
     let started = host.status(DRAIN).await;
     assert_eq!((&started["phase"], &started["startTime"]), (&json!("LoweringTTL"), &json!("2027-01-15T08:00:00.123Z")));
 
-    host.known().now.0 += 200_000;
+    host.state().now.0 += 200_000;
     host.touch();
     assert_eq!(host.status(DRAIN).await, started, "the engine has not seen the schedule");
 
@@ -313,7 +314,7 @@ async fn a_lagging_watch_never_restarts_a_drain() {
     for _ in 0..12 {
         phases.push(host.watch_schedule().await);
         assert_eq!(host.status(DRAIN).await["startTime"], started["startTime"]);
-        host.known().now.0 += 100_000;
+        host.state().now.0 += 100_000;
     }
     phases.dedup();
     assert_eq!(phases, [DrainPhase::LoweringTtl, DrainPhase::Moving, DrainPhase::Waiting, DrainPhase::Drained]);
@@ -339,7 +340,7 @@ async fn a_leader_that_knows_no_valid_spec_keeps_the_schedule() {
 async fn drains_from_the_admin_port_are_not_written() {
     let host = Host::new();
     host.create(DRAIN);
-    host.known().engine.request_drain(&"c1".into(), Some(Drain::new("c1".into())), None);
+    host.state().engine.request_drain(&"c1".into(), Some(Drain::new("c1".into())), None);
     host.touch();
     assert_eq!(host.status(DRAIN).await, Value::Null);
 }
@@ -359,7 +360,7 @@ async fn a_missing_permission_is_reported_and_stops_nothing_else() {
     assert!(problems()["trafficpolicy_status"].contains("trafficpolicies/status"), "{:?}", problems());
     assert_eq!(host.event_reasons("Lease"), ["PermissionMissing"]);
 
-    host.server.mend();
+    host.server.clear_faults();
     assert_eq!(condition(&host.status(POLICY).await, "Accepted")["status"], "True");
     assert!(problems().is_empty());
 }
@@ -430,14 +431,14 @@ async fn statuses_have_all_views_and_dnsendpoints_only_the_last() {
     let addresses = |text: Value| ["192.0.2.1", "192.0.2.2"].map(|one| text.to_string().contains(one));
     let written = || {
         let groups = ["externaldns.k8s.io".to_owned()];
-        let objects = record_objects(&host.known().engine, &key("web"), &groups, Vec::new()).expect("a record");
+        let objects = record_objects(&host.state().engine, &key("web"), &groups, Vec::new()).expect("a record");
         [objects.record["status"]["dns"].clone(), json!(objects.endpoints[0])].map(addresses)
     };
     assert_eq!(written(), [[true, true], [false, true]]);
     let id = mcdns_model::RecordId::from(&key("web"));
-    let mut record = host.known().engine.record_object(&id).expect("a record").clone();
+    let mut record = host.state().engine.record_object(&id).expect("a record").clone();
     Arc::make_mut(&mut record).views = Some(mcdns_model::view::parse_annotation("192.0.2.1"));
     let annotated = mcdns_model::Observation { key: id.object_key().expect("a key"), object: Some(record) };
-    host.known().engine.load(&[annotated], None);
+    host.state().engine.load(&[annotated], None);
     assert_eq!(written(), [[true, true], [false, false]]);
 }

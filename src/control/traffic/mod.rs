@@ -84,8 +84,8 @@ impl TrafficObject {
         }
     }
 
-    /// Returns the status to write at `now`; `None` if the object is gone or does not come from the host. `findings` are
-    /// the [`host_findings`]. `limitations` says what outputs cannot express of a policy.
+    /// Returns the status to write at `now`; `None` if the object is gone or does not come from the host. `findings`
+    /// are the [`host_findings`]. `limitations` lists the parts of a policy that outputs cannot express.
     pub(crate) fn desired_status(
         &self,
         engine: &Engine,
@@ -109,7 +109,8 @@ impl TrafficObject {
         (report.is_some() || refusal.is_some()).then_some(TrafficStatus { report, refusal })
     }
 
-    /// Returns the status of a `local` copy that has lost to one at another site, given that of the copy in force.
+    /// Returns the status of a `local` copy that is superseded by another site's, given the status of the effective
+    /// copy.
     pub(crate) fn superseded_status(
         &self,
         engine: &Engine,
@@ -135,7 +136,7 @@ impl TrafficObject {
         Some(status)
     }
 
-    /// Adds the urgency of its status: only conditions can wait.
+    /// Pairs the object with the urgency of its status. Verdicts and drains are urgent; conditions are not.
     pub(crate) fn with_urgency(self, engine: &Engine) -> (Self, Urgency) {
         let is_urgent = match &self {
             Self::Policy(name) => {
@@ -221,14 +222,15 @@ impl Report {
 }
 
 impl TrafficStatus {
-    /// Returns the UID and the status, without times, if the watch has returned all of it but the conditions.
+    /// Returns the UID and the status, without timestamps, if the watch has returned all of it but the conditions.
     pub(crate) fn if_published(&self) -> Option<(&str, Value)> {
         let report = self.report.as_ref().filter(|report| report.is_published)?;
         Some((report.object.uid.as_deref()?, self.render(report)))
     }
 
-    /// Returns the status for the object as the host has it now, without times. Returns `None` if the engine has not
-    /// seen that version yet: a status computed from an older one could belong to a deleted object, or restart a drain.
+    /// Returns the status for the object as the host has it now, without timestamps. Returns `None` if the engine has
+    /// not seen that version yet: a status computed from an older one could belong to a deleted object, or restart a
+    /// drain.
     pub(crate) fn for_stored(&self, object: &TrafficObject, stored: &Value) -> Option<Value> {
         let metadata = &stored["metadata"];
         let is_drain = matches!(object, TrafficObject::Drain(_));
@@ -274,8 +276,8 @@ pub(crate) fn spec_of(resource: &Resource) -> Option<Value> {
     }
 }
 
-/// Returns what to write in place of a stored status. If that lacks `lastValid`, an older CRD may have pruned the field,
-/// so a condition repeats it. Pruned `views` are only reported.
+/// Adapts a status to an older CRD. If the stored status lacks `lastValid`, the CRD may have pruned it, so it is
+/// repeated in a condition. Pruned `views` are only reported.
 pub(crate) fn for_any_crd(status: &Value, stored: &Value) -> Value {
     let (mut status, field) = (status.clone(), &status[LastValid::FIELD]);
     let is_pruned = field.is_object() && stored.is_object() && stored[LastValid::FIELD].is_null();

@@ -125,7 +125,7 @@ pub(crate) fn drain_spec(drain: &Drain) -> Value {
     })
 }
 
-/// Reads the `spec` of a Drain. Whether it makes sense is for the leader to say.
+/// Parses the `spec` of a Drain. The leader validates its meaning.
 pub(crate) fn stored_drain_spec(spec: &Value) -> Result<Drain, String> {
     let spec = api::DrainSpec::deserialize(spec).map_err(|error| format!("spec: {error}"))?;
     let over = spec.over.map(|over| duration(&over).map_err(|_| format!("spec.over: {over:?} is not a duration")));
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_tiers_for_ipv6_are_written_beside_those_for_ipv4() {
+    fn ipv6_tiers_are_written_separately_from_ipv4_tiers() {
         use mcdns_model::{NamespacedName, RecordId, RecordKind, traffic::HealthView};
 
         let active = |tier| TierState { active: Some((tier, tier)), ..TierState::default() };

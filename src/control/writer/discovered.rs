@@ -9,7 +9,7 @@ use mcdns_api::{DnsEndpoint, Metadata, Standing, StandingKey, StandingKind};
 use mcdns_model::{RecordId, site::config::REMOTE_RECORD_LABEL};
 
 use super::{
-    jobs::{End, Shared, label, place},
+    jobs::{JobResult, Shared, api_path, label},
     rate_limiter::Pace,
     record::{ENDPOINT_KINDS, endpoint_kind, reconcile_endpoint},
 };
@@ -20,26 +20,26 @@ const UNTIL_READ: Duration = Duration::from_secs(10);
 
 /// The name of an existing object, if it is the DNSEndpoint of a workload that this installation discovers.
 pub(super) fn name_of(key: &StandingKey, system_namespace: &str) -> Option<String> {
-    let is_ours = key.kind.is_endpoint() && key.namespace == system_namespace;
-    (is_ours && RecordId::is_system_endpoint(&key.name)).then(|| key.name.clone())
+    let is_owned = key.kind.is_endpoint() && key.namespace == system_namespace;
+    (is_owned && RecordId::is_system_endpoint(&key.name)).then(|| key.name.clone())
 }
 
 /// Whether any group has a DNSEndpoint with this name.
 pub(super) fn exists(shared: &Shared, name: &str) -> bool {
-    ENDPOINT_KINDS.into_iter().any(|kind| shared.state().ledger.standing(&key(shared, kind, name)).is_some())
+    ENDPOINT_KINDS.into_iter().any(|kind| shared.state().cache.existing(&key(shared, kind, name)).is_some())
 }
 
-/// Whether somebody else's DNSEndpoint has the name for a record at another site. Those names are not reserved.
+/// Whether a third-party DNSEndpoint has the name needed for another site's record. Those names are not reserved.
 pub(super) async fn is_taken(shared: &Shared, key: &StandingKey) -> Result<bool, ApiError> {
     let is_free = RecordId::of_system_endpoint(&key.name).is_none() || {
         let state = shared.state();
-        state.ledger.standing(key).map_or(state.ledger.is_complete(key.kind), Standing::is_ours_without_owner)
+        state.cache.existing(key).map_or(state.cache.is_complete(key.kind), Standing::is_ours_without_owner)
     };
     if is_free {
         return Ok(false);
     }
     // An edit or a restore changes the field manager, but keeps the label.
-    let object = match shared.host.read(place(key), shared.permit().await?).await {
+    let object = match shared.host.read(api_path(key), shared.permit().await?).await {
         Err(ApiError::NotFound) => return Ok(false),
         object => object.inspect_err(|error| shared.report(key, error))?,
     };
@@ -47,24 +47,24 @@ pub(super) async fn is_taken(shared: &Shared, key: &StandingKey) -> Result<bool,
 }
 
 /// Writes or deletes the DNSEndpoints with this name.
-pub(super) async fn reconcile(shared: &Shared, name: &str) -> End {
+pub(super) async fn reconcile(shared: &Shared, name: &str) -> JobResult {
     if !shared.creates_endpoints() && !exists(shared, name) {
         return clean_up(shared, name, &DiscoveredEndpoints::Unknown).await;
     }
-    let wanted = shared.desired.discovered(name);
+    let desired = shared.desired.discovered(name);
     let mut amended = None;
     let is_partial =
-        matches!(wanted, DiscoveredEndpoints::Unread | DiscoveredEndpoints::Wanted { unsettled: true, .. });
+        matches!(desired, DiscoveredEndpoints::Unread | DiscoveredEndpoints::Wanted { unsettled: true, .. });
     if is_partial && shared.desired.is_amended(name) {
         for key in ENDPOINT_KINDS.map(|kind| key(shared, kind, name)) {
-            let end = amend(shared, &key, name, &Metadata::named(&key.namespace, name)).await;
-            amended = amended.into_iter().chain(end).reduce(End::worse);
+            let job_result = amend(shared, &key, name, &Metadata::named(&key.namespace, name)).await;
+            amended = amended.into_iter().chain(job_result).reduce(JobResult::worse);
         }
     }
-    let DiscoveredEndpoints::Wanted { endpoints, unsettled } = &wanted else {
+    let DiscoveredEndpoints::Wanted { endpoints, unsettled } = &desired else {
         return match amended {
-            Some(end) => end.worse(End::Later(UNTIL_READ)),
-            None => clean_up(shared, name, &wanted).await,
+            Some(job_result) => job_result.worse(JobResult::Later(UNTIL_READ)),
+            None => clean_up(shared, name, &desired).await,
         };
     };
     shared.state().discovered.insert(name.to_owned());
@@ -72,19 +72,19 @@ pub(super) async fn reconcile(shared: &Shared, name: &str) -> End {
         DiscoveredEndpoints::Wanted { endpoints, unsettled } => Some((endpoints, unsettled)),
         _ => None,
     };
-    let mut end = amended.unwrap_or(End::Done(Duration::ZERO));
+    let mut job_result = amended.unwrap_or(JobResult::Done(Duration::ZERO));
     for endpoint in endpoints {
-        end = end.worse(reconcile_endpoint(shared, endpoint, *unsettled, &current).await);
+        job_result = job_result.worse(reconcile_endpoint(shared, endpoint, *unsettled, &current).await);
     }
-    end
+    job_result
 }
 
 /// Replaces the known targets in an existing DNSEndpoint, whose records have the system endpoint `name`. Returns `None`
 /// if there is nothing to keep.
-pub(super) async fn amend(shared: &Shared, key: &StandingKey, name: &str, metadata: &Metadata) -> Option<End> {
+pub(super) async fn amend(shared: &Shared, key: &StandingKey, name: &str, metadata: &Metadata) -> Option<JobResult> {
     try_amend(shared, key, name, metadata).await.unwrap_or_else(|error| {
         shared.report(key, &error);
-        Some(End::Failed(error))
+        Some(JobResult::Failed(error))
     })
 }
 
@@ -93,13 +93,13 @@ async fn try_amend(
     key: &StandingKey,
     name: &str,
     metadata: &Metadata,
-) -> Result<Option<End>, ApiError> {
-    let is_missing = shared.state().ledger.standing(key).is_none();
+) -> Result<Option<JobResult>, ApiError> {
+    let is_missing = shared.state().cache.existing(key).is_none();
     if is_missing || is_taken(shared, key).await? {
         return Ok(None);
     }
-    shared.rate_limiter.turn(Pace::Burst).await;
-    let published: DnsEndpoint = match shared.host.read(place(key), shared.limit()?).await {
+    shared.rate_limiter.acquire(Pace::Burst).await;
+    let published: DnsEndpoint = match shared.host.read(api_path(key), shared.limit()?).await {
         Err(ApiError::NotFound) => return Ok(None),
         object => serde_json::from_value(object?).map_err(|error| ApiError::Garbage { message: error.to_string() })?,
     };
@@ -107,71 +107,72 @@ async fn try_amend(
         |items| DnsEndpoint { api_version: published.api_version.clone(), ..DnsEndpoint::new(metadata.clone(), items) };
     let current = || Some((vec![with_items(shared.desired.amend(name, &published)?)], false));
     Ok(match shared.desired.amend(name, &published) {
-        None => Some(End::Later(UNTIL_READ)),
+        None => Some(JobResult::Later(UNTIL_READ)),
         Some(items) if items.is_empty() => None,
         Some(items) => Some(reconcile_endpoint(shared, &with_items(items), false, &current).await),
     })
 }
 
-/// Whether the DNSEndpoint in a group that is no longer wanted may be deleted.
+/// Whether the DNSEndpoint in a group that is no longer desired may be deleted.
 pub(super) fn may_leave_group(shared: &Shared, name: &str) -> bool {
     match shared.desired.discovered(name) {
         DiscoveredEndpoints::Wanted { endpoints, .. } if shared.creates_endpoints() => {
-            let exists = |kind| shared.state().ledger.standing(&key(shared, kind, name)).is_some();
+            let exists = |kind| shared.state().cache.existing(&key(shared, kind, name)).is_some();
             !endpoints.is_empty() && endpoints.iter().filter_map(endpoint_kind).all(exists)
         }
         other => other == DiscoveredEndpoints::Gone,
     }
 }
 
-async fn clean_up(shared: &Shared, name: &str, wanted: &DiscoveredEndpoints) -> End {
-    // This process saw the workload go, and `amend` has found no address of an unknown member.
+async fn clean_up(shared: &Shared, name: &str, desired: &DiscoveredEndpoints) -> JobResult {
+    // If this process saw the workload disappear, it is gone even while a member is unread: `amend` has found no
+    // address of that member.
     let was_seen = shared.state().discovered.contains(name);
-    let is_gone = *wanted == DiscoveredEndpoints::Gone || was_seen && *wanted == DiscoveredEndpoints::Unread;
-    let mut end = End::Done(Duration::ZERO);
+    let is_gone = *desired == DiscoveredEndpoints::Gone || was_seen && *desired == DiscoveredEndpoints::Unread;
+    let mut job_result = JobResult::Done(Duration::ZERO);
     for kind in ENDPOINT_KINDS {
         let key = key(shared, kind, name);
-        let standing = shared.state().ledger.standing(&key).cloned();
-        let is_ours = match &standing {
+        let existing = shared.state().cache.existing(&key).cloned();
+        let is_owned = match &existing {
             Some(_) if RecordId::of_system_endpoint(name).is_some() => match is_taken(shared, &key).await {
                 Ok(is_taken) => !is_taken,
-                Err(error) => return End::Failed(error),
+                Err(error) => return JobResult::Failed(error),
             },
             other => was_seen || other.as_ref().is_some_and(Standing::is_ours_without_owner),
         };
-        let Some(standing) = standing.filter(|one| !one.is_going && is_ours) else {
-            shared.state().ledger.settle(&key);
+        let Some(existing) = existing.filter(|one| !one.is_going && is_owned) else {
+            shared.state().cache.forget_if_absent(&key);
             continue;
         };
         if !is_gone {
-            return End::Later(UNTIL_READ);
+            return JobResult::Later(UNTIL_READ);
         }
         let deleted = async {
             let limit = shared.permit().await?;
             // The workload may have returned during the wait, which queues it again.
-            if shared.desired.discovered(name) == *wanted {
-                shared.host.delete(place(&key), &standing.uid, &standing.resource_version, limit).await?;
-                shared.state().ledger.forget(&key);
+            if shared.desired.discovered(name) == *desired {
+                shared.host.delete(api_path(&key), &existing.uid, &existing.resource_version, limit).await?;
+                shared.state().cache.forget(&key);
                 shared.count(kind, "deleted");
                 tracing::info!(kind = label(kind), namespace = key.namespace, name, "removed");
-                return Ok(End::Done(Duration::ZERO));
+                return Ok(JobResult::Done(Duration::ZERO));
             }
-            Ok(End::Later(UNTIL_READ))
+            Ok(JobResult::Later(UNTIL_READ))
         };
         match deleted.await {
-            Ok(outcome) => end = end.worse(outcome),
-            Err(ApiError::NotFound) => shared.state().ledger.forget(&key),
+            Ok(outcome) => job_result = job_result.worse(outcome),
+            Err(ApiError::NotFound) => shared.state().cache.forget(&key),
             // After a conflict, the retry has the version that the watch reports.
             Err(error) => {
                 shared.report(&key, &error);
-                end = end.worse(End::Failed(error));
+                job_result = job_result.worse(JobResult::Failed(error));
             }
         }
     }
-    if matches!(end, End::Done(_)) {
+    if matches!(job_result, JobResult::Done(_)) {
         shared.state().discovered.remove(name);
     }
-    end
+    job_result
 }
 
 fn key(shared: &Shared, kind: StandingKind, name: &str) -> StandingKey {

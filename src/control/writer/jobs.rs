@@ -13,7 +13,7 @@ use tokio::{sync::watch, time::Instant};
 
 use super::{
     PublishedZone, WriterOptions,
-    ledger::{Effect, Ledger, Need},
+    cache::{Effect, NextAction, ObjectCache},
     rate_limiter::{Pace, RateLimiter},
     report::Times,
     undeclared::Undeclared,
@@ -22,24 +22,23 @@ use crate::{
     Leadership, Notice, Recorder, Regarding,
     desired::DesiredState,
     host::{
-        ApiError, CLUSTERS, DOMAINS, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, Host, INGRESS_RECORDS, Place, Resource,
+        ApiError, ApiPath, CLUSTERS, DOMAINS, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, Host, INGRESS_RECORDS, Resource,
         SERVICE_RECORDS,
     },
     traffic::TrafficObject,
 };
 
 /// Shortest time between two writes of an object: ten writes per second.
-pub(super) const REST: Duration = Duration::from_millis(100);
-/// Number of immediate attempts for a write that conflicts with a newer version, each after reading the object again, or
-/// that has undeclared fields, each without those that were refused.
+pub(super) const COOLDOWN: Duration = Duration::from_millis(100);
+/// Immediate attempts for one write. A conflict is retried after a fresh read, and undeclared fields by omitting them.
 pub(super) const ATTEMPTS: u32 = 3;
-/// A kind that cannot be written for lack of a CRD or a permission is retried after this time, with one object; only in
-/// one namespace if the permission is missing there.
+/// The pause for a kind whose CRD or permission is missing. A permission that is missing in one namespace pauses only
+/// that namespace.
 const KIND_PAUSE: Duration = Duration::from_secs(30);
-/// If the permission is missing in many namespaces, each waits longer, so that only one is retried in this time.
-const NAMESPACE_SHARE: Duration = Duration::from_millis(500);
+/// If many namespaces lack the permission, their pauses grow so that only one is retried per this interval.
+const NAMESPACE_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// What all jobs share.
+/// The context of all jobs.
 pub(super) struct Shared {
     pub(super) host: Host,
     pub(super) options: WriterOptions,
@@ -53,19 +52,19 @@ pub(super) struct Shared {
 /// State shared by the jobs and the loop.
 #[derive(Default)]
 pub(super) struct State {
-    pub(super) ledger: Ledger,
+    pub(super) cache: ObjectCache,
     pub(super) clusters: HashMap<ClusterName, Cluster>,
     pub(super) zones: HashMap<NamespacedName, PublishedZone>,
-    /// Conditions of members beside their health, without times.
+    /// The members' conditions other than health, without timestamps.
     pub(super) members: HashMap<ClusterName, Vec<Condition>>,
-    /// Records whose loss was held since this process began.
+    /// Records whose deletion has been held since this process started.
     pub(super) held_records: HashSet<RecordId>,
-    /// The DNSEndpoints of discovered workloads that were wanted since this process began, until they are deleted.
+    /// The DNSEndpoints of discovered workloads that were desired since this process began, until they are deleted.
     pub(super) discovered: HashSet<String>,
-    /// DNSEndpoints that a list has added to the ledger, until the loop queues them.
+    /// DNSEndpoints that a list has added to the cache, until the loop queues them.
     pub(super) listed: Vec<StandingKey>,
     pub(super) undeclared: Undeclared,
-    /// Conditions of Domains, without times.
+    /// Conditions of Domains, without timestamps.
     pub(super) domains: HashMap<NamespacedName, Vec<Condition>>,
     /// Domains have no status in this host; when to try again.
     pub(super) no_domain_status: Option<Instant>,
@@ -73,9 +72,9 @@ pub(super) struct State {
     pub(super) traffic: HashMap<TrafficObject, u64>,
     /// Kinds (by label) that cannot be written in a namespace, or in any if that is empty, with the time of the next
     /// attempt.
-    closed: HashMap<(&'static str, String), Instant>,
+    paused: HashMap<(&'static str, String), Instant>,
     pub(super) writes: BTreeMap<(&'static str, &'static str), u64>,
-    /// How long the written objects took.
+    /// The durations of writes.
     pub(super) times: Times,
     pub(super) problems: BTreeMap<&'static str, String>,
 }
@@ -84,29 +83,27 @@ pub(super) struct State {
 pub(super) struct Cluster {
     pub(super) verdict: Verdict,
     pub(super) written: Option<Instant>,
-    /// A webhook refuses conditions that KubeFed does not have, and the whole status with them (KubeFed's own does); when
-    /// to try again.
-    pub(super) health_alone: Option<Instant>,
+    /// Only health conditions are written until this time, because a webhook, such as KubeFed's, rejected a status with
+    /// other conditions.
+    pub(super) health_only_until: Option<Instant>,
 }
 
 /// How a job ended.
 #[derive(Debug)]
-pub(super) enum End {
-    /// Everything is as wanted; do not look at it again for this time.
+pub(super) enum JobResult {
+    /// The object is up to date. It is not checked again for this long.
     Done(Duration),
-    /// Look at it again after this time; nothing failed.
+    /// Requeue the object after this delay, without counting a failure.
     Later(Duration),
     /// It failed and is retried after a pause.
     Failed(ApiError),
 }
 
-impl End {
+impl JobResult {
     /// The worse of two results.
     pub(super) fn worse(self, other: Self) -> Self {
         match (self, other) {
-            (Self::Failed(one), Self::Failed(other)) => {
-                Self::Failed(if other.is_of_the_server() { other } else { one })
-            }
+            (Self::Failed(one), Self::Failed(other)) => Self::Failed(if other.is_server_wide() { other } else { one }),
             (failed @ Self::Failed(_), _) | (_, failed @ Self::Failed(_)) => failed,
             (Self::Later(one), Self::Later(other)) => Self::Later(one.min(other)),
             (later @ Self::Later(_), _) | (_, later @ Self::Later(_)) => later,
@@ -116,11 +113,11 @@ impl End {
 }
 
 /// An object to apply.
-pub(super) struct Subject<'a> {
+pub(super) struct ApplyRequest<'a> {
     pub(super) key: StandingKey,
-    /// Returns the wanted object without times; none if it is no longer wanted.
-    pub(super) wanted: &'a (dyn Fn(Option<&Standing>) -> Option<Value> + Sync),
-    /// Adds what does not count as a change: times, and the expected version.
+    /// Returns the desired object without timestamps; `None` if it is no longer desired.
+    pub(super) desired: &'a (dyn Fn(Option<&Standing>) -> Option<Value> + Sync),
+    /// Adds the fields that are excluded from comparison: timestamps and the expected version.
     pub(super) stamp: &'a (dyn Fn(&mut Value, Option<&Standing>) + Sync),
     /// Write even if nothing else has changed.
     pub(super) even_if_equal: bool,
@@ -130,22 +127,22 @@ pub(super) struct Subject<'a> {
 struct Draft {
     /// The existing object.
     before: Option<Standing>,
-    /// The wanted one, without times.
+    /// The desired object, without timestamps.
     object: Value,
     /// Its digest.
-    wanted: u64,
+    desired: u64,
 }
 
 /// The result of applying an object.
 pub(super) struct Applied {
-    pub(super) end: End,
-    /// The effect of the write and the object before it; none if nothing was written.
+    pub(super) job_result: JobResult,
+    /// The effect of the write and the object before it; `None` if nothing was written.
     pub(super) written: Option<(Effect, Option<Standing>)>,
 }
 
 impl Applied {
-    fn without(end: End) -> Self {
-        Self { end, written: None }
+    fn without(job_result: JobResult) -> Self {
+        Self { job_result, written: None }
     }
 }
 
@@ -156,7 +153,7 @@ impl Shared {
 
     /// Waits for the rate limiter and checks the lease. Returns the time limit of the request.
     pub(super) async fn permit(&self) -> Result<Duration, ApiError> {
-        self.rate_limiter.turn(Pace::Even).await;
+        self.rate_limiter.acquire(Pace::Even).await;
         self.limit()
     }
 
@@ -166,58 +163,62 @@ impl Shared {
     }
 
     /// Whether [`Shared::reconcile`] has anything to do.
-    pub(super) fn differs(&self, subject: &Subject<'_>) -> bool {
-        !matches!(self.draft(subject), Err(Need::None))
+    pub(super) fn differs(&self, request: &ApplyRequest<'_>) -> bool {
+        !matches!(self.draft(request), Err(NextAction::None))
     }
 
     /// Checks the lease. Returns the time limit of a request.
     pub(super) fn limit(&self) -> Result<Duration, ApiError> {
-        let left = self.leadership.borrow().may_write().ok_or(ApiError::NotHolder)?;
-        Ok(left.min(self.options.request_limit))
+        let remaining = self.leadership.borrow().may_write().ok_or(ApiError::NotHolder)?;
+        Ok(remaining.min(self.options.request_limit))
     }
 
-    /// Makes the existing object match the wanted one.
-    pub(super) async fn reconcile(&self, subject: &Subject<'_>) -> Applied {
-        let key = &subject.key;
-        if let Some(left) = self.state().closed_for(label(key.kind), &key.namespace, Instant::now()) {
-            return Applied::without(End::Later(left));
+    /// Makes the existing object match the desired one.
+    pub(super) async fn reconcile(&self, request: &ApplyRequest<'_>) -> Applied {
+        let key = &request.key;
+        if let Some(remaining) = self.state().paused_for(label(key.kind), &key.namespace, Instant::now()) {
+            return Applied::without(JobResult::Later(remaining));
         }
-        match self.try_reconcile(subject).await {
+        match self.try_reconcile(request).await {
             Ok(applied) => applied,
             Err(error) => {
-                let closed = self.failed(key, &error);
-                Applied::without(closed.map_or(End::Failed(error), End::Later))
+                let paused = self.failed(key, &error);
+                Applied::without(paused.map_or(JobResult::Failed(error), JobResult::Later))
             }
         }
     }
 
-    async fn try_reconcile(&self, subject: &Subject<'_>) -> Result<Applied, ApiError> {
-        let key = &subject.key;
+    async fn try_reconcile(&self, request: &ApplyRequest<'_>) -> Result<Applied, ApiError> {
+        let key = &request.key;
         let mut refused = None;
         for _ in 0..ATTEMPTS {
-            let draft = match self.draft(subject) {
-                Err(Need::Read) => {
+            let draft = match self.draft(request) {
+                Err(NextAction::Read) => {
                     self.read(key).await?;
                     continue;
                 }
-                Err(Need::Wait(left)) => return Ok(Applied::without(End::Later(left))),
-                Err(_) => return Ok(Applied::without(End::Done(Duration::ZERO))),
+                Err(NextAction::Wait(remaining)) => return Ok(Applied::without(JobResult::Later(remaining))),
+                Err(_) => return Ok(Applied::without(JobResult::Done(Duration::ZERO))),
                 Ok(draft) => draft,
             };
             let pace = if key.kind.is_endpoint() && draft.before.is_some() { Pace::Burst } else { Pace::Even };
-            // It may have changed while we waited.
-            let draft = if self.rate_limiter.turn(pace).await { self.draft(subject) } else { Ok(draft) };
+            // The desired object may have changed during the wait.
+            let draft = if self.rate_limiter.acquire(pace).await { self.draft(request) } else { Ok(draft) };
             let limit = self.limit()?;
-            let Ok(Draft { before, mut object, wanted }) = draft else { continue };
-            (subject.stamp)(&mut object, before.as_ref());
-            self.state().ledger.ask(key);
-            match self.host.apply(place(key), &object, limit).await {
-                Ok(answer) => {
-                    let effect = self.wrote(key, wanted, before.as_ref(), &answer)?;
-                    // It may have changed again before the answer arrived.
-                    let need = self.state().ledger.need(key, wanted, Instant::now());
-                    let end = if need == Need::Write { End::Later(REST) } else { End::Done(REST) };
-                    return Ok(Applied { end, written: Some((effect, before)) });
+            let Ok(Draft { before, mut object, desired }) = draft else { continue };
+            (request.stamp)(&mut object, before.as_ref());
+            self.state().cache.begin_request(key);
+            match self.host.apply(api_path(key), &object, limit).await {
+                Ok(response) => {
+                    let effect = self.wrote(key, desired, before.as_ref(), &response)?;
+                    // It may have changed again before the response arrived.
+                    let next_action = self.state().cache.next_action(key, desired, Instant::now());
+                    let job_result = if next_action == NextAction::Write {
+                        JobResult::Later(COOLDOWN)
+                    } else {
+                        JobResult::Done(COOLDOWN)
+                    };
+                    return Ok(Applied { job_result, written: Some((effect, before)) });
                 }
                 Err(ApiError::Undeclared { fields }) => {
                     self.leave_out(key, &object, &fields);
@@ -230,24 +231,24 @@ impl Shared {
                 }
                 // The record or cluster itself is gone; its watch will report that too, which leads to a clean-up.
                 Err(ApiError::NotFound) => {
-                    self.state().ledger.forget(key);
-                    return Ok(Applied::without(End::Done(Duration::ZERO)));
+                    self.state().cache.forget(key);
+                    return Ok(Applied::without(JobResult::Done(Duration::ZERO)));
                 }
                 Err(error) => return Err(error),
             }
         }
         match refused {
             Some(error) => Err(error),
-            None => Ok(Applied::without(End::Done(Duration::ZERO))),
+            None => Ok(Applied::without(JobResult::Done(Duration::ZERO))),
         }
     }
 
     /// The object to write; if none has to be written now, what to do instead.
-    fn draft(&self, subject: &Subject<'_>) -> Result<Draft, Need> {
-        let key = &subject.key;
+    fn draft(&self, request: &ApplyRequest<'_>) -> Result<Draft, NextAction> {
+        let key = &request.key;
         let mut state = self.state();
-        state.ledger.catch_up(key, Instant::now());
-        if state.ledger.resume(key, Instant::now()) {
+        state.cache.catch_up(key, Instant::now());
+        if state.cache.resume(key, Instant::now()) {
             tracing::info!(
                 kind = label(key.kind),
                 namespace = key.namespace,
@@ -255,34 +256,34 @@ impl Shared {
                 "writes resumed after the pause"
             );
         }
-        let before = state.ledger.standing(key).cloned();
+        let before = state.cache.existing(key).cloned();
         drop(state);
-        // The engine has a lock of its own, which must not be taken while ours is held.
-        let mut object = (subject.wanted)(before.as_ref()).ok_or(Need::None)?;
+        // The state lock must not be held while the engine is read.
+        let mut object = (request.desired)(before.as_ref()).ok_or(NextAction::None)?;
         self.state().undeclared.leave_out(key.kind, &mut object, Instant::now());
-        let wanted = standing::digest(&standing::part(key.kind, &object));
-        match self.state().ledger.need(key, wanted, Instant::now()) {
-            Need::None if subject.even_if_equal => {}
-            Need::Write => {}
-            need => return Err(need),
+        let desired = standing::digest(&standing::part(key.kind, &object));
+        match self.state().cache.next_action(key, desired, Instant::now()) {
+            NextAction::None if request.even_if_equal => {}
+            NextAction::Write => {}
+            next_action => return Err(next_action),
         }
-        Ok(Draft { before, object, wanted })
+        Ok(Draft { before, object, desired })
     }
 
     fn wrote(
         &self,
         key: &StandingKey,
-        wanted: u64,
+        desired: u64,
         before: Option<&Standing>,
-        answer: &Value,
+        response: &Value,
     ) -> Result<Effect, ApiError> {
-        let result = Standing::of(key.kind, answer);
+        let result = Standing::of(key.kind, response);
         if result.resource_version.is_empty() {
             return Err(ApiError::Garbage { message: "an object without resourceVersion".to_owned() });
         }
         let mut state = self.state();
-        let effect = state.ledger.wrote(key, wanted, before, result, Instant::now());
-        state.open(label(key.kind), &key.namespace);
+        let effect = state.cache.wrote(key, desired, before, result, Instant::now());
+        state.resume_kind(label(key.kind), &key.namespace);
         drop(state);
         self.count(
             key.kind,
@@ -300,10 +301,10 @@ impl Shared {
         let (kind, now) = (key.kind, Instant::now());
         let mut state = self.state();
         let is_new = |field: &&String| state.undeclared.add(key, object, field, now + self.options.recheck);
-        let news: Vec<&str> = fields.iter().filter(is_new).map(String::as_str).collect();
+        let new_fields: Vec<&str> = fields.iter().filter(is_new).map(String::as_str).collect();
         drop(state);
-        if !news.is_empty() {
-            let (fields, Resource { group, plural, .. }) = (news.join(" and "), resource(kind));
+        if !new_fields.is_empty() {
+            let (fields, Resource { group, plural, .. }) = (new_fields.join(" and "), resource(kind));
             tracing::warn!(kind = label(kind), fields, "not written, because the CRD does not declare it");
             self.recorder.tell(Notice {
                 regarding: self.lease(),
@@ -319,16 +320,16 @@ impl Shared {
         }
     }
 
-    /// Reads the existing object into the ledger.
+    /// Reads the existing object into the cache.
     pub(super) async fn read(&self, key: &StandingKey) -> Result<(), ApiError> {
         let limit = self.permit().await?;
-        self.state().ledger.ask(key);
-        let standing = match self.host.read(place(key), limit).await {
+        self.state().cache.begin_request(key);
+        let existing = match self.host.read(api_path(key), limit).await {
             Ok(object) => Some(Standing::of(key.kind, &object)),
             Err(ApiError::NotFound) => None,
             Err(error) => return Err(error),
         };
-        self.state().ledger.read(key, standing);
+        self.state().cache.read(key, existing);
         Ok(())
     }
 
@@ -336,21 +337,21 @@ impl Shared {
         self.state().count(label(kind), outcome);
     }
 
-    /// Reports a failed write, and pauses the kind if all of it is concerned. Returns how long it is paused.
+    /// Reports a failed write. If the error affects the entire kind, pauses the kind and returns the pause.
     pub(super) fn failed(&self, key: &StandingKey, error: &ApiError) -> Option<Duration> {
         self.failed_on(label(key.kind), self.regarding(key), error)
     }
 
-    /// The same for any object, given the label of its kind.
+    /// Like [`Self::failed`], for any object, given the label of its kind.
     pub(super) fn failed_on(&self, kind: &'static str, object: Regarding, error: &ApiError) -> Option<Duration> {
         self.report_on(kind, object, error);
-        let namespace = error.is_of_the_kind()?;
+        let namespace = error.blocked_namespace()?;
         let mut state = self.state();
         state.problems.insert(kind, causes(error));
-        Some(state.close(kind, namespace, Instant::now()))
+        Some(state.pause_kind(kind, namespace, Instant::now()))
     }
 
-    /// Counts and logs a failure, and writes an Event with the remedy if a person has to act.
+    /// Counts and logs a failure, and writes an Event with the remedy if an operator has to act.
     pub(super) fn report(&self, key: &StandingKey, error: &ApiError) {
         self.report_on(label(key.kind), self.regarding(key), error);
     }
@@ -363,7 +364,7 @@ impl Shared {
         let message = causes(error);
         tracing::warn!(kind, namespace = object.namespace, name = object.name, error = message, "not written");
         let regarding = match error {
-            error if error.is_of_the_kind().is_some() => self.lease(),
+            error if error.blocked_namespace().is_some() => self.lease(),
             ApiError::Invalid { .. } => object,
             _ => return,
         };
@@ -395,16 +396,16 @@ impl Shared {
             kind: kind.to_owned(),
             namespace: key.namespace.clone(),
             name: key.name.clone(),
-            uid: self.state().ledger.standing(key).map(|standing| standing.uid.clone()),
+            uid: self.state().cache.existing(key).map(|existing| existing.uid.clone()),
         }
     }
 
     /// Writes an Event if another client writes the object too.
-    pub(super) fn tell_of_foreign_writes(&self, key: &StandingKey, written: Option<&(Effect, Option<Standing>)>) {
+    pub(super) fn report_foreign_writes(&self, key: &StandingKey, written: Option<&(Effect, Option<Standing>)>) {
         let Some((effect, before)) = written else { return };
         let who = before.as_ref().map_or_else(
             || "another client deleted it".to_owned(),
-            |standing| match &standing.manager {
+            |existing| match &existing.manager {
                 Some(manager) => format!("field manager {manager} changed it"),
                 None => "another client changed it".to_owned(),
             },
@@ -447,40 +448,40 @@ impl State {
         *self.writes.entry((kind, outcome)).or_default() += 1;
     }
 
-    pub(super) fn closed_for(&self, kind: &'static str, namespace: &str, now: Instant) -> Option<Duration> {
-        let until = |namespace: &str| self.closed.get(&(kind, namespace.to_owned())).copied();
-        let left = until("").max(until(namespace))?.checked_duration_since(now)?;
+    pub(super) fn paused_for(&self, kind: &'static str, namespace: &str, now: Instant) -> Option<Duration> {
+        let until = |namespace: &str| self.paused.get(&(kind, namespace.to_owned())).copied();
+        let remaining = until("").max(until(namespace))?.checked_duration_since(now)?;
         // The first attempt after the pause goes through, and pauses the kind again if it still fails.
-        Some(left).filter(|left| !left.is_zero())
+        Some(remaining).filter(|remaining| !remaining.is_zero())
     }
 
     /// Pauses a kind, in one namespace or in all. Returns for how long.
-    fn close(&mut self, kind: &'static str, namespace: &str, now: Instant) -> Duration {
+    fn pause_kind(&mut self, kind: &'static str, namespace: &str, now: Instant) -> Duration {
         self.forget_pauses(now);
-        let others = self.closed.keys().filter(|(one, other)| *one == kind && other != namespace).count();
-        let pause = KIND_PAUSE.max(NAMESPACE_SHARE * u32::try_from(others).unwrap_or(u32::MAX));
-        self.closed.insert((kind, namespace.to_owned()), now + pause);
+        let others = self.paused.keys().filter(|(one, other)| *one == kind && other != namespace).count();
+        let pause = KIND_PAUSE.max(NAMESPACE_RETRY_INTERVAL * u32::try_from(others).unwrap_or(u32::MAX));
+        self.paused.insert((kind, namespace.to_owned()), now + pause);
         pause
     }
 
-    /// An entry that was not retried when it was due is no longer needed.
+    /// Removes expired pauses whose kind was not retried.
     fn forget_pauses(&mut self, now: Instant) {
-        self.closed.retain(|_, until| now < *until + KIND_PAUSE);
+        self.paused.retain(|_, until| now < *until + KIND_PAUSE);
     }
 
     /// Ends the pause of a kind after an object could be written.
-    pub(super) fn open(&mut self, kind: &'static str, namespace: &str) {
+    pub(super) fn resume_kind(&mut self, kind: &'static str, namespace: &str) {
         self.forget_pauses(Instant::now());
-        self.closed.retain(|(one, place), _| *one != kind || (!place.is_empty() && place != namespace));
-        if self.closed.keys().all(|(one, _)| *one != kind) {
+        self.paused.retain(|(paused, scope), _| *paused != kind || (!scope.is_empty() && scope != namespace));
+        if self.paused.keys().all(|(one, _)| *one != kind) {
             self.problems.remove(kind);
         }
     }
 }
 
 /// The path to which this part of the object is written.
-pub(super) fn place(key: &StandingKey) -> Place<'_> {
-    let object = Place::object(resource(key.kind), &key.namespace, &key.name);
+pub(super) fn api_path(key: &StandingKey) -> ApiPath<'_> {
+    let object = ApiPath::object(resource(key.kind), &key.namespace, &key.name);
     match key.kind {
         StandingKind::ServiceRecordStatus
         | StandingKind::IngressRecordStatus

@@ -1,15 +1,15 @@
-//! Reconciles the objects of the host with the wanted ones, while this replica holds the lease.
+//! Reconciles the host's objects with the desired state while this replica is the leader.
 //!
 //! ```text
-//!   queue_records, stands, verdicts, members, domains, publish       (keys and newest values; never blocks)
+//!   records, watch events, verdicts, conditions, zone serials        (keys and newest values; never blocks)
 //!        │
 //!        ▼
-//!      Inbox ──► Ledger: what stands, what was written
+//!      Inbox ──► ObjectCache: existing objects, last writes
 //!        │
 //!        ▼
 //!      Queue ──► job: get desired, compare digests ── equal ──► done, nothing is sent
 //!                                          │
-//!                                          └─ differ ─► RateLimiter ─► may we still? ─► apply ─► Ledger
+//!                                          └─ differ ─► RateLimiter ─► still leader? ─► apply ─► ObjectCache
 //! ```
 //!
 //! # Invariants
@@ -20,27 +20,25 @@
 //!   DNSEndpoints may burst. The leader lease, reports and Events do not pass through the writer.
 //! * Nothing is lost: failures are retried with growing pauses, and the holder checks everything when its term begins,
 //!   and again every [`WriterOptions::recheck`].
-//! * Nothing is written if nothing has changed (`ledger.rs` describes how that is decided).
+//! * Nothing is written if nothing has changed (`cache.rs` describes how that is decided).
 //! * The lease is checked before each request, and no request outlives the term that allowed it.
-//! * A DNSEndpoint is deleted only if it is ours and three sources agree that its record is gone: the engine, the
-//!   watch, and a request for the record itself. DNSEndpoints in an API group that is no longer wanted are deleted once
-//!   they exist in the wanted groups (`left.rs`). Those of discovered workloads have no record to ask for
+//! * A DNSEndpoint is deleted only if mcdns owns it and three sources agree that its record is gone: the engine, the
+//!   watch, and a request for the record itself. DNSEndpoints in an API group that is no longer in use are deleted once
+//!   they exist in the desired groups (`unused_groups.rs`). Discovered workloads have no record to request
 //!   (`discovered.rs`).
-//! * After ten foreign writes to an object in quick succession, we stop writing it until there has been none for ten
+//! * After ten foreign writes to an object in quick succession, it is not written until there has been none for ten
 //!   minutes.
 //!
-//! Endpoints received by webhook are written separately, at once (`kept.rs`), because external-dns waits for it.
+//! Endpoints received by webhook are written separately, at once (`webhook.rs`), because external-dns waits for it.
 //!
-//! DNSEndpoints go before the statuses of records, which keep a minimum share (`queue.rs`), and records whose answers
-//! changed go before the others. Drains and changed verdicts of TrafficPolicies take turns with all records.
+//! DNSEndpoints have priority over record statuses, which keep a minimum share (`queue.rs`). Records whose answers
+//! changed have priority over other records. Drains and changed verdicts of TrafficPolicies alternate with records.
 
+mod cache;
 mod cluster;
 mod discovered;
 mod domain;
 mod jobs;
-mod kept;
-mod ledger;
-mod left;
 mod queue;
 mod rate_limiter;
 mod record;
@@ -48,6 +46,8 @@ mod report;
 mod run;
 mod traffic;
 mod undeclared;
+mod unused_groups;
+mod webhook;
 
 use std::{
     collections::HashMap,
@@ -63,10 +63,10 @@ use tokio::{
     task::JoinHandle,
 };
 
-use self::queue::Class;
+use self::queue::Priority;
 pub use self::{
-    kept::KeptEndpoints,
     report::{TIMES, Times, WriterReport},
+    webhook::KeptEndpoints,
 };
 #[allow(deprecated, reason = "the released path")]
 pub use crate::compat::spawn;
@@ -84,22 +84,21 @@ pub struct WriterOptions {
     pub system_namespace: String,
     /// Name of the Lease, which Events refer to if they do not concern a particular object.
     pub lease: String,
-    /// API groups in which DNSEndpoints are wanted. Our DNSEndpoints in the other known group are removed. With no
+    /// API groups in which DNSEndpoints are desired. mcdns's DNSEndpoints in the other known group are removed. With no
     /// group, existing ones are updated and none is created.
     pub endpoint_groups: Vec<String>,
     /// Average writes per second, over all objects. The default of 50 is that of client-go's controllers.
     pub writes_per_second: u32,
     /// Objects that are reconciled concurrently.
     pub in_flight: usize,
-    /// Time limit of one request; never longer than the rest of the term.
+    /// Timeout of one request; never longer than the rest of the term.
     pub request_limit: Duration,
     /// Shortest time between two writes of a cluster's status if only its probe time has changed. Replicas use a
     /// written condition while it is less than three probe periods old.
     pub probe_refresh: Duration,
     /// Time after which everything is compared again, in case a change was missed.
     pub recheck: Duration,
-    /// How long the writer waits at the start of a term for existing objects to be reported. After that it reads each
-    /// object.
+    /// How long a new leader waits for the watches to list existing objects. After that, it reads each object directly.
     pub patience: Duration,
 }
 
@@ -152,15 +151,15 @@ pub struct WriterHandle {
 /// Work that the writer has not taken yet: at most one entry for each key.
 #[derive(Default)]
 struct Inbox {
-    mail: Mutex<Mail>,
+    pending: Mutex<PendingWork>,
     arrived: Notify,
 }
 
 #[derive(Default)]
-struct Mail {
-    touched: HashMap<RecordId, Class>,
+struct PendingWork {
+    touched: HashMap<RecordId, Priority>,
     traffic: HashMap<TrafficObject, Urgency>,
-    standings: HashMap<StandingKey, Option<Standing>>,
+    observed: HashMap<StandingKey, Option<Standing>>,
     complete: Vec<StandingKind>,
     verdicts: HashMap<ClusterName, Option<Verdict>>,
     members: HashMap<ClusterName, Option<Vec<Condition>>>,
@@ -180,72 +179,73 @@ pub(crate) fn start(
 ) -> WriterHandle {
     let inbox = Arc::new(Inbox::default());
     let (publish, report) = watch::channel(WriterReport::new(leadership.borrow().clone()));
-    let writer = run::Run::new(client, options, desired, leadership, recorder.clone());
+    let writer = run::WriterLoop::new(client, options, desired, leadership, recorder.clone());
     let task = tokio::spawn(writer.run(inbox.clone(), publish));
     WriterHandle { inbox, report, recorder, task: Arc::new(Mutex::new(Some(task))) }
 }
 
 impl WriterHandle {
-    /// Asks for a check of these records, which may have changed or may be gone.
+    /// Queues these records, which may have changed or been deleted.
     pub(crate) fn queue_records(&self, keys: impl IntoIterator<Item = RecordId>, urgency: Urgency) {
-        let class = match urgency {
-            Urgency::Answers => Class::Answers,
-            Urgency::Status => Class::Status,
+        let priority = match urgency {
+            Urgency::Answers => Priority::Answers,
+            Urgency::Status => Priority::Status,
         };
-        self.inbox.put(|mail| {
+        self.inbox.put(|pending| {
             for key in keys {
-                let wanted = mail.touched.entry(key).or_insert(class);
-                *wanted = class.min(*wanted);
+                let desired = pending.touched.entry(key).or_insert(priority);
+                *desired = priority.min(*desired);
             }
         });
     }
 
-    /// Asks for a check of the statuses of these TrafficPolicies and Drains.
+    /// Queues the statuses of these TrafficPolicies and Drains.
     pub fn touch_traffic(&self, objects: impl IntoIterator<Item = (TrafficObject, Urgency)>) {
-        self.inbox.put(|mail| {
+        self.inbox.put(|pending| {
             for (object, urgency) in objects {
-                let wanted = mail.traffic.entry(object).or_insert(urgency);
-                *wanted = urgency.min(*wanted);
+                let desired = pending.traffic.entry(object).or_insert(urgency);
+                *desired = urgency.min(*desired);
             }
         });
     }
 
-    /// Reports records whose loss is held. Every replica has to know them: the one that cleans up after such a loss need
-    /// not be the one that wrote while it was held.
+    /// Reports records whose deletion is held. Every replica tracks them, because the leader may change before the
+    /// clean-up.
     pub(crate) fn note_held(&self, records: impl IntoIterator<Item = RecordId>) {
-        self.inbox.put(|mail| mail.held.extend(records));
+        self.inbox.put(|pending| pending.held.extend(records));
     }
 
-    /// Reports changed objects of the host.
+    /// Passes on watch events for the objects that the writer maintains.
     pub fn stands(&self, changes: Vec<StandingChange>) {
-        self.inbox.put(|mail| mail.standings.extend(changes.into_iter().map(|one| (one.key, one.standing))));
+        self.inbox
+            .put(|pending| pending.observed.extend(changes.into_iter().map(|change| (change.key, change.standing))));
     }
 
     /// Reports that all existing objects of these kinds have been passed in. Until then, no object counts as missing,
     /// and no DNSEndpoint as orphaned.
     pub fn stands_complete(&self, kinds: &[StandingKind]) {
-        self.inbox.put(|mail| mail.complete.extend_from_slice(kinds));
+        self.inbox.put(|pending| pending.complete.extend_from_slice(kinds));
     }
 
-    /// Sets the verdicts on members; none for a member whose status somebody else maintains from now on.
+    /// Sets the verdicts on members; `None` for a member whose status another controller maintains from now on.
     pub fn verdicts(&self, verdicts: Vec<(ClusterName, Option<Verdict>)>) {
-        self.inbox.put(|mail| mail.verdicts.extend(verdicts));
+        self.inbox.put(|pending| pending.verdicts.extend(verdicts));
     }
 
-    /// Sets changed conditions of members beside their health; none if there are none any more. They are written with
-    /// the verdict, so not if somebody else maintains the status.
+    /// Sets the members' changed conditions other than health; `None` removes them. They are written with the verdict,
+    /// so not while another controller maintains the status.
     pub fn members(&self, changes: Vec<(ClusterName, Option<Vec<Condition>>)>) {
-        self.inbox.put(|mail| mail.members.extend(changes));
+        self.inbox.put(|pending| pending.members.extend(changes));
     }
 
-    /// Sets changed conditions of Domains, without times; none for a Domain that is gone.
+    /// Sets changed conditions of Domains, without timestamps; `None` for a Domain that is gone.
     pub fn domains(&self, changes: Vec<(NamespacedName, Option<Vec<Condition>>)>) {
-        self.inbox.put(|mail| mail.domains.extend(changes));
+        self.inbox.put(|pending| pending.domains.extend(changes));
     }
 
     /// Sets the published serials of zones.
     pub fn publish(&self, zones: Vec<PublishedZone>) {
-        self.inbox.put(|mail| mail.published.extend(zones.into_iter().map(|zone| (zone.domain.clone(), zone))));
+        self.inbox.put(|pending| pending.published.extend(zones.into_iter().map(|zone| (zone.domain.clone(), zone))));
     }
 
     /// Reports an Event about an object.
@@ -260,7 +260,7 @@ impl WriterHandle {
 
     /// Ends the writer after the requests in progress. Release the lease only after that.
     pub async fn stop(&self) {
-        self.inbox.put(|mail| mail.stop = true);
+        self.inbox.put(|pending| pending.stop = true);
         let task = self.task.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(task) = task {
             // The task ends by itself; an error means that it panicked, which has been reported.
@@ -269,26 +269,26 @@ impl WriterHandle {
     }
 }
 
-impl Mail {
+impl PendingWork {
     fn is_empty(&self) -> bool {
-        let Self { touched, traffic, standings, complete, verdicts, members, published, domains, held, stop } = self;
-        let nothing = touched.is_empty() && traffic.is_empty() && standings.is_empty() && complete.is_empty();
+        let Self { touched, traffic, observed, complete, verdicts, members, published, domains, held, stop } = self;
+        let nothing = touched.is_empty() && traffic.is_empty() && observed.is_empty() && complete.is_empty();
         let no_status = verdicts.is_empty() && members.is_empty() && domains.is_empty();
         nothing && no_status && published.is_empty() && held.is_empty() && !stop
     }
 }
 
 impl Inbox {
-    fn put(&self, put: impl FnOnce(&mut Mail)) {
+    fn put(&self, put: impl FnOnce(&mut PendingWork)) {
         put(&mut self.lock());
         self.arrived.notify_one();
     }
 
-    fn take(&self) -> Mail {
+    fn take(&self) -> PendingWork {
         std::mem::take(&mut self.lock())
     }
 
-    fn lock(&self) -> MutexGuard<'_, Mail> {
-        self.mail.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, PendingWork> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

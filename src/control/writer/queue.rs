@@ -1,19 +1,19 @@
-//! A queue of keys: each at most once, the urgent ones first, none lost, and none kept waiting for ever.
+//! The writer's work queue: deduplicated, prioritized, with retries and without starvation.
 //!
 //! ```text
-//!             add                 pop                 rest: written, due again after a pause
-//!   (absent) ─────► Waiting ────────────► Working ──────────────────────► Resting ──► (absent)
+//!             add                 pop                 done: written, due again after a pause
+//!   (absent) ─────► Waiting ────────────► Working ──────────────────────► Cooling ──► (absent)
 //!                    ▲   ▲                  │                                │
 //!                    │   ├─ retry ──────────┤                                │ add meanwhile
 //!                    │   └─ Idle ◄ postpone ┘                                │
 //!                    └───────────────────────────────────────────────────────┘
 //! ```
 //!
-//! Keys that failed take turns with the others, and only some of them are worked on at a time: a webhook that hangs for
-//! one namespace would otherwise take every place.
+//! Failed keys alternate with other keys, and only a few are in flight at a time. Otherwise a webhook that hangs for
+//! one namespace would occupy every worker.
 //!
-//! A key that is added while it is worked on is worked on again, with the newest state: a key says *which* object to
-//! check, not what to write. So the queue is bounded by the number of keys, and ten changes during a pause are one
+//! A key identifies an object to check, not a value to write. If it is added while in flight, it is processed again
+//! with the newest state. So the queue is bounded by the number of keys, and ten changes during a cooldown cause one
 //! write.
 
 use std::{
@@ -27,35 +27,35 @@ use tokio::time::Instant;
 
 /// Delays between retries of one key, before jitter.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(200), max: Duration::from_mins(1) };
-/// Shortest time between two looks at a key that is not possible now.
-const REST: Duration = Duration::from_millis(100);
-/// While records wait, statuses go before them at half the write rate, up to this rate, but never twice in a row.
+/// The minimum interval between attempts for a postponed key.
+const COOLDOWN: Duration = Duration::from_millis(100);
+/// During a backlog of records, statuses get half the write rate, up to this limit, and never two turns in a row.
 const STATUSES_PER_SECOND: u32 = 25;
 /// For how long statuses may catch up on missed turns, because jobs often end together.
 const STATUS_TOLERANCE: Duration = Duration::from_millis(200);
 
 /// The urgency of a key, highest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Class {
-    /// What others act on: a cluster changed its health, or a zone its serial. There are few, and a change of all records
-    /// must not keep them back.
+pub(super) enum Priority {
+    /// Cluster health and zone serials, which other replicas act on. There are few, and a change of all records must
+    /// not delay them.
     Shared,
     /// Probe times, which other replicas use.
     Refresh,
     /// The verdicts of a TrafficPolicy changed. Other replicas act on them, but there may be thousands.
     Verdicts,
-    /// Answers changed, or another client edited an object of ours.
+    /// Answers changed, or another client edited a managed object.
     Answers,
     /// The status of a record whose answers changed. Host-only servers answer from it.
     AnswerStatus,
     /// Records whose answers are not known to have changed, and the statuses of other objects.
     Status,
-    /// The status of such a record.
+    /// The status of a record whose answers are not known to have changed.
     RecordStatus,
 }
 
-impl Class {
-    /// One class for each label.
+impl Priority {
+    /// One priority for each label.
     pub(super) const ALL: [Self; 4] = [Self::Shared, Self::Refresh, Self::Answers, Self::Status];
 
     /// For metrics.
@@ -71,10 +71,10 @@ impl Class {
 
 #[derive(Debug)]
 struct Item {
-    class: Class,
-    /// Orders items of a class that are due at the same time.
+    priority: Priority,
+    /// Orders items of a priority that are due at the same time.
     number: u64,
-    /// Since when it is wanted.
+    /// When the key was queued.
     since: Instant,
     state: State,
     failures: u32,
@@ -83,15 +83,15 @@ struct Item {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     Ready,
-    /// Wanted, but not before this time.
+    /// Queued, but not due before this time.
     Later(Instant),
-    /// To be checked again at the second time; if it is wanted earlier, then not before the first.
+    /// Postponed until the second time. Adding the key makes it due at the first time instead.
     Idle(Instant, Instant),
     Working,
-    /// Being worked on, and wanted again with this urgency.
-    WorkingAgain(Class),
-    /// Not wanted now; if it is added, then not due before this time.
-    Resting(Instant),
+    /// In flight, and queued again with this priority.
+    WorkingAgain(Priority),
+    /// Recently finished. If it is added, it is not due before this time.
+    Cooling(Instant),
 }
 
 #[derive(Debug)]
@@ -100,76 +100,76 @@ pub(super) struct Queue<K> {
     ready: Ready<K>,
     later: BTreeSet<(Instant, u64, K)>,
     numbers: u64,
-    /// The class of the last key. After one that others act on, it is the turn of a record, if one waits.
-    last: Class,
-    /// When a status next goes before the waiting records.
+    /// The priority of the last key. A priority above `Answers` is followed by a record, if any is waiting.
+    last: Priority,
+    /// When a status next takes precedence over waiting records.
     next_status: Instant,
     status_interval: Duration,
-    /// True after one that has not failed, if others have: then it is their turn.
-    is_retrys_turn: bool,
-    /// Keys being worked on whose last attempt failed, and how many there may be.
+    /// Whether a failed key is next, because the last key was not a retry.
+    is_retry_turn: bool,
+    /// The number of retries in flight.
     retries: usize,
-    most_retries: usize,
+    max_retries: usize,
     jitter: RandomState,
 }
 
 /// The keys that are due, in their order.
 #[derive(Debug)]
 struct Ready<K> {
-    new: BTreeMap<(Class, u64), K>,
+    new: BTreeMap<(Priority, u64), K>,
     /// Those whose last attempt failed.
-    failed: BTreeMap<(Class, u64), K>,
+    failed: BTreeMap<(Priority, u64), K>,
 }
 
 impl<K: Ord> Ready<K> {
-    fn of(&mut self, item: &Item) -> &mut BTreeMap<(Class, u64), K> {
+    fn of(&mut self, item: &Item) -> &mut BTreeMap<(Priority, u64), K> {
         if item.failures == 0 { &mut self.new } else { &mut self.failed }
     }
 }
 
 impl<K: Clone + Ord + Hash> Queue<K> {
-    /// An empty queue, of which at most `most_retries` keys that failed are worked on at a time.
-    pub(super) fn new(most_retries: usize, writes_per_second: u32) -> Self {
+    /// Creates a queue that allows `max_retries` failed keys in flight.
+    pub(super) fn new(max_retries: usize, writes_per_second: u32) -> Self {
         Self {
             items: HashMap::new(),
             ready: Ready { new: BTreeMap::new(), failed: BTreeMap::new() },
             later: BTreeSet::new(),
             numbers: 0,
-            last: Class::RecordStatus,
+            last: Priority::RecordStatus,
             next_status: Instant::now(),
             status_interval: Duration::from_secs(1) / (writes_per_second / 2).clamp(1, STATUSES_PER_SECOND),
-            is_retrys_turn: false,
+            is_retry_turn: false,
             retries: 0,
-            most_retries,
+            max_retries,
             jitter: RandomState::new(),
         }
     }
 
-    /// Adds a key. This does not shorten the pause of a failed one.
-    pub(super) fn add(&mut self, key: K, class: Class, now: Instant) {
+    /// Adds a key. This does not shorten its backoff.
+    pub(super) fn add(&mut self, key: K, priority: Priority, now: Instant) {
         let Some(item) = self.items.get_mut(&key) else {
             self.numbers += 1;
-            let item = Item { class, number: self.numbers, since: now, state: State::Ready, failures: 0 };
-            self.ready.new.insert((class, item.number), key.clone());
+            let item = Item { priority, number: self.numbers, since: now, state: State::Ready, failures: 0 };
+            self.ready.new.insert((priority, item.number), key.clone());
             self.items.insert(key, item);
             return;
         };
         match item.state {
-            State::Ready if class < item.class => {
-                self.ready.of(item).remove(&(item.class, item.number));
-                item.class = class;
-                self.ready.of(item).insert((class, item.number), key);
+            State::Ready if priority < item.priority => {
+                self.ready.of(item).remove(&(item.priority, item.number));
+                item.priority = priority;
+                self.ready.of(item).insert((priority, item.number), key);
             }
             State::Ready => {}
-            State::Later(_) => item.class = item.class.min(class),
-            State::Working => item.state = State::WorkingAgain(class),
-            State::WorkingAgain(wanted) => item.state = State::WorkingAgain(wanted.min(class)),
-            State::Resting(until) => {
-                (item.class, item.since, item.state) = (class, now, State::Later(until));
+            State::Later(_) => item.priority = item.priority.min(priority),
+            State::Working => item.state = State::WorkingAgain(priority),
+            State::WorkingAgain(desired) => item.state = State::WorkingAgain(desired.min(priority)),
+            State::Cooling(until) => {
+                (item.priority, item.since, item.state) = (priority, now, State::Later(until));
             }
             State::Idle(from, until) => {
                 self.later.remove(&(until, item.number, key.clone()));
-                (item.class, item.since, item.state) = (class, now, State::Later(from));
+                (item.priority, item.since, item.state) = (priority, now, State::Later(from));
                 self.later.insert((from, item.number, key));
             }
         }
@@ -178,31 +178,31 @@ impl<K: Clone + Ord + Hash> Queue<K> {
     /// Takes the next due key, which then counts as being worked on.
     pub(super) fn pop(&mut self, now: Instant) -> Option<K> {
         self.wake(now);
-        // Frees the room that a check of all records took.
+        // Release the memory that a full resync allocated.
         self.items.shrink_to(self.items.len().max(16) * 4);
         let is_status_turn =
-            matches!(self.last, Class::Answers | Class::Status) && self.next_status <= now + STATUS_TOLERANCE;
-        let first = |ready: &BTreeMap<(Class, u64), K>| {
-            let from = |class| ready.range((class, 0)..).next().map(|(position, _)| *position);
+            matches!(self.last, Priority::Answers | Priority::Status) && self.next_status <= now + STATUS_TOLERANCE;
+        let first = |ready: &BTreeMap<(Priority, u64), K>| {
+            let from = |priority| ready.range((priority, 0)..).next().map(|(position, _)| *position);
             let preferred = if is_status_turn {
-                from(Class::AnswerStatus)
-                    .filter(|(class, _)| *class == Class::AnswerStatus)
-                    .or(from(Class::RecordStatus))
+                from(Priority::AnswerStatus)
+                    .filter(|(priority, _)| *priority == Priority::AnswerStatus)
+                    .or(from(Priority::RecordStatus))
             } else {
-                from(Class::Answers).filter(|_| self.last < Class::Answers)
+                from(Priority::Answers).filter(|_| self.last < Priority::Answers)
             };
-            preferred.or(from(Class::Shared))
+            preferred.or(from(Priority::Shared))
         };
         let (new, failed) = (first(&self.ready.new), first(&self.ready.failed));
-        let failed = failed.filter(|_| self.retries < self.most_retries && (new.is_none() || self.is_retrys_turn));
+        let failed = failed.filter(|_| self.retries < self.max_retries && (new.is_none() || self.is_retry_turn));
         let is_retry = failed.is_some();
         let next = failed.or(new)?;
         let ready = if is_retry { &mut self.ready.failed } else { &mut self.ready.new };
         let key = ready.remove(&next)?;
         self.retries += usize::from(is_retry);
-        self.is_retrys_turn = !is_retry && !self.ready.failed.is_empty();
+        self.is_retry_turn = !is_retry && !self.ready.failed.is_empty();
         self.last = next.0;
-        if is_status_turn && matches!(self.last, Class::AnswerStatus | Class::RecordStatus) {
+        if is_status_turn && matches!(self.last, Priority::AnswerStatus | Priority::RecordStatus) {
             self.next_status = self.next_status.max(now) + self.status_interval;
         }
         if let Some(item) = self.items.get_mut(&key) {
@@ -211,26 +211,26 @@ impl<K: Clone + Ord + Hash> Queue<K> {
         Some(key)
     }
 
-    /// The class of a key that is waiting, being worked on or resting.
-    pub(super) fn class(&self, key: &K) -> Option<Class> {
-        self.items.get(key).map(|item| item.class)
+    /// The priority of a key that is queued, in flight or cooling down.
+    pub(super) fn priority(&self, key: &K) -> Option<Priority> {
+        self.items.get(key).map(|item| item.priority)
     }
 
-    /// Marks a key as done; it is not due again for `rest`.
-    pub(super) fn done(&mut self, key: &K, rest: Duration, now: Instant) {
+    /// Marks a key as done; it is not due again for `cooldown`.
+    pub(super) fn done(&mut self, key: &K, cooldown: Duration, now: Instant) {
         let Some(item) = self.items.get_mut(key) else { return };
         self.retries -= usize::from(item.failures > 0);
         item.failures = 0;
-        let until = now + rest;
+        let until = now + cooldown;
         match item.state {
-            State::WorkingAgain(class) => {
-                (item.class, item.since, item.state) = (class, now, State::Later(until));
+            State::WorkingAgain(priority) => {
+                (item.priority, item.since, item.state) = (priority, now, State::Later(until));
             }
-            _ if rest.is_zero() => {
+            _ if cooldown.is_zero() => {
                 self.items.remove(key);
                 return;
             }
-            _ => item.state = State::Resting(until),
+            _ => item.state = State::Cooling(until),
         }
         self.later.insert((until, item.number, key.clone()));
     }
@@ -244,26 +244,25 @@ impl<K: Clone + Ord + Hash> Queue<K> {
         let share = self.jitter.hash_one((key, item.failures)) % 512;
         let pause = doubled.mul_f64(0.5 + f64::from(u32::try_from(share).unwrap_or(0)) / 1024.0);
         item.failures = item.failures.saturating_add(1);
-        // Behind those that wait: one that fails again and again must not keep them back.
+        // Move it to the back, so that a key that keeps failing does not block others.
         self.numbers += 1;
         item.number = self.numbers;
-        if let State::WorkingAgain(class) = item.state {
-            item.class = item.class.min(class);
+        if let State::WorkingAgain(priority) = item.state {
+            item.priority = item.priority.min(priority);
         }
         let until = now + pause.max(at_least);
         item.state = State::Later(until);
         self.later.insert((until, item.number, key.clone()));
     }
 
-    /// Marks a key as not possible now, which is not a failure; it is due again after `pause`, or, if it is added, after
-    /// `rest`.
-    pub(super) fn postpone(&mut self, key: &K, rest: Duration, pause: Duration, now: Instant) {
+    /// Postpones a key without counting a failure. It is due after `pause`, or after `cooldown` if it is added again.
+    pub(super) fn postpone(&mut self, key: &K, cooldown: Duration, pause: Duration, now: Instant) {
         let Some(item) = self.items.get_mut(key) else { return };
         self.retries -= usize::from(item.failures > 0);
         item.failures = 0;
-        let (from, until) = (now + rest.max(REST), now + pause);
-        let due = if let State::WorkingAgain(class) = item.state {
-            (item.class, item.state) = (class, State::Later(from));
+        let (from, until) = (now + cooldown.max(COOLDOWN), now + pause);
+        let due = if let State::WorkingAgain(priority) = item.state {
+            (item.priority, item.state) = (priority, State::Later(from));
             from
         } else {
             item.state = State::Idle(from, until);
@@ -272,9 +271,8 @@ impl<K: Clone + Ord + Hash> Queue<K> {
         self.later.insert((due, item.number, key.clone()));
     }
 
-    /// Makes all keys due that wait after failures, because the cause seems to be gone. Those that fail once more wait
-    /// longer all the same.
-    pub(super) fn hurry(&mut self, now: Instant) {
+    /// Makes all failed keys due now, because the cause seems to be gone. Their failure counts are kept.
+    pub(super) fn retry_now(&mut self, now: Instant) {
         for (key, item) in &mut self.items {
             if let (State::Later(until), 1..) = (item.state, item.failures) {
                 self.later.remove(&(until, item.number, key.clone()));
@@ -284,24 +282,24 @@ impl<K: Clone + Ord + Hash> Queue<K> {
         }
     }
 
-    /// When the next key is due, which may be in the past; none if no key is wanted.
+    /// When the next key is due, which may be in the past; `None` if the queue is empty.
     pub(super) fn due(&self) -> Option<Instant> {
-        let failed = self.ready.failed.first_key_value().filter(|_| self.retries < self.most_retries);
-        if let Some(((class, number), key)) = self.ready.new.first_key_value().or(failed) {
-            debug_assert!(self.items.get(key).is_some_and(|item| (item.class, item.number) == (*class, *number)));
+        let failed = self.ready.failed.first_key_value().filter(|_| self.retries < self.max_retries);
+        if let Some(((priority, number), key)) = self.ready.new.first_key_value().or(failed) {
+            debug_assert!(self.items.get(key).is_some_and(|item| (item.priority, item.number) == (*priority, *number)));
             return self.items.get(key).map(|item| item.since);
         }
         self.later.first().map(|(at, _, _)| *at)
     }
 
-    /// The number of wanted keys with the label of a class.
-    pub(super) fn waiting(&self, class: Class) -> usize {
-        self.items.values().filter(|item| item.class.label() == class.label() && item.is_wanted()).count()
+    /// The number of queued keys that share this priority's metric label.
+    pub(super) fn waiting(&self, priority: Priority) -> usize {
+        self.items.values().filter(|item| item.priority.label() == priority.label() && item.is_queued()).count()
     }
 
-    /// Since when the longest-waiting key has been wanted.
+    /// When the oldest waiting key was queued.
     pub(super) fn oldest(&self) -> Option<Instant> {
-        self.items.values().filter(|item| item.is_wanted()).map(|item| item.since).min()
+        self.items.values().filter(|item| item.is_queued()).map(|item| item.since).min()
     }
 
     /// Forgets all keys. Work in progress then ends without effect on the queue.
@@ -322,9 +320,9 @@ impl<K: Clone + Ord + Hash> Queue<K> {
             match item.state {
                 State::Later(_) | State::Idle(..) => {
                     item.state = State::Ready;
-                    self.ready.of(item).insert((item.class, item.number), key);
+                    self.ready.of(item).insert((item.priority, item.number), key);
                 }
-                State::Resting(_) => {
+                State::Cooling(_) => {
                     self.items.remove(&key);
                 }
                 State::Ready | State::Working | State::WorkingAgain(_) => {}
@@ -334,8 +332,8 @@ impl<K: Clone + Ord + Hash> Queue<K> {
 }
 
 impl Item {
-    fn is_wanted(&self) -> bool {
-        !matches!(self.state, State::Resting(_) | State::Idle(..) | State::Working)
+    fn is_queued(&self) -> bool {
+        !matches!(self.state, State::Cooling(_) | State::Idle(..) | State::Working)
     }
 }
 
@@ -343,31 +341,33 @@ impl Item {
 mod tests {
     use super::*;
 
-    fn queue(keys: &[(&'static str, Class)], now: Instant) -> Queue<&'static str> {
+    fn queue(keys: &[(&'static str, Priority)], now: Instant) -> Queue<&'static str> {
         let mut queue = Queue::new(1, 50);
-        for (key, class) in keys {
-            queue.add(*key, *class, now);
+        for (key, priority) in keys {
+            queue.add(*key, *priority, now);
         }
         queue
     }
 
     #[test]
-    fn answers_go_before_statuses_and_each_class_in_its_order() {
+    fn keys_are_ordered_by_priority_and_then_by_arrival() {
         let now = Instant::now();
-        let mut queue =
-            queue(&[("s1", Class::Status), ("s2", Class::Status), ("a1", Class::Answers), ("r", Class::Refresh)], now);
-        queue.add("s2", Class::Answers, now);
-        queue.add("a1", Class::Status, now);
+        let mut queue = queue(
+            &[("s1", Priority::Status), ("s2", Priority::Status), ("a1", Priority::Answers), ("r", Priority::Refresh)],
+            now,
+        );
+        queue.add("s2", Priority::Answers, now);
+        queue.add("a1", Priority::Status, now);
         let order: Vec<_> = std::iter::from_fn(|| queue.pop(now)).collect();
         assert_eq!(order, ["r", "s2", "a1", "s1"]);
     }
 
     #[test]
-    fn what_others_act_on_goes_first_and_leaves_records_every_second_turn() {
+    fn shared_state_comes_first_and_alternates_with_records() {
         let now = Instant::now();
-        let mut queue = queue(&[("a1", Class::Answers), ("a2", Class::Answers), ("a3", Class::Answers)], now);
-        for (key, class) in [("r", Class::Refresh), ("c1", Class::Shared), ("c2", Class::Shared)] {
-            queue.add(key, class, now);
+        let mut queue = queue(&[("a1", Priority::Answers), ("a2", Priority::Answers), ("a3", Priority::Answers)], now);
+        for (key, priority) in [("r", Priority::Refresh), ("c1", Priority::Shared), ("c2", Priority::Shared)] {
+            queue.add(key, priority, now);
         }
         let order: Vec<_> = std::iter::from_fn(|| queue.pop(now)).collect();
         assert_eq!(order, ["c1", "a1", "c2", "a2", "r", "a3"]);
@@ -378,7 +378,7 @@ mod tests {
         for (millis_per_write, expected) in [(5, 125..=131), (20, 500..=500), (200, 500..=500)] {
             let (mut queue, start) = (Queue::new(1, 50), Instant::now());
             for key in 0..2000 {
-                queue.add(key, if key < 1000 { Class::AnswerStatus } else { Class::Answers }, start);
+                queue.add(key, if key < 1000 { Priority::AnswerStatus } else { Priority::Answers }, start);
             }
             let keys = (0..1000).filter_map(|turn| queue.pop(start + Duration::from_millis(turn * millis_per_write)));
             let statuses = keys.filter(|key| *key < 1000).count();
@@ -387,43 +387,43 @@ mod tests {
     }
 
     #[test]
-    fn what_changes_while_it_is_written_is_written_once_more_after_a_rest() {
+    fn a_key_added_in_flight_runs_once_more_after_the_cooldown() {
         let now = Instant::now();
-        let mut queue = queue(&[("a", Class::Answers)], now);
+        let mut queue = queue(&[("a", Priority::Answers)], now);
         assert_eq!(queue.pop(now), Some("a"));
         for _ in 0..10 {
-            queue.add("a", Class::Answers, now);
+            queue.add("a", Priority::Answers, now);
         }
-        queue.done(&"a", REST, now);
+        queue.done(&"a", COOLDOWN, now);
         assert_eq!(queue.pop(now), None);
-        assert_eq!(queue.due(), Some(now + REST));
-        assert_eq!(queue.pop(now + REST), Some("a"));
-        queue.done(&"a", REST, now + REST);
-        assert_eq!(queue.pop(now + REST * 3), None);
-        assert_eq!(queue.due(), None, "nothing is left of a key that rested");
+        assert_eq!(queue.due(), Some(now + COOLDOWN));
+        assert_eq!(queue.pop(now + COOLDOWN), Some("a"));
+        queue.done(&"a", COOLDOWN, now + COOLDOWN);
+        assert_eq!(queue.pop(now + COOLDOWN * 3), None);
+        assert_eq!(queue.due(), None, "the key is removed after its cooldown");
     }
 
     #[test]
-    fn what_is_wanted_during_its_rest_waits_for_the_end_of_it() {
+    fn a_key_added_during_its_cooldown_waits() {
         let now = Instant::now();
-        let mut queue = queue(&[("a", Class::Answers)], now);
+        let mut queue = queue(&[("a", Priority::Answers)], now);
         queue.pop(now);
-        queue.done(&"a", REST, now);
-        queue.add("a", Class::Status, now + REST / 2);
-        assert_eq!(queue.waiting(Class::Status), 1);
-        assert_eq!(queue.pop(now + REST / 2), None);
-        assert_eq!(queue.pop(now + REST), Some("a"));
+        queue.done(&"a", COOLDOWN, now);
+        queue.add("a", Priority::Status, now + COOLDOWN / 2);
+        assert_eq!(queue.waiting(Priority::Status), 1);
+        assert_eq!(queue.pop(now + COOLDOWN / 2), None);
+        assert_eq!(queue.pop(now + COOLDOWN), Some("a"));
     }
 
     #[test]
-    fn failures_pause_longer_each_time_up_to_a_limit_and_are_never_forgotten() {
+    fn backoff_grows_to_a_limit_and_retries_never_end() {
         let mut now = Instant::now();
-        let mut queue = queue(&[("a", Class::Answers)], now);
+        let mut queue = queue(&[("a", Priority::Answers)], now);
         let mut pauses = Vec::new();
         for _ in 0..15 {
             assert_eq!(queue.pop(now), Some("a"));
             queue.retry(&"a", Duration::ZERO, now);
-            let due = queue.due().expect("it is wanted still");
+            let due = queue.due().expect("it is still queued");
             pauses.push(due - now);
             now = due;
         }
@@ -434,72 +434,72 @@ mod tests {
     }
 
     #[test]
-    fn a_change_does_not_shorten_the_pause_after_a_failure_and_the_end_of_the_cause_does() {
+    fn recovery_ends_the_backoff_but_a_change_does_not() {
         let now = Instant::now();
-        let mut queue = queue(&[("a", Class::Status)], now);
+        let mut queue = queue(&[("a", Priority::Status)], now);
         queue.pop(now);
         queue.retry(&"a", Duration::from_secs(30), now);
-        queue.add("a", Class::Answers, now);
+        queue.add("a", Priority::Answers, now);
         assert_eq!(queue.pop(now + Duration::from_secs(29)), None);
-        queue.hurry(now + Duration::from_secs(29));
+        queue.retry_now(now + Duration::from_secs(29));
         assert_eq!(queue.pop(now + Duration::from_secs(29)), Some("a"));
     }
 
     #[test]
-    fn one_that_fails_again_and_again_keeps_nobody_back() {
+    fn a_failing_key_does_not_block_others() {
         let now = Instant::now();
-        let mut queue = queue(&[("a", Class::Status), ("b", Class::Status)], now);
+        let mut queue = queue(&[("a", Priority::Status), ("b", Priority::Status)], now);
         assert_eq!(queue.pop(now), Some("a"));
         queue.retry(&"a", Duration::ZERO, now);
-        queue.hurry(now);
+        queue.retry_now(now);
         assert_eq!([queue.pop(now), queue.pop(now)], [Some("b"), Some("a")]);
     }
 
     #[test]
-    fn those_that_failed_never_take_every_place_and_take_turns_with_the_others() {
+    fn retries_are_limited_and_alternate_with_new_keys() {
         let now = Instant::now();
-        let mut queue = queue(&[("a", Class::Answers), ("b", Class::Answers), ("c", Class::Answers)], now);
+        let mut queue = queue(&[("a", Priority::Answers), ("b", Priority::Answers), ("c", Priority::Answers)], now);
         for key in ["a", "b", "c"] {
             assert_eq!(queue.pop(now), Some(key));
             queue.retry(&key, Duration::ZERO, now);
         }
-        queue.hurry(now);
+        queue.retry_now(now);
         assert_eq!(queue.pop(now), Some("a"));
-        assert_eq!((queue.pop(now), queue.due()), (None, None), "one place is theirs");
+        assert_eq!((queue.pop(now), queue.due()), (None, None), "only one retry is in flight");
         for key in ["s1", "s2"] {
-            queue.add(key, Class::Status, now);
+            queue.add(key, Priority::Status, now);
         }
         assert_eq!([queue.pop(now), queue.pop(now)], [Some("s1"), Some("s2")]);
-        queue.add("s3", Class::Status, now);
+        queue.add("s3", Priority::Status, now);
         queue.done(&"a", Duration::ZERO, now);
         assert_eq!([queue.pop(now), queue.pop(now)], [Some("b"), Some("s3")]);
     }
 
     #[test]
-    fn what_cannot_be_done_now_is_looked_at_again_then_or_when_it_changes() {
+    fn a_postponed_key_is_due_after_its_delay_or_a_change() {
         let now = Instant::now();
-        let mut queue = queue(&[("a", Class::Status), ("b", Class::Status)], now);
+        let mut queue = queue(&[("a", Priority::Status), ("b", Priority::Status)], now);
         for key in ["a", "b"] {
             queue.pop(now);
             queue.postpone(&key, Duration::ZERO, Duration::from_mins(10), now);
         }
         assert_eq!((queue.pop(now), queue.oldest()), (None, None));
-        queue.add("b", Class::Answers, now);
+        queue.add("b", Priority::Answers, now);
         assert_eq!(queue.pop(now), None, "it may change a thousand times a second");
-        assert_eq!(queue.pop(now + REST), Some("b"));
+        assert_eq!(queue.pop(now + COOLDOWN), Some("b"));
         queue.done(&"b", Duration::ZERO, now);
         assert_eq!(queue.pop(now + Duration::from_mins(10)), Some("a"));
         assert_eq!(queue.pop(now + Duration::from_mins(10)), None);
     }
 
     #[test]
-    fn the_oldest_is_told_from_when_it_was_wanted_first() {
+    fn age_counts_from_the_first_addition() {
         let now = Instant::now();
-        let mut queue = queue(&[("a", Class::Status)], now);
-        queue.add("a", Class::Answers, now + REST);
-        queue.add("b", Class::Answers, now + REST);
+        let mut queue = queue(&[("a", Priority::Status)], now);
+        queue.add("a", Priority::Answers, now + COOLDOWN);
+        queue.add("b", Priority::Answers, now + COOLDOWN);
         assert_eq!(queue.oldest(), Some(now));
-        assert_eq!(queue.waiting(Class::Answers), 2);
+        assert_eq!(queue.waiting(Priority::Answers), 2);
         queue.clear();
         assert_eq!((queue.oldest(), queue.due()), (None, None));
     }

@@ -10,9 +10,9 @@ use std::{
 
 use tokio::time::Instant;
 
-/// Paced requests that may go at once after a quiet time.
+/// The number of paced requests that may be sent at once after an idle period.
 const PACED_AT_ONCE: u32 = 10;
-/// A burst may use the unused rate of this long.
+/// The period over which unused rate accumulates for bursts.
 const RESERVE: Duration = Duration::from_mins(5);
 
 /// How a request is limited.
@@ -39,7 +39,7 @@ impl RateLimiter {
     }
 
     /// Waits until the next request is allowed. Returns whether it had to wait.
-    pub(super) async fn turn(&self, pace: Pace) -> bool {
+    pub(super) async fn acquire(&self, pace: Pace) -> bool {
         let wait = self.reserve(pace, Instant::now());
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
@@ -68,7 +68,7 @@ mod tests {
         let millis = async |pace, writes| {
             let start = Instant::now();
             for _ in 0..writes {
-                rate_limiter.turn(pace).await;
+                rate_limiter.acquire(pace).await;
             }
             start.elapsed().as_millis()
         };

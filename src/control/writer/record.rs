@@ -10,17 +10,17 @@ use mcdns_model::{NamespacedName, RecordId, RecordKind, Requester, site::config:
 use serde_json::{Value, json};
 
 use super::{
+    cache::Effect,
     discovered::{self, amend},
-    jobs::{End, Shared, Subject, label, place, resource},
-    ledger::Effect,
+    jobs::{ApplyRequest, JobResult, Shared, api_path, label, resource},
 };
 use crate::{
     MANAGER, Notice, RecordObjects, Regarding,
-    host::{ApiError, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, Place},
+    host::{ApiError, ApiPath, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS},
     time,
 };
 
-/// Pause before a record that may only be unknown yet is looked at again.
+/// The delay before a missing record is checked again during the initial sync.
 const UNTIL_COMPLETE: Duration = Duration::from_secs(5);
 
 /// Kinds of DNSEndpoints.
@@ -38,7 +38,7 @@ pub(super) fn endpoint_key(kind: StandingKind, key: &RecordId) -> StandingKey {
     StandingKey { kind, namespace: key.name.namespace.to_string(), name: key.endpoint_name().unwrap_or_default() }
 }
 
-/// The record that a status or a DNSEndpoint belongs to by its name; none if the name does not fit.
+/// The record that a status or a DNSEndpoint belongs to by its name; `None` if the name does not fit.
 pub(super) fn record_of(key: &StandingKey) -> Option<RecordId> {
     let (kind, name) = match key.kind {
         StandingKind::ServiceRecordStatus => (RecordKind::Service, key.name.as_str()),
@@ -54,33 +54,37 @@ pub(super) fn record_of(key: &StandingKey) -> Option<RecordId> {
 }
 
 /// Reconciles the DNSEndpoints of a record. Also returns whether [`reconcile_status`] has to follow.
-pub(super) async fn reconcile(shared: &Shared, key: &RecordId) -> (End, bool) {
-    // While only other sites have the record, its DNSEndpoint is in the system namespace. A new one precedes a deletion.
+pub(super) async fn reconcile(shared: &Shared, key: &RecordId) -> (JobResult, bool) {
+    // While only other sites have the record, its DNSEndpoint is in the system namespace. When it moves, the new
+    // DNSEndpoint is written before the old is deleted.
     let remote = key.system_endpoint_name();
     let Some(objects) = shared.desired.objects(key) else {
-        let end = discovered::reconcile(shared, &remote).await;
-        return (end.worse(clean_up(shared, key).await), false);
+        let job_result = discovered::reconcile(shared, &remote).await;
+        return (job_result.worse(clean_up(shared, key).await), false);
     };
-    let mut end = End::Done(Duration::ZERO);
+    let mut job_result = JobResult::Done(Duration::ZERO);
     let current = || shared.desired.objects(key).map(|objects| (objects.endpoints, objects.unsettled));
     let amended = objects.unsettled.then(|| key.system_endpoint_name()).filter(|name| shared.desired.is_amended(name));
     for endpoint in &objects.endpoints {
         if let Some((name, kind)) = amended.as_ref().zip(endpoint_kind(endpoint))
             && let Some(outcome) = amend(shared, &endpoint_key(kind, key), name, &endpoint.metadata).await
         {
-            end = end.worse(outcome);
+            job_result = job_result.worse(outcome);
         }
-        end = end.worse(reconcile_endpoint(shared, endpoint, objects.unsettled, &current).await);
-        if matches!(&end, End::Failed(error) if error.is_of_the_server() || matches!(error, ApiError::NotHolder)) {
-            return (end, false);
+        job_result = job_result.worse(reconcile_endpoint(shared, endpoint, objects.unsettled, &current).await);
+        if matches!(&job_result, JobResult::Failed(error) if error.is_server_wide() || matches!(error, ApiError::NotHolder))
+        {
+            return (job_result, false);
         }
     }
-    if matches!(end, End::Done(_)) && (objects.endpoints.is_empty() || discovered::exists(shared, &remote)) {
-        end = end.worse(discovered::reconcile(shared, &remote).await);
+    if matches!(job_result, JobResult::Done(_)) && (objects.endpoints.is_empty() || discovered::exists(shared, &remote))
+    {
+        job_result = job_result.worse(discovered::reconcile(shared, &remote).await);
     }
-    let wanted = |_: Option<&Standing>| Some(status_object(objects.record.clone()));
-    let status = Subject { key: status_key(key), wanted: &wanted, stamp: &stamp_transitions, even_if_equal: false };
-    (end, shared.differs(&status))
+    let desired = |_: Option<&Standing>| Some(status_object(objects.record.clone()));
+    let status =
+        ApplyRequest { key: status_key(key), desired: &desired, stamp: &stamp_transitions, even_if_equal: false };
+    (job_result, shared.differs(&status))
 }
 
 pub(super) fn endpoint_kind(endpoint: &DnsEndpoint) -> Option<StandingKind> {
@@ -98,25 +102,25 @@ pub(super) async fn reconcile_endpoint(
     endpoint: &DnsEndpoint,
     unsettled: bool,
     current: &(dyn Fn() -> Option<(Vec<DnsEndpoint>, bool)> + Sync),
-) -> End {
-    let Some(kind) = endpoint_kind(endpoint) else { return End::Done(Duration::ZERO) };
+) -> JobResult {
+    let Some(kind) = endpoint_kind(endpoint) else { return JobResult::Done(Duration::ZERO) };
     let (namespace, name) = (endpoint.metadata.namespace.clone(), endpoint.metadata.name.clone());
-    let standing = StandingKey { kind, namespace, name };
+    let key = StandingKey { kind, namespace, name };
     let may_write = |before: Option<&Standing>| {
         shared.creates_endpoints() || before.is_some_and(|one| one.manager.as_deref() == Some(MANAGER))
     };
-    if !may_write(shared.state().ledger.standing(&standing)) {
-        shared.state().ledger.settle(&standing);
-        return End::Done(Duration::ZERO);
+    if !may_write(shared.state().cache.existing(&key)) {
+        shared.state().cache.forget_if_absent(&key);
+        return JobResult::Done(Duration::ZERO);
     }
-    match discovered::is_taken(shared, &standing).await {
+    match discovered::is_taken(shared, &key).await {
         Ok(false) => {}
-        Ok(true) => return leave_alone(shared, &standing),
-        Err(error) => return End::Failed(error),
+        Ok(true) => return report_name_taken(shared, &key),
+        Err(error) => return JobResult::Failed(error),
     }
     // The object computed for the whole record is used for the first comparison, which is usually the only one.
     let is_fresh = AtomicBool::new(true);
-    let wanted = |before: Option<&Standing>| {
+    let desired = |before: Option<&Standing>| {
         let (object, unsettled) = if is_fresh.swap(false, Ordering::Relaxed) {
             (endpoint_object(endpoint), unsettled)
         } else {
@@ -132,13 +136,13 @@ pub(super) async fn reconcile_endpoint(
             object["metadata"]["uid"] = json!(before.uid);
         }
     };
-    let subject = Subject { key: standing, wanted: &wanted, stamp: &stamp, even_if_equal: false };
-    let applied = shared.reconcile(&subject).await;
-    shared.tell_of_foreign_writes(&subject.key, applied.written.as_ref());
-    applied.end
+    let request = ApplyRequest { key, desired: &desired, stamp: &stamp, even_if_equal: false };
+    let applied = shared.reconcile(&request).await;
+    shared.report_foreign_writes(&request.key, applied.written.as_ref());
+    applied.job_result
 }
 
-fn leave_alone(shared: &Shared, endpoint: &StandingKey) -> End {
+fn report_name_taken(shared: &Shared, endpoint: &StandingKey) -> JobResult {
     shared.recorder.tell(Notice {
         regarding: shared.regarding(endpoint),
         reason: "NameTaken".to_owned(),
@@ -146,12 +150,12 @@ fn leave_alone(shared: &Shared, endpoint: &StandingKey) -> End {
         note: "a record at another site gets no DNSEndpoint here, because this one has its name; rename it".to_owned(),
         is_warning: true,
     });
-    shared.state().ledger.settle(endpoint);
-    End::Done(Duration::ZERO)
+    shared.state().cache.forget_if_absent(endpoint);
+    JobResult::Done(Duration::ZERO)
 }
 
-/// The list is present even if it is empty: without it, endpoints of another field manager, such as KubeFed, would
-/// stay.
+/// The DNSEndpoint to apply. An empty list is explicit, so that it replaces the endpoints of another field manager,
+/// such as KubeFed.
 fn endpoint_object(endpoint: &DnsEndpoint) -> Option<Value> {
     let mut object = serde_json::to_value(endpoint).ok()?;
     if object["spec"]["endpoints"].is_null() {
@@ -171,41 +175,42 @@ fn status_object(mut record: Value) -> Value {
     record
 }
 
-pub(super) async fn reconcile_status(shared: &Shared, key: &RecordId) -> End {
+pub(super) async fn reconcile_status(shared: &Shared, key: &RecordId) -> JobResult {
     let Some(objects) = &shared.desired.objects(key) else {
-        shared.state().ledger.settle(&status_key(key));
-        return End::Done(Duration::ZERO);
+        shared.state().cache.forget_if_absent(&status_key(key));
+        return JobResult::Done(Duration::ZERO);
     };
     let is_fresh = AtomicBool::new(true);
-    let wanted = |_: Option<&Standing>| {
+    let desired = |_: Option<&Standing>| {
         if is_fresh.swap(false, Ordering::Relaxed) {
             return Some(status_object(objects.record.clone()));
         }
         Some(status_object(shared.desired.objects(key)?.record))
     };
-    let subject = Subject { key: status_key(key), wanted: &wanted, stamp: &stamp_transitions, even_if_equal: false };
-    let applied = shared.reconcile(&subject).await;
-    shared.tell_of_foreign_writes(&subject.key, applied.written.as_ref());
+    let request =
+        ApplyRequest { key: status_key(key), desired: &desired, stamp: &stamp_transitions, even_if_equal: false };
+    let applied = shared.reconcile(&request).await;
+    shared.report_foreign_writes(&request.key, applied.written.as_ref());
     if let Some((effect, before)) = &applied.written
         && *effect != Effect::None
     {
-        tell_of_warnings(shared, &subject.key, objects, before.as_ref());
+        report_warnings(shared, &request.key, objects, before.as_ref());
     }
-    applied.end
+    applied.job_result
 }
 
-/// Each condition keeps the time of its last transition as long as its status stays.
+/// Sets `lastTransitionTime` of each condition, keeping the previous time if its status is unchanged.
 pub(super) fn stamp_transitions(object: &mut Value, before: Option<&Standing>) {
     let now = time::now();
     keep_transitions(object, before, |_| now.clone());
 }
 
-/// The same, with the time of a new status by type of condition.
+/// Like [`stamp_transitions`]; `new` gives the time of a transition by condition type.
 pub(super) fn keep_transitions(object: &mut Value, before: Option<&Standing>, new: impl Fn(&str) -> String) {
-    // An index would add what is not there, and the server may not know it.
+    // Indexing would insert a missing `conditions`, which the CRD may not declare.
     let conditions = object.pointer_mut("/status/conditions").and_then(Value::as_array_mut);
     for condition in conditions.into_iter().flatten() {
-        let kept = before.into_iter().flat_map(|standing| &standing.kept.conditions);
+        let kept = before.into_iter().flat_map(|existing| &existing.kept.conditions);
         let mut kept = kept.filter(|one| condition["type"] == one.kind.as_str());
         let since = kept.find(|one| condition["status"] == one.status.as_str()).and_then(|one| one.since.as_deref());
         let since = since.map_or_else(|| new(condition["type"].as_str().unwrap_or_default()), str::to_owned);
@@ -214,19 +219,19 @@ pub(super) fn keep_transitions(object: &mut Value, before: Option<&Standing>, ne
 }
 
 /// Writes Events for conditions that have become bad.
-fn tell_of_warnings(shared: &Shared, key: &StandingKey, objects: &RecordObjects, before: Option<&Standing>) {
+fn report_warnings(shared: &Shared, key: &StandingKey, objects: &RecordObjects, before: Option<&Standing>) {
     let status = |condition: &str| {
         let conditions = objects.record["status"]["conditions"].as_array().into_iter().flatten();
         let mut conditions = conditions.into_iter().filter(|one| one["type"] == condition);
         conditions.next().and_then(|one| one["status"].as_str())
     };
     for warning in &objects.warnings {
-        let mut kept = before.into_iter().flat_map(|standing| &standing.kept.conditions);
+        let mut kept = before.into_iter().flat_map(|existing| &existing.kept.conditions);
         let was = kept.find(|one| *one.kind == *warning.condition);
         let is_known = was.is_some_and(|was| {
             Some(was.status.as_str()) == status(&warning.condition) && *was.reason == *warning.reason
         });
-        // A new record has no targets until its services have them; only to lose the last one is news.
+        // A new record starts without targets, so only losing the last target gets an Event.
         let had_targets = was.is_some_and(|was| was.status == "True");
         if is_known || warning.condition == "Ready" && !had_targets {
             continue;
@@ -242,39 +247,39 @@ fn tell_of_warnings(shared: &Shared, key: &StandingKey, objects: &RecordObjects,
 }
 
 /// Deletes the DNSEndpoints of a record that is gone.
-async fn clean_up(shared: &Shared, key: &RecordId) -> End {
+async fn clean_up(shared: &Shared, key: &RecordId) -> JobResult {
     if !shared.desired.is_complete() {
-        // A record that the host has is looked at again once it is known here.
-        let is_there = shared.state().ledger.stays(&status_key(key));
-        return if is_there { End::Done(Duration::ZERO) } else { End::Later(UNTIL_COMPLETE) };
+        // A record that exists in the host is queued again when the engine has read it.
+        let is_there = shared.state().cache.is_live(&status_key(key));
+        return if is_there { JobResult::Done(Duration::ZERO) } else { JobResult::Later(UNTIL_COMPLETE) };
     }
-    let mut end = End::Done(Duration::ZERO);
+    let mut job_result = JobResult::Done(Duration::ZERO);
     for kind in ENDPOINT_KINDS {
         let endpoint = endpoint_key(kind, key);
         let outcome = match orphan(shared, key, &endpoint) {
-            Some(standing) => remove(shared, key, &endpoint, standing).await,
+            Some(existing) => remove(shared, key, &endpoint, existing).await,
             None => Ok(()),
         };
         if let Err(error) = outcome {
-            // Who may not delete may still write.
+            // Do not pause the kind: writes may be permitted even if deletion is not.
             shared.report(&endpoint, &error);
-            end = end.worse(End::Failed(error));
+            job_result = job_result.worse(JobResult::Failed(error));
         }
-        shared.state().ledger.settle(&endpoint);
+        shared.state().cache.forget_if_absent(&endpoint);
     }
-    shared.state().ledger.settle(&status_key(key));
-    end
+    shared.state().cache.forget_if_absent(&status_key(key));
+    job_result
 }
 
-/// True if the DNSEndpoint was kept for a record whose loss is held, and this process does not know what became of
-/// that: it began after the record was gone, without the state directory that knew. Says so to a person.
-pub(super) fn is_of_unknown_hold(shared: &Shared, key: &RecordId, endpoint: &StandingKey, standing: &Standing) -> bool {
-    if !standing.is_ours_without_owner() || shared.state().held_records.contains(key) {
+/// Whether the DNSEndpoint was kept for a held deletion that this process knows nothing about, because it started later
+/// and without the state directory. If so, writes an Event for the operator.
+pub(super) fn is_of_unknown_hold(shared: &Shared, key: &RecordId, endpoint: &StandingKey, existing: &Standing) -> bool {
+    if !existing.is_ours_without_owner() || shared.state().held_records.contains(key) {
         return false;
     }
     let StandingKey { namespace, name, .. } = endpoint;
     shared.recorder.tell(Notice {
-        regarding: Regarding { uid: Some(standing.uid.clone()), ..shared.regarding(endpoint) },
+        regarding: Regarding { uid: Some(existing.uid.clone()), ..shared.regarding(endpoint) },
         reason: "OrphanKept".to_owned(),
         about: "".into(),
         note: format!(
@@ -288,40 +293,40 @@ pub(super) fn is_of_unknown_hold(shared: &Shared, key: &RecordId, endpoint: &Sta
     true
 }
 
-/// The existing DNSEndpoint if it is orphaned: it is ours, and neither the engine nor the watch, both complete, has its
-/// record.
+/// Returns the DNSEndpoint if it is orphaned: mcdns owns it, and its record is in neither the engine nor the synced
+/// watch.
 fn orphan(shared: &Shared, key: &RecordId, endpoint: &StandingKey) -> Option<Standing> {
     let state = shared.state();
     let status = status_key(key);
-    if !state.ledger.is_complete(endpoint.kind) || !state.ledger.is_complete(status.kind) {
+    if !state.cache.is_complete(endpoint.kind) || !state.cache.is_complete(status.kind) {
         return None;
     }
-    if state.ledger.stays(&status) {
+    if state.cache.is_live(&status) {
         return None;
     }
-    let standing = state.ledger.standing(endpoint).filter(|standing| is_ours(standing, key))?.clone();
+    let existing = state.cache.existing(endpoint).filter(|existing| is_owned(existing, key))?.clone();
     drop(state);
-    (!is_of_unknown_hold(shared, key, endpoint, &standing)).then_some(standing)
+    (!is_of_unknown_hold(shared, key, endpoint, &existing)).then_some(existing)
 }
 
-/// Whether a DNSEndpoint is ours, for which the name alone is not enough.
-pub(super) fn is_ours(standing: &Standing, key: &RecordId) -> bool {
+/// Whether mcdns owns a DNSEndpoint. A matching name is not enough.
+pub(super) fn is_owned(existing: &Standing, key: &RecordId) -> bool {
     let kind = key.kind_name();
-    let owned = standing.owners.iter().any(|owner| {
+    let owned = existing.owners.iter().any(|owner| {
         let group = owner.api_version.split_once('/').map(|(group, _)| group);
         group == Some(ENDPOINTS.group) && owner.kind == kind && *owner.name == *key.name.name
     });
-    owned || standing.is_ours_without_owner()
+    owned || existing.is_ours_without_owner()
 }
 
 async fn remove(
     shared: &Shared,
     key: &RecordId,
     endpoint: &StandingKey,
-    mut standing: Standing,
+    mut existing: Standing,
 ) -> Result<(), ApiError> {
     let status = status_key(key);
-    let record = Place::object(resource(status.kind), &status.namespace, &status.name);
+    let record = ApiPath::object(resource(status.kind), &status.namespace, &status.name);
     match shared.host.read(record, shared.permit().await?).await {
         Err(ApiError::NotFound) => {}
         Ok(record) if record["metadata"]["deletionTimestamp"].is_string() => {}
@@ -333,32 +338,32 @@ async fn remove(
     if shared.desired.objects(key).is_some() {
         return Ok(());
     }
-    let mut outcome = shared.host.delete(place(endpoint), &standing.uid, &standing.resource_version, limit).await;
+    let mut outcome = shared.host.delete(api_path(endpoint), &existing.uid, &existing.resource_version, limit).await;
     if matches!(outcome, Err(ApiError::Conflict { .. })) {
-        // It has changed since it was seen; decide again by its current state whether it is ours.
+        // The object has changed, so check its ownership again.
         shared.read(endpoint).await?;
         let Some(now) = orphan(shared, key, endpoint) else { return Ok(()) };
-        standing = now;
+        existing = now;
         let limit = shared.permit().await?;
-        outcome = shared.host.delete(place(endpoint), &standing.uid, &standing.resource_version, limit).await;
+        outcome = shared.host.delete(api_path(endpoint), &existing.uid, &existing.resource_version, limit).await;
     }
     match outcome {
         Ok(_) => {}
         Err(ApiError::NotFound) => {
-            shared.state().ledger.forget(endpoint);
+            shared.state().cache.forget(endpoint);
             return Ok(());
         }
         Err(error) => return Err(error),
     }
     shared.count(endpoint.kind, "deleted");
     shared.recorder.tell(Notice {
-        regarding: Regarding { uid: Some(standing.uid), ..shared.regarding(endpoint) },
+        regarding: Regarding { uid: Some(existing.uid), ..shared.regarding(endpoint) },
         reason: "OrphanRemoved".to_owned(),
         about: "".into(),
         note: format!("{key} is gone, and its DNSEndpoint with it"),
         is_warning: false,
     });
-    shared.state().ledger.forget(endpoint);
+    shared.state().cache.forget(endpoint);
     tracing::info!(kind = label(endpoint.kind), namespace = endpoint.namespace, name = endpoint.name, "removed");
     Ok(())
 }
@@ -373,7 +378,7 @@ mod tests {
         StandingKey { kind, namespace: "shop".to_owned(), name: name.to_owned() }
     }
 
-    fn standing(owners: Vec<OwnerReference>, manager: &str) -> Standing {
+    fn existing(owners: Vec<OwnerReference>, manager: &str) -> Standing {
         Standing {
             uid: String::new(),
             resource_version: "1".into(),
@@ -386,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dnsendpoint_belongs_to_the_record_that_its_name_says() {
+    fn the_record_is_derived_from_the_dnsendpoint_name() {
         let record = record_of(&key(StandingKind::Endpoint, "ingress-service-web")).expect("a record");
         assert_eq!(record, RecordId::object(RecordKind::Ingress, NamespacedName::new("shop", "service-web")));
         assert_eq!(record.endpoint_name().as_deref(), Some("ingress-service-web"));
@@ -395,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dnsendpoint_is_ours_by_its_owner_and_not_by_its_name() {
+    fn ownership_depends_on_the_owner_reference_and_not_the_name() {
         let record = record_of(&key(StandingKind::Endpoint, "service-web")).expect("a record");
         let owner = |group: &str, kind: &str, name: &str| OwnerReference {
             api_version: format!("{group}/v1alpha1"),
@@ -403,22 +408,22 @@ mod tests {
             name: name.to_owned(),
             ..OwnerReference::default()
         };
-        let ours = "multiclusterdns.kubefed.io";
-        assert!(is_ours(&standing(vec![owner(ours, "ServiceDNSRecord", "web")], "hyperfed"), &record));
-        assert!(is_ours(&standing(Vec::new(), MANAGER), &record));
+        let kubefed = "multiclusterdns.kubefed.io";
+        assert!(is_owned(&existing(vec![owner(kubefed, "ServiceDNSRecord", "web")], "hyperfed"), &record));
+        assert!(is_owned(&existing(Vec::new(), MANAGER), &record));
         for owner in [
-            owner(ours, "IngressDNSRecord", "web"),
-            owner(ours, "ServiceDNSRecord", "other"),
+            owner(kubefed, "IngressDNSRecord", "web"),
+            owner(kubefed, "ServiceDNSRecord", "other"),
             owner("example.com", "ServiceDNSRecord", "web"),
         ] {
-            assert!(!is_ours(&standing(vec![owner.clone()], MANAGER), &record), "{owner:?}");
+            assert!(!is_owned(&existing(vec![owner.clone()], MANAGER), &record), "{owner:?}");
         }
-        assert!(!is_ours(&standing(Vec::new(), "kubectl"), &record));
+        assert!(!is_owned(&existing(Vec::new(), "kubectl"), &record));
     }
 
     #[test]
     fn a_condition_keeps_its_time_until_its_status_changes() {
-        let mut before = standing(Vec::new(), MANAGER);
+        let mut before = existing(Vec::new(), MANAGER);
         before.kept.conditions = ["Ready", "Degraded"]
             .map(|kind| StandingCondition {
                 kind: kind.into(),

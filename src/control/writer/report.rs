@@ -1,17 +1,17 @@
-//! The state of the writer, for metrics and people.
+//! The state of the writer, for metrics and status output.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use mcdns_api::StandingKey;
 use tokio::time::Instant;
 
-use super::Class;
+use super::Priority;
 use crate::{EventCounts, Leadership};
 
 /// Upper bounds of [`Times`], in seconds.
 pub const TIMES: [f64; 8] = [0.005, 0.01, 0.025, 0.1, 0.25, 1.0, 5.0, 25.0];
 
-/// How long it took to write objects, with what waiting for the rate limit took.
+/// A histogram of write durations, including the wait for the rate limiter.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Times {
     /// The number of objects up to each bound of [`TIMES`], and above all of them.
@@ -34,15 +34,15 @@ pub struct WriterReport {
     /// Who may write.
     pub leadership: Leadership,
     /// Objects that wait to be checked, by urgency, the highest first.
-    pub waiting: [(&'static str, usize); Class::ALL.len()],
+    pub waiting: [(&'static str, usize); Priority::ALL.len()],
     /// Objects that are being reconciled.
     pub in_flight: usize,
-    /// Since when the longest-waiting object has been wanted.
+    /// When the oldest waiting object was queued.
     pub oldest: Option<Instant>,
     /// Requests since the start, by kind of object and outcome: `unchanged`, `written`, `healed`, `deleted`, or a label
     /// of [`ApiError`](crate::ApiError).
     pub writes: BTreeMap<(&'static str, &'static str), u64>,
-    /// How long the written ones took.
+    /// The durations of writes.
     pub times: Times,
     /// Objects that are no longer written because another client keeps changing them.
     pub stopped: Vec<StandingKey>,
@@ -56,7 +56,7 @@ impl WriterReport {
     pub(super) fn new(leadership: Leadership) -> Self {
         Self {
             leadership,
-            waiting: Class::ALL.map(|class| (class.label(), 0)),
+            waiting: Priority::ALL.map(|priority| (priority.label(), 0)),
             in_flight: 0,
             oldest: None,
             writes: BTreeMap::new(),

@@ -1,7 +1,7 @@
 //! Reconciles the status of a TrafficPolicy or a Drain.
 //!
-//! The object is read first, the status is computed after that, and the write names the version that was read. So a
-//! write never lands on a recreated object, and never replaces a schedule that it does not continue.
+//! The object is read first, the status is computed from it, and the write is conditional on its resource version. So a
+//! write never reaches a recreated object, and never overwrites a newer drain schedule.
 
 use std::time::Duration;
 
@@ -11,71 +11,73 @@ use tokio::time::Instant;
 
 use super::{
     Urgency,
-    jobs::{End, REST, Shared},
-    queue::Class,
+    jobs::{COOLDOWN, JobResult, Shared},
+    queue::Priority,
     record::stamp_transitions,
 };
 use crate::{
     Notice,
-    host::{ApiError, Place},
+    host::{ApiError, ApiPath},
     traffic::{TrafficObject, for_any_crd},
 };
 
-/// Pause while the watch lags behind the host. What the watch reports ends it earlier.
+/// The delay while the watch lags behind the host. A watch event ends it early.
 const UNTIL_WATCHED: Duration = Duration::from_secs(5);
 
-/// The place of an object in the queue.
-pub(super) fn class(object: &TrafficObject, urgency: Urgency) -> Class {
+/// The queue priority of an object.
+pub(super) fn priority(object: &TrafficObject, urgency: Urgency) -> Priority {
     match (object, urgency) {
-        (TrafficObject::Drain(_), _) => Class::Shared,
-        (TrafficObject::Policy(_), Urgency::Answers) => Class::Verdicts,
-        (TrafficObject::Policy(_), Urgency::Status) => Class::Status,
+        (TrafficObject::Drain(_), _) => Priority::Shared,
+        (TrafficObject::Policy(_), Urgency::Answers) => Priority::Verdicts,
+        (TrafficObject::Policy(_), Urgency::Status) => Priority::Status,
     }
 }
 
-pub(super) async fn reconcile(shared: &Shared, object: &TrafficObject) -> End {
+pub(super) async fn reconcile(shared: &Shared, object: &TrafficObject) -> JobResult {
     let (kind, namespace) = (label(object), &*object.name().namespace);
-    if let Some(left) = shared.state().closed_for(kind, namespace, Instant::now()) {
-        return End::Later(left);
+    if let Some(remaining) = shared.state().paused_for(kind, namespace, Instant::now()) {
+        return JobResult::Later(remaining);
     }
     match try_reconcile(shared, object).await {
-        Ok(end) => {
-            // Also if the object is gone: the problem of its kind must not outlive the last one.
-            shared.state().open(kind, namespace);
-            end
+        Ok(job_result) => {
+            // Resume even if the object is gone, so that the problem ends when the last object of the kind is deleted.
+            shared.state().resume_kind(kind, namespace);
+            job_result
         }
-        Err(error) => shared.failed_on(kind, object.regarding(None), &error).map_or(End::Failed(error), End::Later),
+        Err(error) => {
+            shared.failed_on(kind, object.regarding(None), &error).map_or(JobResult::Failed(error), JobResult::Later)
+        }
     }
 }
 
-async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<End, ApiError> {
-    let nothing = Ok(End::Done(Duration::ZERO));
+async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<JobResult, ApiError> {
+    let nothing = Ok(JobResult::Done(Duration::ZERO));
     let known = shared.state().traffic.remove(object);
-    let Some(wanted) = shared.desired.traffic_status(object) else { return nothing };
+    let Some(desired) = shared.desired.traffic_status(object) else { return nothing };
     if let Some(known) = known
-        && wanted.if_published().is_some_and(|(uid, status)| identity(uid, &status) == known)
+        && desired.if_published().is_some_and(|(uid, status)| identity(uid, &status) == known)
     {
         shared.state().traffic.insert(object.clone(), known);
         return nothing;
     }
-    let place = Place::object(object.resource(), &object.name().namespace, &object.name().name).sub("status");
+    let api_path = ApiPath::object(object.resource(), &object.name().namespace, &object.name().name).sub("status");
     // The read and the write share one turn of the rate limiter.
-    let mut stored = match shared.host.read(place, shared.permit().await?).await {
+    let mut stored = match shared.host.read(api_path, shared.permit().await?).await {
         Err(ApiError::NotFound) => return nothing,
         stored => stored?,
     };
     let Some(uid) = stored["metadata"]["uid"].as_str().map(str::to_owned) else {
         return Err(ApiError::Garbage { message: "an object without uid".to_owned() });
     };
-    let Some(wanted) = shared.desired.traffic_status(object) else { return nothing };
-    let Some(status) = wanted.for_stored(object, &stored) else { return Ok(End::Later(UNTIL_WATCHED)) };
+    let Some(desired) = shared.desired.traffic_status(object) else { return nothing };
+    let Some(status) = desired.for_stored(object, &stored) else { return Ok(JobResult::Later(UNTIL_WATCHED)) };
     let (adapted, mut is_final) = (for_any_crd(&status, &stored["status"]), true);
     if digest(&stored["status"]) != digest(&adapted) {
-        // Any kind of status keeps its conditions alike.
+        // All statuses store conditions in the same way, so any status kind works here.
         let before = Standing::of(StandingKind::DomainStatus, &stored);
         stored["status"] = adapted.clone();
         stamp_transitions(&mut stored, Some(&before));
-        match shared.host.replace(place, &stored, shared.limit()?).await {
+        match shared.host.replace(api_path, &stored, shared.limit()?).await {
             Ok(response) => {
                 shared.state().count(label(object), "written");
                 // Only the response shows which fields the CRD has.
@@ -84,7 +86,7 @@ async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<End, A
             Err(ApiError::NotFound) => return nothing,
             Err(error @ ApiError::Conflict { .. }) => {
                 shared.state().count(label(object), error.label());
-                return Ok(End::Later(REST));
+                return Ok(JobResult::Later(COOLDOWN));
             }
             Err(error) => return Err(error),
         }
@@ -93,10 +95,10 @@ async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<End, A
         }
     }
     if !is_final {
-        return Ok(End::Later(REST));
+        return Ok(JobResult::Later(COOLDOWN));
     }
     shared.state().traffic.insert(object.clone(), identity(&uid, &status));
-    Ok(End::Done(REST))
+    Ok(JobResult::Done(COOLDOWN))
 }
 
 /// Returns the Event for a drain that has entered a phase, which is the reason of its condition `Drained`.

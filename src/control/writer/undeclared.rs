@@ -1,8 +1,8 @@
 //! Fields that the CRDs in the host do not declare.
 //!
-//! Server-side apply refuses an object as a whole if its schema lacks one of its fields. KubeFed's CRDs know no conditions,
-//! and those of an earlier mcdns lack what a newer one adds. Such fields are left out, and [`probe`] notices when the CRD
-//! has been replaced. It needs no permission to read CRDs.
+//! Server-side apply rejects an object if the schema lacks any of its fields. KubeFed's CRDs have no conditions, and
+//! older mcdns CRDs lack newer fields. Such fields are omitted, and [`probe`] detects when the CRD is replaced, without
+//! needing permission to read CRDs.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::{
     domain,
-    jobs::{End, Shared, State, place},
+    jobs::{JobResult, Shared, State, api_path},
 };
 use crate::host::ApiError;
 
@@ -37,7 +37,7 @@ struct Refusal {
 }
 
 impl Undeclared {
-    /// Leaves out a field of this refused object's kind until this time. True if it was declared as far as was known.
+    /// Omits a field from all objects of this kind until `until`. Returns true if the field is newly found undeclared.
     pub(super) fn add(&mut self, key: &StandingKey, object: &Value, field: &str, until: Instant) -> bool {
         let refusal = Refusal { key: key.clone(), object: object.clone(), until };
         self.fields.insert((key.kind, field.to_owned()), refusal).is_none()
@@ -57,13 +57,13 @@ pub(super) fn is_outdated(state: &State) -> bool {
 }
 
 /// Repeats each refused write as a dry run, and reads the status of a Domain if that had none.
-pub(super) async fn probe(shared: &Shared) -> End {
+pub(super) async fn probe(shared: &Shared) -> JobResult {
     let refusals = shared.state().undeclared.fields.clone();
     for (field, Refusal { key, object, .. }) in refusals {
         let Ok(limit) = shared.permit().await else { break };
         // The schema is checked before conflicts and validation. If the object is gone, the next write finds another.
         if let Ok(_) | Err(ApiError::NotFound | ApiError::Conflict { .. } | ApiError::Invalid { .. }) =
-            shared.host.dry_run(place(&key), &object, limit).await
+            shared.host.dry_run(api_path(&key), &object, limit).await
         {
             let undeclared = &mut shared.state().undeclared;
             undeclared.fields.remove(&field);
@@ -73,29 +73,29 @@ pub(super) async fn probe(shared: &Shared) -> End {
     let domain = {
         let state = shared.state();
         let mut keys = state.domains.keys().map(domain::annotation_key);
-        state.no_domain_status.and_then(|_| keys.find(|key| state.ledger.standing(key).is_some()))
+        state.no_domain_status.and_then(|_| keys.find(|key| state.cache.existing(key).is_some()))
     };
     if let Some(key) = domain
         && let Ok(limit) = shared.permit().await
-        && shared.host.read(place(&key).sub("status"), limit).await.is_ok()
+        && shared.host.read(api_path(&key).sub("status"), limit).await.is_ok()
     {
         let mut state = shared.state();
         state.no_domain_status = None;
         state.undeclared.is_replaced = true;
     }
-    End::Done(Duration::ZERO)
+    JobResult::Done(Duration::ZERO)
 }
 
-/// Removes what is at this path, in every item of the lists on the way.
+/// Removes the field at this path, descending into all list items.
 fn remove(value: &mut Value, path: &[&str]) {
     match (value, path) {
         (Value::Array(items), _) => items.iter_mut().for_each(|item| remove(item, path)),
         (Value::Object(map), [last]) => {
             map.remove(*last);
         }
-        (Value::Object(map), [first, rest @ ..]) => {
+        (Value::Object(map), [first, cooldown @ ..]) => {
             if let Some(value) = map.get_mut(*first) {
-                remove(value, rest);
+                remove(value, cooldown);
             }
         }
         _ => {}
@@ -113,17 +113,17 @@ mod tests {
         let (now, mut undeclared) = (Instant::now(), Undeclared::default());
         let until = now + Duration::from_mins(30);
         let key = StandingKey { kind: StandingKind::Endpoint, namespace: "shop".into(), name: "web".into() };
-        let whole = json!({"spec": {"endpoints": [{"dnsName": "a", "labels": {}}, {"dnsName": "b"}]}});
-        assert!(undeclared.add(&key, &whole, ".spec.endpoints.labels", until));
-        assert!(!undeclared.add(&key, &whole, ".spec.endpoints.labels", until));
-        let left = |kind, now| {
-            let mut object = whole.clone();
+        let full = json!({"spec": {"endpoints": [{"dnsName": "a", "labels": {}}, {"dnsName": "b"}]}});
+        assert!(undeclared.add(&key, &full, ".spec.endpoints.labels", until));
+        assert!(!undeclared.add(&key, &full, ".spec.endpoints.labels", until));
+        let pruned = |kind, now| {
+            let mut object = full.clone();
             undeclared.leave_out(kind, &mut object, now);
             object
         };
         let short = json!({"spec": {"endpoints": [{"dnsName": "a"}, {"dnsName": "b"}]}});
-        assert_eq!(left(StandingKind::Endpoint, now), short);
-        assert_eq!(left(StandingKind::ExternalDnsEndpoint, now), whole);
-        assert_eq!(left(StandingKind::Endpoint, until), whole);
+        assert_eq!(pruned(StandingKind::Endpoint, now), short);
+        assert_eq!(pruned(StandingKind::ExternalDnsEndpoint, now), full);
+        assert_eq!(pruned(StandingKind::Endpoint, until), full);
     }
 }

@@ -14,7 +14,7 @@ use super::{
 use crate::cordon;
 
 /// Fails if a KubeFedCluster leads to the cluster of a new member. `host` is the identity of the host.
-pub(super) async fn refuse_twin(clients: &Clients, request: &JoinRequest, host: &str) -> Result<(), ControlError> {
+pub(super) async fn refuse_duplicate(clients: &Clients, request: &JoinRequest, host: &str) -> Result<(), ControlError> {
     let clusters = list(cordon::clusters(&clients.host, &request.namespace), &ListParams::default()).await;
     let clusters = clusters.map_err(ControlError::api("list the KubeFedClusters", Place::Host))?;
     if clusters.is_empty() {
@@ -23,19 +23,19 @@ pub(super) async fn refuse_twin(clients: &Clients, request: &JoinRequest, host: 
     let is_host = objects::identity(&clients.member, Place::Member).await? == host;
     // The roles of an earlier join identify the cluster at any of its addresses.
     let kind = objects::resource("rbac.authorization.k8s.io/v1", "ClusterRole");
-    let ours = ListParams::default().labels("app.kubernetes.io/managed-by=mcdns");
-    let roles = list(Api::all_with(clients.member.clone(), &kind), &ours).await;
+    let managed = ListParams::default().labels("app.kubernetes.io/managed-by=mcdns");
+    let roles = list(Api::all_with(clients.member.clone(), &kind), &managed).await;
     let mut roles = roles.map_err(ControlError::api("list the ClusterRoles", Place::Member))?;
     roles.retain(|role| has_annotation(role, HOST_ANNOTATION, host));
-    let is_twin = |cluster: &&DynamicObject| {
+    let is_duplicate = |cluster: &&DynamicObject| {
         let (spec, endpoint) = (&cluster.data["spec"], &request.endpoint);
         is_host && has_annotation(cluster, "mcdns.io/in-cluster", "true")
             || roles.iter().any(|role| has_annotation(role, MEMBER_ANNOTATION, &cluster.name_any()))
             || spec["apiEndpoint"] == *endpoint.url && spec["proxyURL"].as_str() == endpoint.proxy.as_deref()
     };
-    let Some(twin) = clusters.iter().find(is_twin) else { return Ok(()) };
+    let Some(duplicate) = clusters.iter().find(is_duplicate) else { return Ok(()) };
     Err(ControlError::Exists {
-        object: format!("a member for this cluster, KubeFedCluster {}/{},", request.namespace, twin.name_any()),
+        object: format!("a member for this cluster, KubeFedCluster {}/{},", request.namespace, duplicate.name_any()),
         place: Place::Host,
         ours: true,
         help: "check --cluster-context; to rename the member, join with --error-on-existing=false and then unjoin the \

@@ -1,10 +1,10 @@
 //! DNSEndpoints that store what external-dns publishes to mcdns.
 //!
-//! They are written on receipt, not from a queue: external-dns waits for the answer, and the content could not be
-//! computed again from elsewhere. Their names begin with `webhook-`, so they are treated like DNSEndpoints of others:
-//! served, and never cleaned up.
+//! They are written immediately, not from a queue: external-dns waits for the response, and the content cannot be
+//! recomputed. Their names begin with `webhook-`, so they are treated like third-party DNSEndpoints: served, and never
+//! cleaned up.
 //!
-//! Only the holder of the lease writes, and no request outlives its term. Each object is applied on its own: if one
+//! Only the leader writes, and no request outlives its term. Each object is applied on its own: if one
 //! fails, the others may have been written, and repeating the call does no harm.
 
 use std::time::Duration;
@@ -18,14 +18,14 @@ use tokio::sync::watch;
 
 use crate::{
     Leadership,
-    host::{ApiError, ENDPOINTS, Host, Place},
+    host::{ApiError, ApiPath, ENDPOINTS, Host},
 };
 
 /// Objects that are written concurrently.
 const IN_FLIGHT: usize = 10;
-/// Time limit of one request; external-dns waits 15 s for all of them.
+/// Timeout of one request; external-dns waits 15 s for all of them.
 const REQUEST_LIMIT: Duration = Duration::from_secs(5);
-/// Label of these objects, for people.
+/// An informational label on these objects.
 const LABEL: &str = "mcdns.io/webhook";
 
 /// Writes the DNSEndpoints that store endpoints of external-dns.
@@ -42,7 +42,7 @@ impl KeptEndpoints {
         Self { host: Host::new(client), leadership, namespace: namespace.to_owned() }
     }
 
-    /// Why this replica may not write now, in words; none if it may.
+    /// The reason why this replica may not write now; `None` if it is the leader.
     pub fn not_here(&self) -> Option<String> {
         match &*self.leadership.borrow() {
             leadership if leadership.may_write().is_some() => None,
@@ -54,8 +54,8 @@ impl KeptEndpoints {
         }
     }
 
-    /// Gives the objects of these names this content; an object without endpoints is deleted. Returns the names that
-    /// succeeded, and the first error.
+    /// Writes the named DNSEndpoints, and deletes those without endpoints. Returns the names that succeeded, and the
+    /// first error.
     pub async fn reconcile(&self, objects: Vec<(String, Vec<EndpointItem>)>) -> (Vec<String>, Option<String>) {
         self.reconcile_entries(objects).await
     }
@@ -70,16 +70,16 @@ impl KeptEndpoints {
             (name, outcome)
         });
         let mut work = work.buffer_unordered(IN_FLIGHT);
-        let (mut done, mut wrong) = (Vec::new(), None);
+        let (mut done, mut first_error) = (Vec::new(), None);
         while let Some((name, outcome)) = work.next().await {
             match outcome {
                 Ok(()) => done.push(name),
                 Err(error) => {
-                    wrong.get_or_insert_with(|| format!("DNSEndpoint {name}: {}", causes(&error)));
+                    first_error.get_or_insert_with(|| format!("DNSEndpoint {name}: {}", causes(&error)));
                 }
             }
         }
-        (done, wrong)
+        (done, first_error)
     }
 
     async fn put(&self, name: &str, items: Vec<impl Serialize>) -> Result<(), ApiError> {
@@ -88,28 +88,28 @@ impl KeptEndpoints {
         let mut object = object.map_err(|error| ApiError::Invalid { message: error.to_string() })?;
         object["spec"]["endpoints"] = serde_json::json!(items);
         object["metadata"]["labels"] = serde_json::json!({ LABEL: "true" });
-        self.host.apply(self.place(name), &object, self.limit()?).await.map(drop)
+        self.host.apply(self.api_path(name), &object, self.limit()?).await.map(drop)
     }
 
     async fn remove(&self, name: &str) -> Result<(), ApiError> {
-        let stands = match self.host.read(self.place(name), self.limit()?).await {
+        let stored = match self.host.read(self.api_path(name), self.limit()?).await {
             Err(ApiError::NotFound) => return Ok(()),
-            stands => stands?,
+            stored => stored?,
         };
-        let text = |key: &str| stands["metadata"][key].as_str().unwrap_or_default().to_owned();
+        let text = |key: &str| stored["metadata"][key].as_str().unwrap_or_default().to_owned();
         let (uid, version) = (text("uid"), text("resourceVersion"));
-        match self.host.delete(self.place(name), &uid, &version, self.limit()?).await {
+        match self.host.delete(self.api_path(name), &uid, &version, self.limit()?).await {
             Err(ApiError::NotFound) => Ok(()),
             deleted => deleted.map(drop),
         }
     }
 
-    fn place<'a>(&'a self, name: &'a str) -> Place<'a> {
-        Place::object(ENDPOINTS, &self.namespace, name)
+    fn api_path<'a>(&'a self, name: &'a str) -> ApiPath<'a> {
+        ApiPath::object(ENDPOINTS, &self.namespace, name)
     }
 
     fn limit(&self) -> Result<Duration, ApiError> {
-        let left = self.leadership.borrow().may_write().ok_or(ApiError::NotHolder)?;
-        Ok(left.min(REQUEST_LIMIT))
+        let remaining = self.leadership.borrow().may_write().ok_or(ApiError::NotHolder)?;
+        Ok(remaining.min(REQUEST_LIMIT))
     }
 }

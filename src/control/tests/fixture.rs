@@ -1,4 +1,4 @@
-//! A writer on an API server in the process, with somebody who watches for it.
+//! The shared fixture: a writer, an in-process API server, and a watcher that connects them.
 
 use std::{
     collections::BTreeMap,
@@ -39,24 +39,24 @@ pub(crate) fn api_server() -> ApiServer {
     server
 }
 
-/// What is wanted, as an engine would say it.
+/// A desired state that tests set in place of the engine.
 #[derive(Default)]
-pub(crate) struct Wanted {
+pub(crate) struct FakeDesired {
     records: Mutex<BTreeMap<RecordKey, RecordObjects>>,
     /// By the name of the DNSEndpoint; any other is gone.
     pub(crate) discovered: Mutex<BTreeMap<String, DiscoveredEndpoints>>,
-    /// Not everything is known yet.
+    /// The initial sync is incomplete.
     is_starting: AtomicBool,
 }
 
-impl Wanted {
-    /// Whether not everything is known yet.
+impl FakeDesired {
+    /// Sets whether the initial sync is incomplete.
     pub(crate) fn is_starting(&self, is_starting: bool) {
         self.is_starting.store(is_starting, Ordering::Relaxed);
     }
 }
 
-impl Desired for Wanted {
+impl Desired for FakeDesired {
     fn objects(&self, key: &RecordKey) -> Option<RecordObjects> {
         self.records.lock().expect("no panic").get(key).cloned()
     }
@@ -74,75 +74,77 @@ impl Desired for Wanted {
     }
 }
 
-pub(crate) struct Stage {
+pub(crate) struct Fixture {
     pub(crate) server: ApiServer,
-    pub(crate) wanted: Arc<Wanted>,
+    pub(crate) wanted: Arc<FakeDesired>,
     pub(crate) writer: WriterHandle,
     pub(crate) leadership: watch::Sender<Leadership>,
 }
 
-/// Of the namespace `shop`, unless the name says another: `office/web`.
+/// The key of `name` in the namespace `shop`, or of `namespace/name`.
 pub(crate) fn key(name: &str) -> RecordKey {
-    let (namespace, name) = placed(name);
+    let (namespace, name) = split_name(name);
     RecordKey { kind: RecordKind::Service, name: NamespacedName { namespace: namespace.into(), name: name.into() } }
 }
 
 pub(crate) fn record_path(name: &str) -> String {
-    let (namespace, name) = placed(name);
+    let (namespace, name) = split_name(name);
     format!("{GROUP}/{namespace}/servicednsrecords/{name}")
 }
 
 pub(crate) fn endpoint_path(name: &str) -> String {
-    let (namespace, name) = placed(name);
+    let (namespace, name) = split_name(name);
     format!("{GROUP}/{namespace}/dnsendpoints/service-{name}")
 }
 
-fn placed(name: &str) -> (&str, &str) {
+fn split_name(name: &str) -> (&str, &str) {
     name.split_once('/').unwrap_or(("shop", name))
 }
 
-pub(crate) fn holder() -> Leadership {
-    holder_again(1)
+pub(crate) fn leader() -> Leadership {
+    leader_in_term(1)
 }
 
-/// The holder in its term of this number.
-pub(crate) fn holder_again(epoch: u64) -> Leadership {
+/// Leadership with this epoch.
+pub(crate) fn leader_in_term(epoch: u64) -> Leadership {
     let term = Term::starting(Instant::now(), Duration::from_hours(1000));
     Leadership::Holder { since: Timestamp(0), transitions: 1, epoch, term }
 }
 
-impl Stage {
-    /// A holder that knows everything that stands.
+impl Fixture {
+    /// A leader whose watches have synced.
     pub(crate) fn new() -> Self {
-        let stage = Self::on(api_server(), WriterOptions::new("fed"), Arc::default(), holder());
-        stage.writer.stands_complete(&ALL);
-        stage
+        let fixture = Self::on(api_server(), WriterOptions::new("fed"), Arc::default(), leader());
+        fixture.writer.stands_complete(&ALL);
+        fixture
     }
 
-    pub(crate) fn on(server: ApiServer, options: WriterOptions, wanted: Arc<Wanted>, now: Leadership) -> Self {
+    pub(crate) fn on(server: ApiServer, options: WriterOptions, wanted: Arc<FakeDesired>, now: Leadership) -> Self {
         let (leadership, receiver) = watch::channel(now);
         let recorder = recorder(server.client(), "replica-1", receiver.clone());
         let writer = writer::spawn(server.client(), options, wanted.clone(), receiver, recorder);
         let watcher = Watcher { server: server.clone(), writer: writer.clone(), seen: BTreeMap::new() };
         let mut watcher = watcher;
-        watcher.hand_in();
+        watcher.forward_changes();
         tokio::spawn(watcher.run());
         Self { server, wanted, writer, leadership }
     }
 
-    /// The record exists in the host, and this is wanted of it.
+    /// Creates the record in the host if needed, and sets its desired target.
     pub(crate) fn want(&self, name: &str, target: &str, is_degraded: bool) {
         let path = record_path(name);
         if self.server.get(&path).is_none() {
-            self.server
-                .put_at(&path, json!({"metadata": {"namespace": placed(name).0}, "spec": {"domainRef": "galactic"}}));
+            self.server.put_at(
+                &path,
+                json!({"metadata": {"namespace": split_name(name).0}, "spec": {"domainRef": "galactic"}}),
+            );
         }
         let objects = objects(name, target, is_degraded);
         self.wanted.records.lock().expect("no panic").insert(key(name), objects);
         self.writer.touch([key(name)], Urgency::Answers);
     }
 
-    /// Something is wanted of a record that cannot be told for sure yet.
+    /// Sets a desired target while host names are unresolved.
     pub(crate) fn want_unsettled(&self, name: &str, target: &str) {
         let objects = RecordObjects { unsettled: true, ..objects(name, target, false) };
         self.wanted.records.lock().expect("no panic").insert(key(name), objects);
@@ -158,12 +160,12 @@ impl Stage {
         self.writer.touch([key(name)], Urgency::Answers);
     }
 
-    /// Something else is wanted of a record, and the writer is not told.
+    /// Changes the desired target without notifying the writer.
     pub(crate) fn change_silently(&self, name: &str, target: &str) {
         self.wanted.records.lock().expect("no panic").insert(key(name), objects(name, target, false));
     }
 
-    /// The DNSEndpoint of a record is wanted in this API group.
+    /// Sets the API group of a record's desired DNSEndpoint.
     pub(crate) fn want_in(&self, name: &str, group: &str) {
         let mut objects = objects(name, "192.0.2.1", false);
         objects.endpoints[0].api_version = format!("{group}/v1alpha1").into();
@@ -171,8 +173,8 @@ impl Stage {
         self.writer.touch([key(name)], Urgency::Answers);
     }
 
-    /// A record that has no names.
-    pub(crate) fn want_nothing_of(&self, name: &str) {
+    /// Sets a desired state without names.
+    pub(crate) fn want_no_names(&self, name: &str) {
         let mut objects = objects(name, "", false);
         objects.endpoints[0].spec.endpoints.clear();
         objects.record["status"].as_object_mut().expect("a status").remove("dns");
@@ -180,8 +182,8 @@ impl Stage {
         self.writer.touch([key(name)], Urgency::Answers);
     }
 
-    /// The record is deleted.
-    pub(crate) fn unwant(&self, name: &str) {
+    /// Deletes the record from the host and the desired state.
+    pub(crate) fn delete_record(&self, name: &str) {
         self.server.delete_at(&record_path(name));
         self.forget(name);
     }
@@ -191,21 +193,21 @@ impl Stage {
         self.writer.touch([key(name)], Urgency::Answers);
     }
 
-    /// Waits until the target stands in the DNSEndpoint and the status.
+    /// Waits until the DNSEndpoint and the status have the target.
     pub(crate) async fn until_written(&self, name: &str, target: &str) {
         let (record, endpoint) = (record_path(name), endpoint_path(name));
         self.server
             .until("both are written", |server| {
-                let stands = |path: &str, pointer: &str| {
+                let has_target = |path: &str, pointer: &str| {
                     server.get(path).is_some_and(|object| object.pointer(pointer) == Some(&json!(target)))
                 };
-                stands(&endpoint, "/spec/endpoints/0/targets/0")
-                    && stands(&record, "/status/dns/0/loadBalancer/ingress/0/ip")
+                has_target(&endpoint, "/spec/endpoints/0/targets/0")
+                    && has_target(&record, "/status/dns/0/loadBalancer/ingress/0/ip")
             })
             .await;
     }
 
-    /// Time goes by.
+    /// Advances simulated time.
     pub(crate) async fn idle(&self, length: Duration) {
         tokio::time::sleep(length).await;
     }
@@ -221,7 +223,7 @@ impl Stage {
 }
 
 fn objects(name: &str, target: &str, is_degraded: bool) -> RecordObjects {
-    let (namespace, name) = placed(name);
+    let (namespace, name) = split_name(name);
     let mut metadata = Metadata::named(namespace, format!("service-{name}"));
     metadata.owner_references.push(OwnerReference {
         api_version: mcdns_api::dns::API_VERSION.to_owned(),
@@ -239,7 +241,7 @@ fn objects(name: &str, target: &str, is_degraded: bool) -> RecordObjects {
         ..EndpointItem::default()
     };
     let degraded = if is_degraded { "True" } else { "False" };
-    let message = "cluster c2 is of unknown readiness".to_owned();
+    let message = "cluster c2 is unreachable".to_owned();
     RecordObjects {
         unsettled: false,
         record: json!({
@@ -263,7 +265,7 @@ fn objects(name: &str, target: &str, is_degraded: bool) -> RecordObjects {
     }
 }
 
-/// Hands in what changed, as the sources do.
+/// Passes changes in the API server to the writer, as the real watches do.
 struct Watcher {
     server: ApiServer,
     writer: WriterHandle,
@@ -273,13 +275,13 @@ struct Watcher {
 impl Watcher {
     async fn run(mut self) {
         let mut changes = self.server.changes();
-        self.hand_in();
+        self.forward_changes();
         while changes.changed().await.is_ok() {
-            self.hand_in();
+            self.forward_changes();
         }
     }
 
-    fn hand_in(&mut self) {
+    fn forward_changes(&mut self) {
         let now = self.server.objects();
         let gone = self.seen.keys().filter(|path| !now.contains_key(*path)).map(|path| (path, None));
         let new = now.iter().filter(|(path, object)| self.seen.get(*path) != Some(object));
@@ -293,8 +295,8 @@ impl Watcher {
 }
 
 fn change(path: &str, object: Option<&Value>) -> Option<StandingChange> {
-    let words: Vec<&str> = path.split('/').collect();
-    let [_, _, group, _, _, namespace, plural, name] = words[..] else { return None };
+    let segments: Vec<&str> = path.split('/').collect();
+    let [_, _, group, _, _, namespace, plural, name] = segments[..] else { return None };
     let kind = match (group, plural) {
         (_, "servicednsrecords") => StandingKind::ServiceRecordStatus,
         ("externaldns.k8s.io", "dnsendpoints") => StandingKind::ExternalDnsEndpoint,
@@ -307,8 +309,8 @@ fn change(path: &str, object: Option<&Value>) -> Option<StandingChange> {
     Some(StandingChange { key, standing: object.map(|object| Standing::of(kind, object)) })
 }
 
-/// Now, in seconds, for comparing with what was written.
-pub(crate) fn wall() -> i64 {
+/// The current Unix time in seconds.
+pub(crate) fn unix_time() -> i64 {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("after the epoch");
     i64::try_from(now.as_secs()).expect("this millennium")
 }
