@@ -7,48 +7,48 @@ use mcdns_dns::{OwnerName, RecordType, Ttl};
 
 use crate::{
     key::strip,
-    lookup::{Reach, Service, Services, exists, services},
-    store::{Entry, Host, HostType, Keys},
+    lookup::{LookupScope, Service, Services, exists, services},
+    store::{Host, HostType, Keys, ParsedService},
     zone::SkyDnsZone,
 };
 
-/// Aliases that may precede another one in a chain.
+/// Maximum number of CNAMEs that may precede another in a chain.
 const MAX_CHAIN: usize = 10;
-/// Up to this many items are searched one by one; beyond that, a table pays off.
-const FEW: usize = 16;
+/// Up to this many items are searched linearly; beyond that, a hash set is faster.
+const MAX_LINEAR_SEARCH: usize = 16;
 /// Longest character string in octets (RFC 1035 section 3.3).
 const LONGEST_STRING: usize = 255;
 /// Port value of a service without a port.
 const NO_PORT: i64 = -1;
 /// Shortest RDATA of an SRV record in octets: three numbers and the root (RFC 2782).
-const LEAST_SRV: usize = 7;
+const MIN_SRV_RDATA: usize = 7;
 /// Weight of a service that does not set one.
 const DEFAULT_WEIGHT: i64 = 100;
 
 /// The name does not exist.
 struct NameError;
 
-type Found = Result<(), NameError>;
+type LookupResult = Result<(), NameError>;
 
-/// A question being answered.
-struct Answering<'a, 'r> {
+/// Builds the answer to one query.
+struct AnswerBuilder<'a, 'r> {
     zone: &'a SkyDnsZone,
     keys: &'a Keys,
     now: u64,
     elsewhere: &'r mut dyn Elsewhere,
     records: &'r mut Records,
-    /// Something that belongs in the answer could not be read.
+    /// Whether a value that belongs in the answer is invalid.
     unreadable: bool,
 }
 
-/// A record that refers to another name.
+/// A CNAME record to follow.
 #[derive(Clone, Copy)]
 struct Alias<'n, 'a> {
     name: &'n [u8],
     ttl: Ttl,
     target: &'a OwnerName,
     part: Part,
-    /// The type that is needed of that name.
+    /// The type to look up at the target.
     record_type: RecordType,
 }
 
@@ -62,36 +62,41 @@ pub(crate) fn answer(
 ) -> Verdict {
     let OtherQuestion { name, record_type, part, now } = *question;
     let name = name.as_wire();
-    let before = records.mark(part);
-    let mut answering = Answering { zone, keys, now, elsewhere, records, unreadable: false };
+    let start = records.mark(part);
+    let mut builder = AnswerBuilder { zone, keys, now, elsewhere, records, unreadable: false };
     let found = match record_type {
-        RecordType::A | RecordType::AAAA => answering.addresses(name, record_type, part, &mut Vec::new()),
-        RecordType::TXT => answering.texts(name, part, &mut Vec::new()),
-        RecordType::CNAME => answering.alias(name, part),
-        RecordType::PTR => answering.pointers(name, part),
-        RecordType::SRV => answering.servers(name, part),
-        RecordType::MX => answering.exchanges(name, part),
+        RecordType::A | RecordType::AAAA => builder.addresses(name, record_type, part, &mut Vec::new()),
+        RecordType::TXT => builder.txt_records(name, part, &mut Vec::new()),
+        RecordType::CNAME => builder.alias(name, part),
+        RecordType::PTR => builder.ptr_records(name, part),
+        RecordType::SRV => builder.srv_records(name, part),
+        RecordType::MX => builder.mx_records(name, part),
         RecordType::SOA => {
-            answering.soa(part);
+            builder.soa(part);
             Ok(())
         }
-        RecordType::NS if name == zone.names().apex.as_wire() => answering.name_servers(part),
-        _ => answering.presence(name),
+        RecordType::NS if name == zone.names().apex.as_wire() => builder.name_servers(part),
+        _ => builder.check_exists(name),
     };
-    let unreadable = answering.unreadable;
+    let unreadable = builder.unreadable;
     match found {
         Err(NameError) => Verdict::NxDomain,
-        Ok(()) if records.mark(part) != before => Verdict::Positive,
+        Ok(()) if records.mark(part) != start => Verdict::Positive,
         Ok(()) if unreadable => Verdict::Failure,
-        // Even if more keys remain than were looked at: a client that is told of a failure asks again, at the same
+        // NODATA even if the step limit ended the search early: after SERVFAIL, the client would retry at the same
         // cost.
         Ok(()) => Verdict::NoData,
     }
 }
 
-impl<'a> Answering<'a, '_> {
-    fn services(&mut self, name: &[u8], record_type: RecordType, reach: Reach) -> Result<Services<'a>, NameError> {
-        let services = services(self.keys, name, record_type, reach, self.records).ok_or(NameError)?;
+impl<'a> AnswerBuilder<'a, '_> {
+    fn services(
+        &mut self,
+        name: &[u8],
+        record_type: RecordType,
+        scope: LookupScope,
+    ) -> Result<Services<'a>, NameError> {
+        let services = services(self.keys, name, record_type, scope, self.records).ok_or(NameError)?;
         self.unreadable |= services.unreadable;
         Ok(services)
     }
@@ -101,29 +106,29 @@ impl<'a> Answering<'a, '_> {
     }
 
     /// For types that are never stored: only whether the name exists matters.
-    fn presence(&mut self, name: &[u8]) -> Found {
+    fn check_exists(&mut self, name: &[u8]) -> LookupResult {
         let names = self.zone.names();
-        let special = name == names.apex.as_wire() && exists(self.keys, names.apex_dns.as_wire());
-        if special || exists(self.keys, name) { Ok(()) } else { Err(NameError) }
+        let apex_match = name == names.apex.as_wire() && exists(self.keys, names.apex_dns.as_wire());
+        if apex_match || exists(self.keys, name) { Ok(()) } else { Err(NameError) }
     }
 
-    /// Adds A or AAAA records, and the aliases that lead to them. `before` are the targets of aliases that led here.
+    /// Adds A or AAAA records, and the CNAMEs that lead to them. `chain` has the CNAME targets followed so far.
     fn addresses(
         &mut self,
         name: &[u8],
         record_type: RecordType,
         part: Part,
-        before: &mut Vec<&'a OwnerName>,
-    ) -> Found {
+        chain: &mut Vec<&'a OwnerName>,
+    ) -> LookupResult {
         let names = self.zone.names();
-        let special = if name == names.apex.as_wire() {
-            self.services(names.apex_dns.as_wire(), record_type, Reach::Below).ok()
+        let apex_match = if name == names.apex.as_wire() {
+            self.services(names.apex_dns.as_wire(), record_type, LookupScope::Below).ok()
         } else {
             None
         };
-        let mut services = match special {
+        let mut services = match apex_match {
             Some(services) => services,
-            None => self.services(name, record_type, Reach::Below)?,
+            None => self.services(name, record_type, LookupScope::Below)?,
         };
         let mut seen = Seen::default();
         while let Some(service) = services.next(self.records) {
@@ -139,8 +144,8 @@ impl<'a> Answering<'a, '_> {
                 (Host::Name(target), _) if service.entry.host_type() == HostType::Cname => {
                     let ttl = self.ttl(&service);
                     let alias = Alias { name, ttl, target, part, record_type };
-                    self.chase(alias, before, |answering, before| {
-                        answering.addresses(target.as_wire(), record_type, part, before)
+                    self.chase(alias, chain, |builder, chain| {
+                        builder.addresses(target.as_wire(), record_type, part, chain)
                     });
                 }
                 _ => {}
@@ -149,16 +154,16 @@ impl<'a> Answering<'a, '_> {
         Ok(())
     }
 
-    fn texts(&mut self, name: &[u8], part: Part, before: &mut Vec<&'a OwnerName>) -> Found {
+    fn txt_records(&mut self, name: &[u8], part: Part, chain: &mut Vec<&'a OwnerName>) -> LookupResult {
         let mut seen = Seen::default();
-        let mut services = self.services(name, RecordType::TXT, Reach::Below)?;
+        let mut services = self.services(name, RecordType::TXT, LookupScope::Below)?;
         while let Some(service) = services.next(self.records) {
             let entry = service.entry;
             match (entry.host_type(), &entry.host) {
                 (HostType::Cname, Host::Name(target)) => {
                     let ttl = self.ttl(&service);
                     let alias = Alias { name, ttl, target, part, record_type: RecordType::TXT };
-                    self.chase(alias, before, |answering, before| answering.texts(target.as_wire(), part, before));
+                    self.chase(alias, chain, |builder, chain| builder.txt_records(target.as_wire(), part, chain));
                 }
                 (HostType::Txt, _) if seen.is_new(&*entry.text) => {
                     let ttl = self.ttl(&service);
@@ -170,27 +175,27 @@ impl<'a> Answering<'a, '_> {
         Ok(())
     }
 
-    /// Adds an alias and what it leads to; nothing if it leads to nothing within the zone.
+    /// Adds a CNAME and the records of its target. Adds nothing if a target in the zone has no records.
     fn chase(
         &mut self,
         alias: Alias<'_, 'a>,
-        before: &mut Vec<&'a OwnerName>,
-        next: impl FnOnce(&mut Self, &mut Vec<&'a OwnerName>) -> Found,
+        chain: &mut Vec<&'a OwnerName>,
+        next: impl FnOnce(&mut Self, &mut Vec<&'a OwnerName>) -> LookupResult,
     ) {
         let Alias { name, ttl, target, part, record_type } = alias;
-        // A name answers with what is below it, so an alias to a name below would be found again and again.
-        if is_at_or_below(target, name) || before.len() > MAX_CHAIN || before.contains(&target) {
+        // The answer for a name includes the keys below it, so a CNAME to a subdomain would loop.
+        if is_at_or_below(target, name) || chain.len() > MAX_CHAIN || chain.contains(&target) {
             return;
         }
         let start = self.records.mark(part);
         self.records.push(part, name, RecordType::CNAME, ttl, |out| out.extend_from_slice(target.as_wire()));
-        let behind = self.records.mark(part);
+        let after_cname = self.records.mark(part);
         if target.is_at_or_below(&self.zone.names().apex) {
-            before.push(target);
+            chain.push(target);
             // A name that does not exist leads to nothing, like one without records.
-            let _ = next(self, before);
-            before.pop();
-            if self.records.mark(part) == behind {
+            let _ = next(self, chain);
+            chain.pop();
+            if self.records.mark(part) == after_cname {
                 self.records.back_to(start);
             }
         } else if !self.elsewhere.look_up(target.as_wire(), record_type, part, self.records) {
@@ -198,8 +203,8 @@ impl<'a> Answering<'a, '_> {
         }
     }
 
-    fn alias(&mut self, name: &[u8], part: Part) -> Found {
-        let mut services = self.services(name, RecordType::CNAME, Reach::Exact)?;
+    fn alias(&mut self, name: &[u8], part: Part) -> LookupResult {
+        let mut services = self.services(name, RecordType::CNAME, LookupScope::Exact)?;
         if let Some(service) = services.next(self.records)
             && let Host::Name(target) = &service.entry.host
         {
@@ -209,9 +214,9 @@ impl<'a> Answering<'a, '_> {
         Ok(())
     }
 
-    fn pointers(&mut self, name: &[u8], part: Part) -> Found {
+    fn ptr_records(&mut self, name: &[u8], part: Part) -> LookupResult {
         let mut seen = Seen::default();
-        let mut services = self.services(name, RecordType::PTR, Reach::Exact)?;
+        let mut services = self.services(name, RecordType::PTR, LookupScope::Exact)?;
         while let Some(service) = services.next(self.records) {
             if let Host::Name(target) = &service.entry.host
                 && seen.is_new(target)
@@ -223,8 +228,8 @@ impl<'a> Answering<'a, '_> {
         Ok(())
     }
 
-    fn servers(&mut self, name: &[u8], part: Part) -> Found {
-        let services = self.all_servers(name)?;
+    fn srv_records(&mut self, name: &[u8], part: Part) -> LookupResult {
+        let services = self.srv_services(name)?;
         let weights = Weights::of(&services);
         let (mut targets, mut addresses, mut looked_up) = (Seen::default(), Seen::default(), Seen::default());
         for service in &services {
@@ -267,16 +272,17 @@ impl<'a> Answering<'a, '_> {
         Ok(())
     }
 
-    /// All services that SRV records are made of, as needed for their weights; no more than the answer can hold.
-    fn all_servers(&mut self, name: &[u8]) -> Result<Vec<Service<'a>>, NameError> {
-        let mut services = self.services(name, RecordType::SRV, Reach::Below)?;
-        let most = self.records.most(LEAST_SRV);
+    /// Collects the services for an SRV answer, whose weights depend on each other. Stops when the answer would be
+    /// full.
+    fn srv_services(&mut self, name: &[u8]) -> Result<Vec<Service<'a>>, NameError> {
+        let mut services = self.services(name, RecordType::SRV, LookupScope::Below)?;
+        let most = self.records.most(MIN_SRV_RDATA);
         let (mut list, mut targets, mut count) = (Vec::new(), Seen::default(), 0);
         while count <= most
             && let Some(service) = services.next(self.records)
         {
             list.push(service);
-            let Entry { port, host, target, .. } = service.entry;
+            let ParsedService { port, host, target, .. } = service.entry;
             let has_record = match (service.entry.host_type(), host, target) {
                 (HostType::Cname, Host::Name(_), _) => true,
                 (HostType::A | HostType::Aaaa, _, Some(target)) => targets.is_new((target, *port)),
@@ -287,9 +293,9 @@ impl<'a> Answering<'a, '_> {
         Ok(list)
     }
 
-    fn exchanges(&mut self, name: &[u8], part: Part) -> Found {
+    fn mx_records(&mut self, name: &[u8], part: Part) -> LookupResult {
         let (mut targets, mut addresses, mut looked_up) = (Seen::default(), Seen::default(), Seen::default());
-        let mut services = self.services(name, RecordType::MX, Reach::Below)?;
+        let mut services = self.services(name, RecordType::MX, LookupScope::Below)?;
         while let Some(service) = services.next(self.records) {
             let entry = service.entry;
             let ttl = self.ttl(&service);
@@ -318,14 +324,14 @@ impl<'a> Answering<'a, '_> {
         Ok(())
     }
 
-    fn name_servers(&mut self, part: Part) -> Found {
+    fn name_servers(&mut self, part: Part) -> LookupResult {
         let names = self.zone.names();
         let (mut servers, mut addresses) = (Seen::default(), Seen::default());
-        let mut services = self.services(names.ns_dns.as_wire(), RecordType::NS, Reach::Below)?;
+        let mut services = self.services(names.ns_dns.as_wire(), RecordType::NS, LookupScope::Below)?;
         while let Some(service) = services.next(self.records) {
             let entry = service.entry;
             match (entry.host_type(), &entry.target) {
-                // It has to be an address. If there is no other that is one, this is an error.
+                // A name server must be an address. If no service has an address, the answer is SERVFAIL.
                 (HostType::Cname, _) => self.unreadable = true,
                 (HostType::A | HostType::Aaaa, Some(target)) => {
                     let ttl = self.ttl(&service);
@@ -396,12 +402,12 @@ impl Weights {
         Self(sums)
     }
 
-    /// The sum in hundredths, at least one, in the arithmetic of CoreDNS.
+    /// Returns a weight as a percentage of its priority's total, at least 1, rounded as in CoreDNS.
     #[expect(
         clippy::cast_precision_loss,
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
-        reason = "as there"
+        reason = "CoreDNS computes it this way"
     )]
     fn weight(&self, priority: u16, weight: i64) -> u16 {
         let sum = self.0.iter().find(|(other, _)| *other == priority).map_or(1, |(_, sum)| *sum);
@@ -422,7 +428,7 @@ impl<T: Eq + Hash> Seen<T> {
         if self.few.contains(&value) {
             return false;
         }
-        if self.few.len() < FEW {
+        if self.few.len() < MAX_LINEAR_SEARCH {
             self.few.push(value);
             return true;
         }
@@ -464,18 +470,18 @@ fn push_text(out: &mut Vec<u8>, text: &[u8]) {
         let at = out.len();
         out.push(0);
         let mut rest = piece;
-        while let Some((&octet, behind)) = rest.split_first() {
-            rest = behind;
+        while let Some((&octet, tail)) = rest.split_first() {
+            rest = tail;
             if octet != b'\\' {
                 out.push(octet);
                 continue;
             }
-            let Some((&first, behind)) = rest.split_first() else { break };
-            rest = behind;
-            match decimal(first, behind) {
+            let Some((&first, tail)) = rest.split_first() else { break };
+            rest = tail;
+            match decimal(first, tail) {
                 Some(octet) => {
                     out.push(octet);
-                    rest = behind.get(2..).unwrap_or_default();
+                    rest = tail.get(2..).unwrap_or_default();
                 }
                 None => out.push(first),
             }
@@ -485,8 +491,8 @@ fn push_text(out: &mut Vec<u8>, text: &[u8]) {
 }
 
 /// Value of three digits modulo 256, as computed by Go's library.
-fn decimal(first: u8, behind: &[u8]) -> Option<u8> {
-    let [second, third, ..] = *behind else { return None };
+fn decimal(first: u8, tail: &[u8]) -> Option<u8> {
+    let [second, third, ..] = *tail else { return None };
     let digits = [first, second, third];
     digits
         .iter()
@@ -503,8 +509,8 @@ mod tests {
         push_text(&mut out, text.as_bytes());
         let mut rest = out.as_slice();
         let mut strings = Vec::new();
-        while let Some((&length, behind)) = rest.split_first() {
-            let (string, next) = behind.split_at(usize::from(length));
+        while let Some((&length, tail)) = rest.split_first() {
+            let (string, next) = tail.split_at(usize::from(length));
             strings.push(string.to_vec());
             rest = next;
         }
@@ -527,7 +533,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backslash_stands_for_what_follows_it() {
+    fn backslash_escapes_are_decoded() {
         assert_eq!(strings(r#""a\"b\\c\065\"#), [b"\"a\"b\\cA".to_vec()]);
         assert_eq!(strings(r"\6\65x"), [b"665x".to_vec()]);
     }

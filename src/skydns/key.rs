@@ -3,7 +3,7 @@
 //! ```text
 //!   www.example.org  ──►  /skydns/org/example/www                     the name itself: a CNAME, a PTR
 //!                         /skydns/org/example/www/=0123abcd1a2b3c4d5e6f7081
-//!                                                                     one target of it (ours)
+//!                                                                     one target of it (mcdns)
 //!                         /skydns/org/example/www/1a2b3c4d            the same by external-dns (random)
 //!                         /skydns/org/example/www/9007d795            the same by Federation v1 (FNV-1a of the target)
 //! ```
@@ -29,10 +29,10 @@ const FNV_64: (u64, u64) = (0xcbf2_9ce4_8422_2325, 0x0000_0100_0000_01b3);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Prefix(Box<[u8]>);
 
-/// The key does not stand for a name. Retrying does not help: the same key never will.
+/// The key does not map to a DNS name.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeyError {
-    /// The key does not start with our prefix.
+    /// The key does not start with the configured prefix.
     #[error("the key does not start with the prefix")]
     OutsidePrefix,
     /// Its parts are not valid labels.
@@ -40,7 +40,7 @@ pub enum KeyError {
     NoName(#[source] NameError),
 }
 
-/// One target of a name, with all that distinguishes its key from others.
+/// One target of a name, with the fields that determine its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Target<'a> {
     /// Type of the record.
@@ -53,7 +53,7 @@ pub struct Target<'a> {
     pub manager: &'a str,
 }
 
-/// Where the keys for a question are.
+/// The key path at which a query name is looked up.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Path {
     /// The whole name as a key.
@@ -82,7 +82,7 @@ impl Prefix {
         &self.0
     }
 
-    /// What all keys start with: the prefix with a slash.
+    /// The prefix with a trailing slash, with which all keys start.
     pub fn range(&self) -> Vec<u8> {
         [&*self.0, b"/"].concat()
     }
@@ -92,9 +92,8 @@ impl Prefix {
         self.path(name.as_wire()).map(|path| path.octets)
     }
 
-    /// The key under which a target of a name is kept, always the same. A name has at most one CNAME, which CoreDNS
-    /// looks for only at the name's own key; other targets each get an additional label in front, which
-    /// [`Service::targetstrip`] removes again.
+    /// Returns the deterministic key for a target of a name. CoreDNS looks for a CNAME only at the name's own key.
+    /// Other targets each get an additional leftmost label, which [`Service::targetstrip`] removes again.
     pub fn target_key(&self, name: &OwnerName, target: &Target<'_>) -> Option<Vec<u8>> {
         let mut key = self.key(name)?;
         if !matches!(target.record_type, RecordType::CNAME | RecordType::PTR) {
@@ -114,7 +113,7 @@ impl Prefix {
         Some((from, end))
     }
 
-    /// The name that a key stands for, including the label for the target. A trailing slash is ignored.
+    /// Converts a key to a name, including the label for the target. A trailing slash is ignored.
     pub fn name(&self, key: &[u8]) -> Result<OwnerName, KeyError> {
         let rest = key.strip_prefix(&*self.0).filter(|rest| rest.first() == Some(&b'/'));
         let rest = rest.ok_or(KeyError::OutsidePrefix)?;
@@ -125,8 +124,8 @@ impl Prefix {
         OwnerName::parse(&parts.join(".")).map_err(KeyError::NoName)
     }
 
-    /// The name whose record a key holds: without the label for the target, be it ours (it starts with `=`), that of
-    /// external-dns (counted by `targetstrip`) or that of Federation v1 (a hash of the target, not counted).
+    /// Returns the owner name of a key's record, without the label for the target. In mcdns that label starts with `=`,
+    /// external-dns counts it in `targetstrip`, and Federation v1 uses a hash of the target.
     pub fn owner(&self, key: &[u8], service: &Service) -> Result<OwnerName, KeyError> {
         let name = self.name(key)?;
         if is_target_label(name.labels().next().unwrap_or_default()) {
@@ -143,8 +142,8 @@ impl Prefix {
         let mut labels = [&[][..]; MAX_LABELS];
         let mut count = 0;
         let mut rest = wire;
-        while let Some((&length, behind)) = rest.split_first().filter(|(length, _)| **length > 0) {
-            let (label, next) = behind.split_at_checked(usize::from(length))?;
+        while let Some((&length, tail)) = rest.split_first().filter(|(length, _)| **length > 0) {
+            let (label, next) = tail.split_at_checked(usize::from(length))?;
             *labels.get_mut(count)? = label;
             count += 1;
             rest = next;
@@ -167,8 +166,8 @@ impl Path {
     /// True if a key matches the path label by label; it may be longer.
     pub(crate) fn matches(&self, key: &[u8]) -> bool {
         let mut parts = key.split(|octet| *octet == b'/');
-        let asked = self.octets.split(|octet| *octet == b'/');
-        asked.into_iter().all(|asked| parts.next().is_some_and(|part| is_wildcard(asked) || part == asked))
+        let queried = self.octets.split(|octet| *octet == b'/');
+        queried.into_iter().all(|queried| parts.next().is_some_and(|part| is_wildcard(queried) || part == queried))
     }
 }
 
@@ -178,7 +177,7 @@ impl Target<'_> {
     pub fn label(&self) -> String {
         let (mut hash, prime) = FNV_64;
         let record_type = self.record_type.0.to_be_bytes();
-        // No part contains a zero octet, so different triples never read the same.
+        // No part contains a zero octet, so the hash input is unambiguous.
         for part in [&record_type[..], self.target.as_bytes(), &[0], self.cluster.as_bytes()] {
             for octet in part {
                 hash = (hash ^ u64::from(*octet)).wrapping_mul(prime);
@@ -274,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_without_a_name_are_told() {
+    fn keys_that_form_no_name_are_rejected() {
         let skydns = Prefix::default();
         assert_eq!(skydns.name(b"/skydnsx/org"), Err(KeyError::OutsidePrefix));
         assert_eq!(skydns.name(b"/other/org"), Err(KeyError::OutsidePrefix));
@@ -287,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_has_one_key_and_no_other_has_it() {
+    fn target_keys_are_stable_and_unique() {
         let prefix = Prefix::default();
         let of = |record_type, target, cluster| {
             let target = Target { record_type, target, cluster, manager: "prod" };
@@ -316,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_federation_v1_are_told_by_their_hash() {
+    fn federation_v1_keys_are_recognised_by_their_hash() {
         for (target, hash) in [
             ("10.10.10.10", "9007d795"),
             ("169.20.20.20", "5d277eb"),
@@ -339,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn labels_are_taken_off_as_long_as_some_are_left() {
+    fn strip_never_removes_all_labels() {
         assert_eq!(strip(&name("a.b.c"), 1), name("b.c"));
         assert_eq!(strip(&name("a.b.c"), 2), name("c"));
         for labels in [0, 3, 4, i64::MAX, -1] {

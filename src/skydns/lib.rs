@@ -11,7 +11,7 @@
 //! There is no I/O here. A source fills [`Keys`], publishers get keys from [`Prefix`] and values from [`Service`], and
 //! the server has a [`SkyDnsZone`] in its snapshot.
 //!
-//! Answers are those of CoreDNS 1.14, question for question, except for these improvements:
+//! Answers are those of CoreDNS 1.14, query for query, except for these improvements:
 //!
 //! * A value that is not a valid service affects only itself. (CoreDNS answers SERVFAIL to every question whose range
 //!   includes it.) If there is nothing else, the answer is SERVFAIL here too. The same holds for a name server that is
@@ -21,18 +21,18 @@
 //! * The serial of the SOA changes with the content, not with the time of day.
 //! * If the prefix has several parts, names made from keys still have the right labels.
 //! * A name whose alias leads out of the zone is answered with the alias and the answers of other zones of this server;
-//!   no other server is asked.
+//!   no other server is queried.
 //! * A question costs no more than its answer requires: keys that cannot have a record of its type are skipped, and if
 //!   the answer is longer than the message, or more keys were looked at than any message could need, the rest is left
 //!   out (TC).
 
 mod answer;
 mod key;
-mod kinds;
 mod lookup;
 mod reverse;
 mod service;
 mod store;
+mod summary;
 mod tree;
 mod zone;
 

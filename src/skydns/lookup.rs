@@ -3,8 +3,8 @@
 //! ```text
 //!   ordinary:  everything below the name's key; if there is nothing, the key itself
 //!   exact:     the key itself (CNAME, PTR)
-//!   wildcard:  a label `*` or `any` in the question: everything below what stands to the right of it, of which those
-//!              keys count that agree with the question label by label
+//!   wildcard:  a label `*` or `any` in the question: everything below the name to its right,
+//!              filtered to the keys that match the question label by label
 //! ```
 //!
 //! So keys below a name answer for it too, unless `group` excludes them, and a key is hidden by others below it.
@@ -16,8 +16,8 @@ use mcdns_dns::{RecordType, Ttl};
 
 use crate::{
     key::Path,
-    kinds::{GROUPLESS, Groups, Kinds, Summary, group_hash},
-    store::{Entry, Keys, Stored},
+    store::{Keys, ParsedService, StoredKey},
+    summary::{GROUPLESS, Groups, Kinds, Summary, group_hash},
     tree::Cursor,
     zone::LeaseLimits,
 };
@@ -30,21 +30,21 @@ const DEFAULT_TTL: Ttl = 300;
 pub(crate) struct Services<'a> {
     walk: Walk<'a>,
     wanted: Kinds,
-    chosen: Chosen<'a>,
-    /// Something is there that cannot be read, and nothing else.
+    group_filter: GroupFilter<'a>,
+    /// Whether the name has invalid values and no valid service.
     pub(crate) unreadable: bool,
 }
 
 /// One of the services of a name.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Service<'a> {
-    stored: &'a Stored,
-    pub(crate) entry: &'a Entry,
+    stored: &'a StoredKey,
+    pub(crate) entry: &'a ParsedService,
 }
 
 /// Which keys answer for a name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reach {
+pub(crate) enum LookupScope {
     /// The name's own key and those below it.
     Below,
     /// The name's own key only.
@@ -53,20 +53,20 @@ pub(crate) enum Reach {
 
 /// Which groups answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Chosen<'a> {
-    Everybody,
+enum GroupFilter<'a> {
+    All,
     /// This group, and services without a group.
     Group(&'a str, u64),
 }
 
-/// An iterator over what is stored for a name.
+/// An iterator over the keys of a name.
 #[derive(Clone)]
 struct Walk<'a> {
     path: Path,
-    /// The common start of all keys below.
+    /// The common prefix of the keys below the name.
     range: Vec<u8>,
-    below: Option<Cursor<'a, Arc<[u8]>, Arc<Stored>>>,
-    alone: Option<&'a Stored>,
+    below: Option<Cursor<'a, Arc<[u8]>, Arc<StoredKey>>>,
+    exact: Option<&'a StoredKey>,
 }
 
 /// The services of a name in wire format, for a question of this type. `None` if the name does not exist, that is, if
@@ -75,31 +75,31 @@ pub(crate) fn services<'a>(
     keys: &'a Keys,
     name: &[u8],
     record_type: RecordType,
-    reach: Reach,
+    scope: LookupScope,
     records: &mut Records,
 ) -> Option<Services<'a>> {
     let (included, wanted) = kinds(record_type);
-    let walk = Walk::new(keys, name, reach)?;
-    let chosen = walk.clone().choose(included, records);
+    let walk = Walk::new(keys, name, scope)?;
+    let group_filter = walk.clone().select_group(included, records);
     // Readable services count as an answer, even if they have nothing of the type.
-    let unreadable = chosen.is_none() && walk.clone().any(Kinds::UNREADABLE, records);
-    Some(Services { walk, wanted, chosen: chosen.unwrap_or(Chosen::Everybody), unreadable })
+    let unreadable = group_filter.is_none() && walk.clone().any(Kinds::UNREADABLE, records);
+    Some(Services { walk, wanted, group_filter: group_filter.unwrap_or(GroupFilter::All), unreadable })
 }
 
 /// True if the name has anything at or below it.
 pub(crate) fn exists(keys: &Keys, name: &[u8]) -> bool {
-    Walk::new(keys, name, Reach::Below).is_some()
+    Walk::new(keys, name, LookupScope::Below).is_some()
 }
 
 impl<'a> Services<'a> {
-    /// The next service; `None` after the last, or once the answer is full or has cost enough.
+    /// Returns the next service; `None` after the last, or once the answer is full or the step limit is reached.
     pub(crate) fn next(&mut self, records: &mut Records) -> Option<Service<'a>> {
-        let Self { wanted, chosen, .. } = *self;
-        let enters = |sum: &Summary| sum.kinds.meet(wanted) && chosen.may_be_in(sum.groups);
+        let Self { wanted, group_filter, .. } = *self;
+        let should_enter = |sum: &Summary| sum.kinds.intersects(wanted) && group_filter.may_be_in(sum.groups);
         loop {
-            let stored = self.walk.next(records, enters)?;
-            let entry = stored.entry.as_ref().filter(|_| stored.kinds().meet(wanted));
-            if let Some(entry) = entry.filter(|entry| chosen.has(entry)) {
+            let stored = self.walk.next(records, should_enter)?;
+            let entry = stored.entry.as_ref().filter(|_| stored.kinds().intersects(wanted));
+            if let Some(entry) = entry.filter(|entry| group_filter.has(entry)) {
                 return Some(Service { stored, entry });
             }
         }
@@ -107,31 +107,31 @@ impl<'a> Services<'a> {
 }
 
 impl<'a> Walk<'a> {
-    fn new(keys: &'a Keys, name: &[u8], reach: Reach) -> Option<Self> {
+    fn new(keys: &'a Keys, name: &[u8], scope: LookupScope) -> Option<Self> {
         let path = keys.prefix().path(name)?;
         let mut range = path.octets.clone();
         range.truncate(path.cut.unwrap_or(range.len()));
-        if reach == Reach::Below {
+        if scope == LookupScope::Below {
             range.push(b'/');
             let below = keys.tree().from(&*range);
             let first = below.clone().next(|_| true);
             if first.is_some_and(|(key, _)| key.starts_with(&range)) {
-                return Some(Self { path, range, below: Some(below), alone: None });
+                return Some(Self { path, range, below: Some(below), exact: None });
             }
             range.pop();
         }
-        let alone = keys.tree().get(&*range)?;
-        Some(Self { path, range, below: None, alone: Some(alone) })
+        let exact = keys.tree().get(&*range)?;
+        Some(Self { path, range, below: None, exact: Some(exact) })
     }
 
-    /// The next key that matches the path. Parts of the store may be skipped if `enters` rejects their summary; all
-    /// other keys are returned.
-    fn next(&mut self, records: &mut Records, enters: impl Fn(&Summary) -> bool) -> Option<&'a Stored> {
+    /// The next key that matches the path. Parts of the store may be skipped if `should_enter` rejects their summary;
+    /// all other keys are returned.
+    fn next(&mut self, records: &mut Records, should_enter: impl Fn(&Summary) -> bool) -> Option<&'a StoredKey> {
         loop {
-            let stored = match (self.alone.take(), &mut self.below) {
+            let stored = match (self.exact.take(), &mut self.below) {
                 (Some(stored), _) => stored,
                 (None, Some(below)) => {
-                    let (key, stored) = below.next(&enters)?;
+                    let (key, stored) = below.next(&should_enter)?;
                     if !key.starts_with(&self.range) {
                         self.below = None;
                         return None;
@@ -150,20 +150,20 @@ impl<'a> Walk<'a> {
     }
 
     fn any(mut self, kinds: Kinds, records: &mut Records) -> bool {
-        while let Some(stored) = self.next(records, |sum| sum.kinds.meet(kinds)) {
-            if stored.kinds().meet(kinds) {
+        while let Some(stored) = self.next(records, |sum| sum.kinds.intersects(kinds)) {
+            if stored.kinds().intersects(kinds) {
                 return true;
             }
         }
         false
     }
 
-    /// Which group answers, of the services in `included`: if the one with the shortest key is in a group, only that
-    /// group. `None` if there are no services.
-    fn choose(mut self, included: Kinds, records: &mut Records) -> Option<Chosen<'a>> {
+    /// Selects the group that answers. If the `included` service with the shortest key has a group, other groups are
+    /// excluded. Returns `None` if there are no services.
+    fn select_group(mut self, included: Kinds, records: &mut Records) -> Option<GroupFilter<'a>> {
         let first = loop {
-            let stored = self.next(records, |sum| sum.kinds.meet(included))?;
-            if let Some(entry) = stored.entry.as_ref().filter(|_| stored.kinds().meet(included)) {
+            let stored = self.next(records, |sum| sum.kinds.intersects(included))?;
+            if let Some(entry) = stored.entry.as_ref().filter(|_| stored.kinds().intersects(included)) {
                 break entry;
             }
         };
@@ -177,8 +177,8 @@ impl<'a> Walk<'a> {
                 std::cmp::Ordering::Equal => !disagree && hash != GROUPLESS && sum.groups.has_another(hash),
                 std::cmp::Ordering::Greater => false,
             };
-            let Some(stored) = self.next(records, |sum| sum.kinds.meet(included) && decides(sum)) else { break };
-            let Some(entry) = stored.entry.as_ref().filter(|_| stored.kinds().meet(included)) else { continue };
+            let Some(stored) = self.next(records, |sum| sum.kinds.intersects(included) && decides(sum)) else { break };
+            let Some(entry) = stored.entry.as_ref().filter(|_| stored.kinds().intersects(included)) else { continue };
             if entry.depth < depth {
                 // A shorter key without a group ends the search.
                 if entry.group.is_empty() {
@@ -190,11 +190,11 @@ impl<'a> Walk<'a> {
                 disagree = true;
             }
         }
-        Some(if group.is_empty() || disagree { Chosen::Everybody } else { Chosen::Group(group, hash) })
+        Some(if group.is_empty() || disagree { GroupFilter::All } else { GroupFilter::Group(group, hash) })
     }
 }
 
-impl Chosen<'_> {
+impl GroupFilter<'_> {
     fn may_be_in(self, groups: Groups) -> bool {
         match (self, groups) {
             (Self::Group(_, hash), Groups::One(other)) => other == hash || other == GROUPLESS,
@@ -202,16 +202,16 @@ impl Chosen<'_> {
         }
     }
 
-    fn has(self, entry: &Entry) -> bool {
+    fn has(self, entry: &ParsedService) -> bool {
         match self {
-            Self::Everybody => true,
+            Self::All => true,
             Self::Group(group, _) => entry.group.is_empty() || *entry.group == *group,
         }
     }
 }
 
-/// Which services count for a question, and which can have a record of its type. Services without a host have only
-/// text, and count only for TXT.
+/// Returns the kinds that take part in group selection, and the kinds that can yield a record of this type. Services
+/// without a host take part only for TXT.
 const fn kinds(record_type: RecordType) -> (Kinds, Kinds) {
     match record_type {
         RecordType::A => (Kinds::HOST, Kinds::V4.and(Kinds::ALIAS)),
@@ -229,13 +229,14 @@ impl Service<'_> {
     pub(crate) fn ttl(&self, keys: &Keys, limits: LeaseLimits, now: u64) -> Ttl {
         let end = if self.stored.lease == 0 { None } else { keys.lease_end(self.stored.lease) };
         // An expired lease counts as one that cannot be read: its keys are about to be deleted.
-        let left = end.and_then(|end| end.checked_sub(now)).filter(|left| *left > 0);
-        let left = left.map(|left| u32::try_from(left).unwrap_or(u32::MAX).max(limits.least).min(limits.greatest));
-        match (left, self.entry.ttl) {
+        let remaining = end.and_then(|end| end.checked_sub(now)).filter(|remaining| *remaining > 0);
+        let remaining = remaining
+            .map(|remaining| u32::try_from(remaining).unwrap_or(u32::MAX).max(limits.least).min(limits.greatest));
+        match (remaining, self.entry.ttl) {
             (None, 0) => DEFAULT_TTL,
             (None, ttl) => ttl,
-            (Some(left), 0) => left,
-            (Some(left), ttl) => left.min(ttl),
+            (Some(remaining), 0) => remaining,
+            (Some(remaining), ttl) => remaining.min(ttl),
         }
     }
 }
@@ -257,9 +258,9 @@ mod tests {
     }
 
     /// Keys of the services that are found.
-    fn found(keys: &Keys, asked: &str, record_type: RecordType) -> Option<(Vec<String>, bool)> {
+    fn found(keys: &Keys, qname: &str, record_type: RecordType) -> Option<(Vec<String>, bool)> {
         let mut records = Records::default();
-        let mut services = services(keys, name(asked).as_wire(), record_type, Reach::Below, &mut records)?;
+        let mut services = services(keys, name(qname).as_wire(), record_type, LookupScope::Below, &mut records)?;
         let unreadable = services.unreadable;
         let next = || services.next(&mut records).map(|service| text(&service.stored.key));
         Some((std::iter::from_fn(next).collect(), unreadable))
@@ -269,35 +270,36 @@ mod tests {
         String::from_utf8_lossy(key).into_owned()
     }
 
-    /// The same result in CoreDNS's way: everything in the range is looked at, and the list is filtered afterwards.
-    fn found_plainly(keys: &Keys, asked: &str, record_type: RecordType) -> Option<(Vec<String>, bool)> {
-        let path = keys.prefix().path(name(asked).as_wire())?;
+    /// Reference implementation that works like CoreDNS: it reads the entire range and filters afterwards.
+    fn found_by_full_scan(keys: &Keys, qname: &str, record_type: RecordType) -> Option<(Vec<String>, bool)> {
+        let path = keys.prefix().path(name(qname).as_wire())?;
         let mut range = path.octets.clone();
         range.truncate(path.cut.unwrap_or(range.len()));
         let own = range.clone();
         range.push(b'/');
-        let mut all: Vec<&Stored> = Vec::new();
+        let mut all: Vec<&StoredKey> = Vec::new();
         keys.tree().visit(&mut |key, stored| all.extend(key.starts_with(&range).then_some(&**stored)));
         if all.is_empty() {
             all.push(keys.tree().get(&*own)?);
         }
         all.retain(|stored| path.cut.is_none() || path.matches(&stored.key));
-        let is_included =
-            |entry: &Entry| entry.host != Host::Empty || record_type == RecordType::TXT && !entry.text.is_empty();
+        let is_included = |entry: &ParsedService| {
+            entry.host != Host::Empty || record_type == RecordType::TXT && !entry.text.is_empty()
+        };
         let is_unreadable = all.iter().any(|stored| stored.entry.is_none());
         let list = all.into_iter().filter_map(|stored| Some((stored, stored.entry.as_ref()?)));
-        let mut list: Vec<(&Stored, &Entry)> = list.filter(|(_, entry)| is_included(entry)).collect();
+        let mut list: Vec<(&StoredKey, &ParsedService)> = list.filter(|(_, entry)| is_included(entry)).collect();
         let unreadable = is_unreadable && list.is_empty();
         group(&mut list);
-        list.retain(|(stored, _)| stored.kinds().meet(kinds(record_type).1));
+        list.retain(|(stored, _)| stored.kinds().intersects(kinds(record_type).1));
         Some((list.iter().map(|(stored, _)| text(&stored.key)).collect(), unreadable))
     }
 
     /// Removes groups other than that of the shortest key, if it has one.
-    fn group(services: &mut Vec<(&Stored, &Entry)>) {
+    fn group(services: &mut Vec<(&StoredKey, &ParsedService)>) {
         let Some((_, first)) = services.first() else { return };
         let (mut group, mut depth) = (&first.group, first.depth);
-        // Only as far as the walk gets, which a shorter key without a group ends.
+        // A shorter key without a group ends the scan.
         let mut walked = 0;
         for (_, entry) in services.iter() {
             walked += 1;
@@ -308,8 +310,8 @@ mod tests {
                 (group, depth) = (&entry.group, entry.depth);
             }
         }
-        let is_stranger = |entry: &Entry| !entry.group.is_empty() && entry.group != *group;
-        let disagree = services[..walked].iter().any(|(_, entry)| entry.depth == depth && is_stranger(entry));
+        let is_other_group = |entry: &ParsedService| !entry.group.is_empty() && entry.group != *group;
+        let disagree = services[..walked].iter().any(|(_, entry)| entry.depth == depth && is_other_group(entry));
         if group.is_empty() || disagree {
             return;
         }
@@ -318,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_gone_round_is_nothing_that_answers() {
+    fn skipping_subtrees_matches_a_full_scan() {
         const VALUES: [&str; 10] = [
             r#""host":"192.0.2.1""#,
             r#""host":"192.0.2.2","mail":true"#,
@@ -358,7 +360,7 @@ mod tests {
                 }
             }
             let (one, two) = (number(40), number(5));
-            for asked in [
+            for qname in [
                 "example.org".to_owned(),
                 format!("{one}.example.org"),
                 format!("{two}.example.org"),
@@ -369,8 +371,8 @@ mod tests {
             ] {
                 use RecordType as T;
                 for record_type in [T::A, T::AAAA, T::TXT, T::MX, T::SRV, T::NS] {
-                    let plainly = found_plainly(&keys, &asked, record_type);
-                    assert_eq!(found(&keys, &asked, record_type), plainly, "{round} {asked} {record_type}");
+                    let expected = found_by_full_scan(&keys, &qname, record_type);
+                    assert_eq!(found(&keys, &qname, record_type), expected, "{round} {qname} {record_type}");
                 }
             }
         }
@@ -390,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shortest_key_says_which_group_answers() {
+    fn the_shortest_key_selects_the_group() {
         for (services, wanted) in [
             (&[(4, "g1"), (3, "g2")][..], &[1][..]),
             (&[(2, "g1"), (2, "g2")], &[0, 1]),
@@ -407,10 +409,10 @@ mod tests {
     }
 
     #[test]
-    fn the_ttl_is_the_smaller_of_both() {
+    fn ttl_is_the_minimum_of_service_ttl_and_lease() {
         const NOW: u64 = 1_000_000;
         let limits = LeaseLimits::default();
-        for (left, ttl, wanted) in [
+        for (remaining, ttl, wanted) in [
             (None, 0, 300),
             (None, 300, 300),
             (None, 120, 120),
@@ -423,10 +425,10 @@ mod tests {
         ] {
             let mut keys = Keys::new(Prefix::default());
             keys.put(b"/skydns/a", format!(r#"{{"host":"192.0.2.1","ttl":{ttl}}}"#).as_bytes(), 1, 7);
-            keys.set_lease(7, left.map(|left| NOW + left));
+            keys.set_lease(7, remaining.map(|remaining| NOW + remaining));
             let stored = keys.tree().get(&b"/skydns/a"[..]).expect("the key");
             let entry = stored.entry.as_ref().expect("a service");
-            assert_eq!(Service { stored, entry }.ttl(&keys, limits, NOW), wanted, "{left:?} {ttl}");
+            assert_eq!(Service { stored, entry }.ttl(&keys, limits, NOW), wanted, "{remaining:?} {ttl}");
         }
     }
 }

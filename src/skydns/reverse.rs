@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn a_network_is_as_many_zones_as_it_takes() {
+    fn networks_map_to_their_reverse_zones() {
         for (network, expected) in [
             ("10.0.0.0/24", &["0.0.10.in-addr.arpa"][..]),
             ("10.0.0.77/24", &["0.0.10.in-addr.arpa"]),
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_network_is_told_from_a_name() {
+    fn names_and_invalid_networks_are_distinguished() {
         for name in ["example.org", "0/25.2.0.192.in-addr.arpa", "10.0.0/24", "10.0.0.0"] {
             assert_eq!(reverse_zones(name), None, "{name}");
         }

@@ -25,16 +25,16 @@ pub struct Service {
     /// Port for SRV; -1 if there is none.
     #[serde(skip_serializing_if = "is_default")]
     pub port: i64,
-    /// Priority for SRV, preference for MX; 0 stands for 10.
+    /// Priority for SRV, preference for MX; 0 means 10.
     #[serde(skip_serializing_if = "is_default")]
     pub priority: i64,
-    /// Weight for SRV, relative to others of the same priority; 0 stands for 100.
+    /// Weight for SRV, relative to others of the same priority; 0 means 100.
     #[serde(skip_serializing_if = "is_default")]
     pub weight: i64,
     /// Text for TXT.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub text: String,
-    /// Takes part in MX.
+    /// Whether the host is a mail exchanger (MX).
     #[serde(skip_serializing_if = "is_default")]
     pub mail: bool,
     /// TTL in seconds; 0 if not set.
@@ -49,7 +49,7 @@ pub struct Service {
     /// The owner of the key. Used by external-dns; ignored by CoreDNS.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub owner: String,
-    /// The cluster of the target, for people and for mcdns; ignored by others.
+    /// The cluster of the target. Only mcdns uses it.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub cluster: String,
 }
@@ -93,14 +93,14 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 
 impl<'de> Deserialize<'de> for Service {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(Members)
+        deserializer.deserialize_map(ServiceVisitor)
     }
 }
 
 /// Reads members one by one; if a name occurs twice, the last one counts.
-struct Members;
+struct ServiceVisitor;
 
-impl<'de> Visitor<'de> for Members {
+impl<'de> Visitor<'de> for ServiceVisitor {
     type Value = Service;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_leaves_out_what_says_nothing_and_is_read_again() {
+    fn encoding_omits_defaults_and_round_trips() {
         let full = Service {
             host: "a.example.org".to_owned(),
             port: -1,

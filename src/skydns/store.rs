@@ -1,8 +1,7 @@
-//! All keys of an installation at one moment.
+//! An in-memory snapshot of the SkyDNS keys.
 //!
-//! A value is parsed when it arrives, so that a question finds an address as four or sixteen octets and a name in wire
-//! format. [`Keys`] is a value: a clone shares everything with its original, and a change costs the same whatever the
-//! number of keys.
+//! Values are parsed on insertion, so queries find addresses and names in wire format. [`Keys`] is persistent: a clone
+//! shares its data with the original, and a change copies only a few nodes.
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
@@ -14,9 +13,9 @@ use thiserror::Error;
 
 use crate::{
     key::{KeyError, Prefix, strip},
-    kinds::{Kinds, Summary},
     service::{Service, ValueError},
-    tree::{Summed, Tree},
+    summary::{Kinds, Summary},
+    tree::{Summarize, Tree},
 };
 
 /// Used for priority 0.
@@ -27,27 +26,26 @@ pub type Revision = i64;
 /// etcd's lease ID; 0 means none.
 pub type Lease = i64;
 
-/// All keys with their values, and leases with their ends.
+/// All keys with their values, and the expiry times of their leases.
 #[derive(Debug, Clone, Default)]
 pub struct Keys {
     prefix: Prefix,
-    tree: Tree<Arc<[u8]>, Arc<Stored>>,
+    tree: Tree<Arc<[u8]>, Arc<StoredKey>>,
     /// When each lease ends in Unix time (seconds), if known.
-    leases: Tree<Lease, End>,
+    leases: Tree<Lease, LeaseExpiry>,
 }
 
 /// When a lease ends, in Unix time (seconds).
 #[derive(Debug, Clone, Copy)]
-struct End(u64);
+struct LeaseExpiry(u64);
 
-/// What is wrong with a key or its value. The key is stored nevertheless: a value that cannot be read is not the same
-/// as a missing key.
+/// An error in a key or its value. The key is still stored, because an unreadable value differs from a missing key.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Fault {
     /// The key does not belong to a name, so it cannot provide records that need one.
     #[error(transparent)]
     Key(#[from] KeyError),
-    /// The value says nothing about the name.
+    /// The value is not a valid service.
     #[error(transparent)]
     Value(#[from] ValueError),
     /// The host is neither an address nor a name.
@@ -62,19 +60,19 @@ pub enum Fault {
 
 /// A stored key with its value.
 #[derive(Debug)]
-pub(crate) struct Stored {
+pub(crate) struct StoredKey {
     pub(crate) key: Arc<[u8]>,
     pub(crate) revision: Revision,
     pub(crate) lease: Lease,
     /// `None` if the value is not a valid service.
-    pub(crate) entry: Option<Entry>,
+    pub(crate) entry: Option<ParsedService>,
     /// The value as written, to recognise unchanged values.
     pub(crate) value: Box<[u8]>,
 }
 
-/// A service, prepared for questions.
+/// A service, parsed for answering queries.
 #[derive(Debug)]
-pub(crate) struct Entry {
+pub(crate) struct ParsedService {
     pub(crate) host: Host,
     pub(crate) port: i64,
     pub(crate) priority: u16,
@@ -98,8 +96,8 @@ pub(crate) enum Host {
     V4(Ipv4Addr),
     V6(Ipv6Addr),
     Name(OwnerName),
-    /// Not a valid name either.
-    Bad,
+    /// Neither an address nor a valid name.
+    Invalid,
 }
 
 /// How CoreDNS classifies a service, by its host and text.
@@ -117,7 +115,7 @@ impl Keys {
         Self { prefix, ..Self::default() }
     }
 
-    /// What all keys start with.
+    /// The prefix of all keys.
     pub fn prefix(&self) -> &Prefix {
         &self.prefix
     }
@@ -132,7 +130,7 @@ impl Keys {
         self.tree.is_empty()
     }
 
-    /// Stores a key and its value, and returns what is wrong with it. One that is older than the known one is ignored.
+    /// Stores a key and returns its error, if any. A revision older than the stored revision is ignored.
     pub fn put(&mut self, key: &[u8], value: &[u8], revision: Revision, lease: Lease) -> Option<Fault> {
         let known = self.tree.get(key).map(|stored| (stored.revision, Arc::clone(&stored.key)));
         if known.as_ref().is_some_and(|(known, _)| *known > revision) {
@@ -140,13 +138,13 @@ impl Keys {
         }
         let (entry, fault) = match Service::decode(value) {
             Ok(service) => {
-                let (entry, fault) = Entry::new(&self.prefix, key, service);
+                let (entry, fault) = ParsedService::new(&self.prefix, key, service);
                 (Some(entry), fault)
             }
             Err(error) => (None, Some(error.into())),
         };
         let key: Arc<[u8]> = known.map_or_else(|| key.into(), |(_, key)| key);
-        let stored = Stored { key: Arc::clone(&key), revision, lease, entry, value: value.into() };
+        let stored = StoredKey { key: Arc::clone(&key), revision, lease, entry, value: value.into() };
         self.tree.insert(key, Arc::new(stored));
         fault
     }
@@ -160,7 +158,7 @@ impl Keys {
     /// Sets when a lease ends, in Unix time (seconds); `None` if it is gone or cannot be read.
     pub fn set_lease(&mut self, lease: Lease, end: Option<u64>) {
         match end {
-            Some(end) => self.leases.insert(lease, End(end)),
+            Some(end) => self.leases.insert(lease, LeaseExpiry(end)),
             None => self.leases.remove(&lease),
         };
     }
@@ -180,19 +178,19 @@ impl Keys {
         self.tree.visit(&mut |key, stored| visit(key, &stored.value, stored.revision, stored.lease));
     }
 
-    pub(crate) fn tree(&self) -> &Tree<Arc<[u8]>, Arc<Stored>> {
+    pub(crate) fn tree(&self) -> &Tree<Arc<[u8]>, Arc<StoredKey>> {
         &self.tree
     }
 }
 
-impl Stored {
-    /// What the key can answer.
+impl StoredKey {
+    /// The kinds of data in the value.
     pub(crate) fn kinds(&self) -> Kinds {
         Kinds::of(self.entry.as_ref())
     }
 }
 
-impl Summed for Arc<Stored> {
+impl Summarize for Arc<StoredKey> {
     type Sum = Summary;
 
     fn sum(&self) -> Summary {
@@ -204,7 +202,7 @@ impl Summed for Arc<Stored> {
     }
 }
 
-impl Summed for End {
+impl Summarize for LeaseExpiry {
     type Sum = ();
 
     fn sum(&self) {}
@@ -212,15 +210,15 @@ impl Summed for End {
     fn join((): (), (): ()) {}
 }
 
-impl Entry {
+impl ParsedService {
     fn new(prefix: &Prefix, key: &[u8], service: Service) -> (Self, Option<Fault>) {
         let depth = key.split(|octet| *octet == b'/').count() - 1;
-        let (name, wrong_key) = match prefix.name(key) {
+        let (name, key_error) = match prefix.name(key) {
             Ok(name) => (Some(name), None),
             Err(error) => (None, Some(error.into())),
         };
         let target = name.as_ref().map(|name| strip(name, service.targetstrip));
-        let (host, wrong_host) = Host::parse(service.host);
+        let (host, host_error) = Host::parse(service.host);
         // Truncated to 16 bits, as in CoreDNS.
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "CoreDNS cuts them off too")]
         let priority = if service.priority == 0 { DEFAULT_PRIORITY } else { service.priority as u16 };
@@ -238,7 +236,7 @@ impl Entry {
             target,
             depth,
         };
-        (entry, wrong_key.or(wrong_host))
+        (entry, key_error.or(host_error))
     }
 
     pub(crate) fn host_type(&self) -> HostType {
@@ -262,7 +260,7 @@ impl Host {
             Ok(IpAddr::V6(address)) => (address.to_ipv4_mapped().map_or(Self::V6(address), Self::V4), None),
             Err(_) => match OwnerName::parse(&host) {
                 Ok(name) => (Self::Name(name), None),
-                Err(source) => (Self::Bad, Some(Fault::Host { host, source })),
+                Err(source) => (Self::Invalid, Some(Fault::Host { host, source })),
             },
         }
     }
@@ -274,11 +272,11 @@ mod tests {
 
     fn host_type(host: &str, text: &str) -> HostType {
         let service = Service { host: host.to_owned(), text: text.to_owned(), ..Service::default() };
-        Entry::new(&Prefix::default(), b"/skydns/test", service).0.host_type()
+        ParsedService::new(&Prefix::default(), b"/skydns/test", service).0.host_type()
     }
 
     #[test]
-    fn the_host_says_what_a_service_is_good_for() {
+    fn host_and_text_determine_the_record_type() {
         for (host, text, wanted) in [
             ("127.0.0.1", "", HostType::A),
             ("127.0.0.252", "a", HostType::A),
@@ -299,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn older_news_does_not_count() {
+    fn older_revisions_are_ignored() {
         let mut keys = Keys::new(Prefix::default());
         assert_eq!(keys.put(b"/skydns/test/a", b"{}", 5, 0), None);
         assert_eq!(keys.put(b"/skydns/test/a", b"not-json", 4, 0), None);
@@ -311,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_told_and_kept() {
+    fn invalid_keys_are_reported_and_stored() {
         let mut keys = Keys::new(Prefix::default());
         assert!(matches!(keys.put(b"/skydns/test/a", b"not-json", 1, 0), Some(Fault::Value(_))));
         assert!(matches!(keys.put(b"/skydns/test/b", br#"{"host":"2000..3"}"#, 2, 0), Some(Fault::Host { .. })));

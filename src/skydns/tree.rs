@@ -1,4 +1,4 @@
-//! An ordered map that is a value: a copy is free, and changing one copies a few nodes and shares the rest.
+//! A persistent ordered map: cloning is free, and a change copies a few nodes and shares the rest.
 //!
 //! ```text
 //!            [ a | k | t ]                inner node: the least key of each child, or a lower one, and its summary
@@ -6,22 +6,22 @@
 //!      [a b f]  [k m]  [t x z]            leaf: keys with their values, in order
 //! ```
 //!
-//! A B+ tree: each node has at most [`WIDTH`] places, and all leaves have the same depth. A node that is not shared is
+//! A B+ tree: each node has at most [`WIDTH`] entries, and all leaves have the same depth. A node that is not shared is
 //! changed in place, so filling an empty map copies nothing.
 //!
-//! Next to each child is the sum of all values below it ([`Summed`]), so that a walk can skip what it has no use for.
-//! It always matches the current values, whatever was inserted or removed.
+//! Next to each child is the summary of all values below it ([`Summarize`]), so that a cursor can skip irrelevant
+//! subtrees. It always matches the current values, whatever was inserted or removed.
 
 use std::{borrow::Borrow, fmt, slice, sync::Arc};
 
-/// Places in a node. A change copies this many of them on each level; fewer would make the tree deeper.
+/// Maximum entries in a node. A change copies this many on each level; fewer would make the tree deeper.
 const WIDTH: usize = 32;
-/// A node with fewer places is joined with a neighbour.
-const THIN: usize = WIDTH / 4;
+/// A node with fewer entries is merged with a neighbour.
+const MIN_WIDTH: usize = WIDTH / 4;
 
-/// A value with a summary that tells a walk whether to look at it.
-pub(crate) trait Summed {
-    /// The summary of one or several values; the default is that of none.
+/// A value with a summary, by which a cursor can skip subtrees.
+pub(crate) trait Summarize {
+    /// The summary of a set of values; the default is that of the empty set.
     type Sum: Copy + Default + PartialEq;
 
     /// The summary of this value.
@@ -33,33 +33,33 @@ pub(crate) trait Summed {
 
 /// A map from `K` to `V`, ordered.
 #[derive(Clone)]
-pub(crate) struct Tree<K, V: Summed> {
+pub(crate) struct Tree<K, V: Summarize> {
     root: Arc<Node<K, V>>,
     length: usize,
 }
 
 /// A position in the order of keys, from which to continue.
 #[derive(Clone)]
-pub(crate) struct Cursor<'a, K, V: Summed> {
+pub(crate) struct Cursor<'a, K, V: Summarize> {
     /// The nodes that are still to be entered, the deepest last.
     inner: Vec<slice::Iter<'a, Child<K, V>>>,
     leaf: slice::Iter<'a, (K, V)>,
 }
 
 #[derive(Clone)]
-enum Node<K, V: Summed> {
+enum Node<K, V: Summarize> {
     Leaf(Vec<(K, V)>),
     Inner(Vec<Child<K, V>>),
 }
 
 #[derive(Clone)]
-struct Child<K, V: Summed> {
+struct Child<K, V: Summarize> {
     least: K,
     sum: V::Sum,
     node: Arc<Node<K, V>>,
 }
 
-impl<K: Ord + Clone, V: Clone + Summed> Tree<K, V> {
+impl<K: Ord + Clone, V: Clone + Summarize> Tree<K, V> {
     /// How many keys there are.
     pub(crate) fn len(&self) -> usize {
         self.length
@@ -154,16 +154,16 @@ impl<K: Ord + Clone, V: Clone + Summed> Tree<K, V> {
     }
 }
 
-impl<'a, K, V: Summed> Cursor<'a, K, V> {
-    /// The next key and its value, in order. Nodes whose summary `enters` rejects may be skipped; if it accepts one,
-    /// all its keys are returned, wanted or not.
-    pub(crate) fn next(&mut self, enters: impl Fn(&V::Sum) -> bool) -> Option<(&'a K, &'a V)> {
+impl<'a, K, V: Summarize> Cursor<'a, K, V> {
+    /// The next key and its value, in order. Nodes whose summary `should_enter` rejects may be skipped; if it accepts
+    /// one, all its keys are returned, wanted or not.
+    pub(crate) fn next(&mut self, should_enter: impl Fn(&V::Sum) -> bool) -> Option<(&'a K, &'a V)> {
         loop {
             if let Some((key, value)) = self.leaf.next() {
                 return Some((key, value));
             }
             match self.inner.last_mut()?.next() {
-                Some(child) if enters(&child.sum) => self.enter(&child.node),
+                Some(child) if should_enter(&child.sum) => self.enter(&child.node),
                 Some(_) => {}
                 None => {
                     self.inner.pop();
@@ -180,7 +180,7 @@ impl<'a, K, V: Summed> Cursor<'a, K, V> {
     }
 }
 
-impl<K: Ord + Clone, V: Clone + Summed> Node<K, V> {
+impl<K: Ord + Clone, V: Clone + Summarize> Node<K, V> {
     fn least(&self) -> Option<&K> {
         match self {
             Self::Leaf(pairs) => pairs.first().map(|(key, _)| key),
@@ -247,7 +247,7 @@ impl<K: Ord + Clone, V: Clone + Summed> Node<K, V> {
                 child.sum = child.node.sum();
                 if child.node.len() == 0 {
                     children.remove(at);
-                } else if child.node.len() < THIN {
+                } else if child.node.len() < MIN_WIDTH {
                     let left = if at + 1 < children.len() { at } else { at.saturating_sub(1) };
                     join(children, left);
                 }
@@ -257,24 +257,24 @@ impl<K: Ord + Clone, V: Clone + Summed> Node<K, V> {
     }
 }
 
-impl<K: Ord + Clone, V: Clone + Summed> Child<K, V> {
+impl<K: Ord + Clone, V: Clone + Summarize> Child<K, V> {
     fn new(least: K, node: Node<K, V>) -> Self {
         Self { least, sum: node.sum(), node: Arc::new(node) }
     }
 }
 
 /// The only child that can have the key.
-fn child_of<K: Borrow<Q>, V: Summed, Q: Ord + ?Sized>(children: &[Child<K, V>], key: &Q) -> usize {
+fn child_of<K: Borrow<Q>, V: Summarize, Q: Ord + ?Sized>(children: &[Child<K, V>], key: &Q) -> usize {
     children.partition_point(|child| child.least.borrow() <= key).saturating_sub(1)
 }
 
-/// Splits off the right half if there are too many places.
-fn halve<T>(places: &mut Vec<T>) -> Option<Vec<T>> {
-    (places.len() > WIDTH).then(|| places.split_off(WIDTH / 2))
+/// Splits off the right half of an overfull node.
+fn halve<T>(entries: &mut Vec<T>) -> Option<Vec<T>> {
+    (entries.len() > WIDTH).then(|| entries.split_off(WIDTH / 2))
 }
 
 /// Joins a child with the one to its right if both fit into one node.
-fn join<K: Ord + Clone, V: Clone + Summed>(children: &mut Vec<Child<K, V>>, left: usize) {
+fn join<K: Ord + Clone, V: Clone + Summarize>(children: &mut Vec<Child<K, V>>, left: usize) {
     let Some(right) = children.get(left + 1) else { return };
     if children[left].node.len() + right.node.len() > WIDTH {
         return;
@@ -290,13 +290,13 @@ fn join<K: Ord + Clone, V: Clone + Summed>(children: &mut Vec<Child<K, V>>, left
     left.sum = V::join(left.sum, right.sum);
 }
 
-impl<K, V: Summed> Default for Tree<K, V> {
+impl<K, V: Summarize> Default for Tree<K, V> {
     fn default() -> Self {
         Self { root: Arc::new(Node::Leaf(Vec::new())), length: 0 }
     }
 }
 
-impl<K, V: Summed> fmt::Debug for Tree<K, V> {
+impl<K, V: Summarize> fmt::Debug for Tree<K, V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Tree").field("length", &self.length).finish_non_exhaustive()
     }
@@ -315,7 +315,7 @@ mod tests {
     }
 
     /// The kinds that are present, as a set of 64 bits.
-    impl Summed for u64 {
+    impl Summarize for u64 {
         type Sum = Self;
 
         fn sum(&self) -> Self {
@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tree_holds_what_a_sorted_map_holds() {
+    fn tree_behaves_like_a_btree_map() {
         let mut tree = Tree::default();
         let mut map = BTreeMap::new();
         for (index, number) in numbers().take(20_000).enumerate() {
@@ -380,24 +380,24 @@ mod tests {
     }
 
     #[test]
-    fn a_walk_goes_round_what_it_has_no_use_for() {
+    fn cursor_skips_rejected_subtrees() {
         let mut tree = Tree::default();
         for number in 0..100_000_u64 {
             tree.insert(number, 64 * number);
         }
         tree.insert(70_000, 7);
-        let shown = |tree: &Tree<u64, u64>| {
+        let visited = |tree: &Tree<u64, u64>| {
             let mut cursor = tree.from(&1_000);
             std::iter::from_fn(move || cursor.next(|sum| sum & (1 << 7) != 0)).count()
         };
         // The leaf where it starts, and the one that has the key.
-        assert!(shown(&tree) <= 2 * WIDTH);
+        assert!(visited(&tree) <= 2 * WIDTH);
         tree.remove(&70_000);
-        assert!(shown(&tree) <= WIDTH);
+        assert!(visited(&tree) <= WIDTH);
     }
 
     #[test]
-    fn a_copy_keeps_what_it_had() {
+    fn clone_is_unaffected_by_later_changes() {
         let mut tree = Tree::default();
         for number in 0..1_000_u64 {
             tree.insert(number, number);

@@ -1,4 +1,4 @@
-//! A zone that is answered from keys.
+//! A DNS zone whose answers come from SkyDNS keys.
 
 use std::sync::Arc;
 
@@ -27,12 +27,12 @@ pub struct LeaseLimits {
 pub struct SkyDnsZone {
     names: Arc<Names>,
     soa: Soa,
-    /// `None` until they have been read.
+    /// `None` until the keys have been read from etcd.
     keys: Option<Keys>,
     limits: LeaseLimits,
 }
 
-/// Names that never change.
+/// The apex and the special names derived from it.
 #[derive(Debug)]
 pub(crate) struct Names {
     pub(crate) apex: OwnerName,

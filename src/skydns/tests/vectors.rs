@@ -1,4 +1,4 @@
-//! Questions to SkyDNS keys with the answers of CoreDNS, row by row from `vectors.txt`.
+//! Compares answers with those of CoreDNS, using the test vectors in `vectors.txt`.
 
 use std::collections::BTreeMap;
 
@@ -20,25 +20,25 @@ struct Set {
     zones: Vec<OwnerName>,
     keys: Keys,
     leases: BTreeMap<String, i64>,
-    others: Others,
+    others: OtherZones,
     rows: Vec<Row>,
 }
 
 #[derive(Debug, Default)]
 struct Row {
     name: String,
-    asked: String,
+    qname: String,
     record_type: String,
     result: String,
     answer: Vec<String>,
     additional: Vec<String>,
 }
 
-/// What stands in lines `elsewhere`: (owner, TTL, type, data) by name.
+/// The records of other zones, from the `elsewhere` lines: TTL, type and RDATA by owner name.
 #[derive(Default)]
-struct Others(BTreeMap<OwnerName, Vec<(u32, RecordType, Vec<u8>)>>);
+struct OtherZones(BTreeMap<OwnerName, Vec<(u32, RecordType, Vec<u8>)>>);
 
-impl Elsewhere for Others {
+impl Elsewhere for OtherZones {
     fn look_up(&mut self, name: &[u8], record_type: RecordType, part: Part, records: &mut Records) -> bool {
         let Some(found) = self.0.get(&OwnerName::from_wire(name).expect("a name")) else { return false };
         for (ttl, _, data) in found.iter().filter(|(_, other, _)| *other == record_type) {
@@ -109,12 +109,12 @@ fn read() -> Vec<Set> {
                 }
             }
             "ask" => {
-                let [row, asked, record_type, result] = rest.split(' ').collect::<Vec<_>>()[..] else {
+                let [row, qname, record_type, result] = rest.split(' ').collect::<Vec<_>>()[..] else {
                     unreachable!("{line}: a row, a name, a type and a result")
                 };
                 set.rows.push(Row {
                     name: row.to_owned(),
-                    asked: asked.to_owned(),
+                    qname: qname.to_owned(),
                     record_type: record_type.to_owned(),
                     result: result.to_owned(),
                     ..Row::default()
@@ -123,31 +123,31 @@ fn read() -> Vec<Set> {
             "answer" => set.rows.last_mut().expect("a row").answer.push(expand_record(rest)),
             "additional" => set.rows.last_mut().expect("a row").additional.push(expand_record(rest)),
             "differs" => assert!(!rest.is_empty(), "a reason"),
-            _ => assert!(word.starts_with('#'), "{line}: what is that?"),
+            _ => assert!(word.starts_with('#'), "{line}: unknown directive"),
         }
     }
     sets
 }
 
-/// A record as a row has it; the name asked is `@`.
-fn shown(record: &RecordRef<'_>, asked: &OwnerName) -> String {
+/// Formats a record as in `vectors.txt`, where `@` is the query name.
+fn format_record(record: &RecordRef<'_>, qname: &OwnerName) -> String {
     let owner = OwnerName::from_wire(record.owner).expect("an owner");
-    let owner = if owner == *asked { "@".to_owned() } else { owner.fqdn() };
+    let owner = if owner == *qname { "@".to_owned() } else { owner.fqdn() };
     let data = display_rdata(record.record_type, record.data);
     format!("{owner} {} {} {data}", record.ttl, record.record_type)
 }
 
-fn ask(set: &mut Set, index: usize) -> (String, Vec<String>, Vec<String>) {
+fn run_query(set: &mut Set, index: usize) -> (String, Vec<String>, Vec<String>) {
     let row = &set.rows[index];
-    let asked = name(&row.asked);
-    let Some(apex) = set.zones.iter().filter(|apex| asked.is_at_or_below(apex)).max_by_key(|apex| apex.label_count())
+    let qname = name(&row.qname);
+    let Some(apex) = set.zones.iter().filter(|apex| qname.is_at_or_below(apex)).max_by_key(|apex| apex.label_count())
     else {
         return ("ELSEWHERE".to_owned(), Vec::new(), Vec::new());
     };
     let zone = SkyDnsZone::new(apex, set.keys.clone(), Serial(7), LeaseLimits::default()).expect("a zone");
     let mut query = QueryName::new();
     // With the case of the question; look-ups use lower case.
-    let wire: Vec<u8> = row.asked.trim_end_matches('.').split('.').fold(Vec::new(), |mut wire, label| {
+    let wire: Vec<u8> = row.qname.trim_end_matches('.').split('.').fold(Vec::new(), |mut wire, label| {
         wire.push(u8::try_from(label.len()).expect("a label"));
         wire.extend_from_slice(label.as_bytes());
         wire
@@ -174,7 +174,7 @@ fn ask(set: &mut Set, index: usize) -> (String, Vec<String>, Vec<String>) {
                     assert_eq!(record.data, soa.data());
                     return "SOA*".to_owned();
                 }
-                shown(&record, &asked)
+                format_record(&record, &qname)
             })
             .collect()
     };
@@ -183,11 +183,11 @@ fn ask(set: &mut Set, index: usize) -> (String, Vec<String>, Vec<String>) {
 
 #[test]
 fn every_row_is_answered_as_coredns_does() {
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     let mut rows = 0;
     for mut set in read() {
         for index in 0..set.rows.len() {
-            let (result, mut answer, mut additional) = ask(&mut set, index);
+            let (result, mut answer, mut additional) = run_query(&mut set, index);
             let row = &mut set.rows[index];
             if !set.ordered {
                 for list in [&mut answer, &mut additional, &mut row.answer, &mut row.additional] {
@@ -198,10 +198,10 @@ fn every_row_is_answered_as_coredns_does() {
             let found = (&result, &answer, &additional);
             let wanted = (&row.result, &row.answer, &row.additional);
             if found != wanted {
-                wrong.push(format!("{} {}: {found:?}\n  wanted {wanted:?}", set.name, row.name));
+                mismatches.push(format!("{} {}: {found:?}\n  wanted {wanted:?}", set.name, row.name));
             }
         }
     }
     assert!(rows > 190, "{rows} rows");
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }

@@ -1,11 +1,11 @@
-//! Summaries of what services can answer, alone or together.
+//! Summaries of the record types and groups in a subtree of keys.
 //!
-//! A name answers with everything below it, of which a question may need very little: 100,000 addresses have no MX. So
-//! each part of the store has a summary of its contents, which lets a look-up skip the parts that are of no use.
+//! The answer for a name covers all keys below it, but a query may need few of them: 100,000 addresses have no MX. Each
+//! node of the store therefore has a summary, which lets a lookup skip irrelevant subtrees.
 
-use crate::store::{Entry, Host, HostType};
+use crate::store::{Host, HostType, ParsedService};
 
-/// What a service, or any of several, can answer.
+/// A bit set of the kinds of data that services hold.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Kinds(u8);
 
@@ -14,7 +14,7 @@ pub(crate) struct Kinds(u8);
 pub(crate) struct Summary {
     pub(crate) kinds: Kinds,
     pub(crate) groups: Groups,
-    /// 65,535 less the number of slashes in the shortest key, so that the default, 0, stands for the longest.
+    /// 65,535 minus the number of slashes in the shortest key. It is inverted so that the default, 0, is neutral.
     height: u16,
 }
 
@@ -23,14 +23,14 @@ pub(crate) struct Summary {
 pub(crate) enum Groups {
     /// There is no service.
     #[default]
-    Nobody,
+    Empty,
     /// All are in the group with this hash, or in no group ([`GROUPLESS`]).
     One(u64),
     /// They are in several groups, or only some are in a group.
     Several,
 }
 
-/// The hash that stands for no group.
+/// The hash for services without a group.
 pub(crate) const GROUPLESS: u64 = 0;
 /// FNV-1a for 64 bits (draft-eastlake-fnv section 5).
 const BASIS: u64 = 0xcbf2_9ce4_8422_2325;
@@ -47,17 +47,17 @@ impl Kinds {
     pub(crate) const ALIAS: Self = Self(4);
     /// A text, without an address.
     pub(crate) const TEXT: Self = Self(8);
-    /// Takes part in MX and has a target.
+    /// A mail exchanger with a valid target.
     pub(crate) const MAIL: Self = Self(16);
     /// Any host at all.
     pub(crate) const HOST: Self = Self(32);
     /// A value that is not a valid service.
     pub(crate) const UNREADABLE: Self = Self(64);
 
-    pub(crate) fn of(entry: Option<&Entry>) -> Self {
+    pub(crate) fn of(entry: Option<&ParsedService>) -> Self {
         let Some(entry) = entry else { return Self::UNREADABLE };
         let host = if entry.host == Host::Empty { Self::NONE } else { Self::HOST };
-        let (use_of, is_target) = match (entry.host_type(), &entry.host) {
+        let (data_kind, is_target) = match (entry.host_type(), &entry.host) {
             (HostType::A, _) => (Self::V4, true),
             (HostType::Aaaa, _) => (Self::V6, true),
             (HostType::Cname, Host::Name(_)) => (Self::ALIAS, true),
@@ -65,7 +65,7 @@ impl Kinds {
             (HostType::Cname, _) => (Self::NONE, false),
             (HostType::Txt, _) => (Self::TEXT, false),
         };
-        host.and(use_of).and(if entry.mail && is_target { Self::MAIL } else { Self::NONE })
+        host.and(data_kind).and(if entry.mail && is_target { Self::MAIL } else { Self::NONE })
     }
 
     /// The union of both.
@@ -74,16 +74,16 @@ impl Kinds {
     }
 
     /// True if they have a kind in common.
-    pub(crate) const fn meet(self, other: Self) -> bool {
+    pub(crate) const fn intersects(self, other: Self) -> bool {
         self.0 & other.0 != 0
     }
 }
 
 impl Groups {
-    /// True if a service may be in another group than this one.
+    /// True if a service may be in a group other than `hash`.
     pub(crate) fn has_another(self, hash: u64) -> bool {
         match self {
-            Self::Nobody => false,
+            Self::Empty => false,
             Self::One(other) => other != hash && other != GROUPLESS,
             Self::Several => true,
         }
@@ -91,7 +91,7 @@ impl Groups {
 }
 
 impl Summary {
-    pub(crate) fn of(entry: Option<&Entry>) -> Self {
+    pub(crate) fn of(entry: Option<&ParsedService>) -> Self {
         let kinds = Kinds::of(entry);
         let Some(entry) = entry else { return Self { kinds, ..Self::default() } };
         let height = u16::MAX - u16::try_from(entry.depth).unwrap_or(u16::MAX);
@@ -100,7 +100,7 @@ impl Summary {
 
     pub(crate) fn join(self, other: Self) -> Self {
         let groups = match (self.groups, other.groups) {
-            (Groups::Nobody, groups) | (groups, Groups::Nobody) => groups,
+            (Groups::Empty, groups) | (groups, Groups::Empty) => groups,
             (one, other) if one == other => one,
             _ => Groups::Several,
         };
@@ -113,7 +113,7 @@ impl Summary {
     }
 }
 
-/// Makes groups comparable without their names; 0 for none.
+/// Hashes a group name; 0 if it is empty.
 pub(crate) fn group_hash(group: &str) -> u64 {
     if group.is_empty() {
         return GROUPLESS;
