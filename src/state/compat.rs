@@ -1,4 +1,4 @@
-//! The released items that have successors.
+//! Released API that is kept for compatibility, and converts to the current types.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 
@@ -9,7 +9,7 @@ use mcdns_model::compat::{Object, ObjectKey, Observation, convert, object_succes
 
 use crate::{Chain, History, HistoryLimits, Serials, StateDirectory, StateError, StateWarning, internal};
 
-/// What was known when the program ended.
+/// The state stored by the previous run.
 #[derive(Debug)]
 pub struct Recovered {
     /// Every object as last observed, sorted by key.
@@ -20,7 +20,7 @@ pub struct Recovered {
     pub serials: Arc<Serials>,
     /// Change history; writes its changes to disk by itself.
     pub history: Arc<History>,
-    /// What was published of every zone; see [`StateDirectory::record_difference`].
+    /// The IXFR history of each zone; see [`StateDirectory::record_difference`].
     pub differences: BTreeMap<OwnerName, Chain>,
 }
 

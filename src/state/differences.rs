@@ -12,10 +12,11 @@ use mcdns_answer::ZoneDifference;
 use mcdns_dns::{OwnerName, Rrset, Soa};
 use serde::{Deserialize, Serialize};
 
-use crate::{digits, history::compact, lines::Format, segments::Kind};
+use crate::{hex_digest, history::compact, lines::Format, segments::SegmentKind};
 
 /// The segment files of differences.
-pub(crate) const KIND: Kind = Kind { format: Format { name: "mcdns-differences", version: 1 }, prefix: "differences-" };
+pub(crate) const KIND: SegmentKind =
+    SegmentKind { format: Format { name: "mcdns-differences", version: 1 }, prefix: "differences-" };
 /// Limit for all segment files together, in octets.
 pub(crate) const MAX_DISK: u64 = 32 << 20;
 /// How many of the last differences are read at the start.
@@ -32,11 +33,11 @@ pub struct Published {
     pub difference: Arc<ZoneDifference>,
     /// Digest of what the zone holds afterwards.
     pub digest: u128,
-    /// True if this does not continue what was published before, whatever the serials say.
+    /// True if this difference starts a new chain, even if its serial continues the previous chain.
     pub begins: bool,
 }
 
-/// What was published of one zone, oldest first, without a gap.
+/// The consecutive differences of one zone, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Chain {
     /// Each starts where the one before ended.
@@ -51,25 +52,25 @@ struct Line {
     apex: OwnerName,
     from: Soa,
     to: Soa,
-    removed: Vec<Owned>,
-    added: Vec<Owned>,
-    #[serde(with = "digits")]
+    removed: Vec<OwnerRrsets>,
+    added: Vec<OwnerRrsets>,
+    #[serde(with = "hex_digest")]
     digest: Option<u128>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     begins: bool,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-struct Owned(OwnerName, #[serde(with = "compact")] Vec<Rrset>);
+struct OwnerRrsets(OwnerName, #[serde(with = "compact")] Vec<Rrset>);
 
 impl Published {
-    /// False if it is too large.
-    pub(crate) fn is_kept(&self) -> bool {
+    /// Whether the difference is small enough to store.
+    pub(crate) fn is_storable(&self) -> bool {
         self.difference.octets() <= MAX_OCTETS
     }
 }
 
-/// The chains that follow from what was read.
+/// Groups differences into one chain per zone, and discards those before a gap.
 pub(crate) fn chains(read: VecDeque<Arc<Published>>) -> BTreeMap<OwnerName, Chain> {
     let mut chains: BTreeMap<OwnerName, Chain> = BTreeMap::new();
     for published in read {
@@ -87,9 +88,9 @@ pub(crate) fn chains(read: VecDeque<Arc<Published>>) -> BTreeMap<OwnerName, Chai
 impl From<Line> for Published {
     fn from(line: Line) -> Self {
         let Line { apex, from, to, removed, added, digest, begins } = line;
-        let flat = |list: Vec<Owned>| {
+        let flat = |list: Vec<OwnerRrsets>| {
             list.into_iter()
-                .flat_map(|Owned(owner, sets)| sets.into_iter().map(move |set| (owner.clone(), set)))
+                .flat_map(|OwnerRrsets(owner, sets)| sets.into_iter().map(move |set| (owner.clone(), set)))
                 .collect()
         };
         let difference = ZoneDifference { apex, from, to, removed: flat(removed), added: flat(added) };
@@ -101,8 +102,9 @@ impl From<Published> for Line {
     fn from(published: Published) -> Self {
         let (digest, begins) = (Some(published.digest), published.begins);
         let ZoneDifference { apex, from, to, removed, added } = Arc::unwrap_or_clone(published.difference);
-        let owned =
-            |list: Vec<(OwnerName, Rrset)>| list.into_iter().map(|(owner, set)| Owned(owner, vec![set])).collect();
+        let owned = |list: Vec<(OwnerName, Rrset)>| {
+            list.into_iter().map(|(owner, set)| OwnerRrsets(owner, vec![set])).collect()
+        };
         Self { apex, from, to, removed: owned(removed), added: owned(added), digest, begins }
     }
 }
@@ -168,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_costs_what_is_before_it() {
+    fn a_damaged_line_discards_earlier_differences() {
         let directory = tempfile::tempdir().expect("a directory");
         let (state, ..) = recovered(directory.path());
         for serial in 0..4 {
@@ -178,7 +180,7 @@ mod tests {
         let path = directory.path().join("differences-00000001");
         let content = std::fs::read_to_string(&path).expect("read");
         let mut lines: Vec<String> = content.lines().map(ToOwned::to_owned).collect();
-        // Behind the header, the second of four.
+        // Corrupt the second of four differences; line 0 is the header.
         lines[2] = lines[2].replace("example", "exempel");
         std::fs::write(&path, lines.join("\n") + "\n").expect("written");
         let (_state, chains, warnings) = recovered(directory.path());

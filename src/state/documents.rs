@@ -1,4 +1,4 @@
-//! Text files that belong to a zone and are replaced whole. Their users define the formats, and handle damage.
+//! Per-zone text files that are replaced atomically. Callers define the formats and handle corruption.
 
 use std::{fs::File, io, path::PathBuf, sync::PoisonError};
 
@@ -19,7 +19,7 @@ impl StateDirectory {
     pub fn read_document(&self, kind: &str, apex: &OwnerName) -> io::Result<Option<String>> {
         let path = self.document_path(kind, apex);
         match File::open(&path) {
-            // A link to nowhere is a document that cannot be read.
+            // A dangling symlink is an unreadable document, not a missing document.
             Err(error) if error.kind() == io::ErrorKind::NotFound && !path.is_symlink() => Ok(None),
             file => bounded::text(file?, MAX_BYTES).map(Some),
         }

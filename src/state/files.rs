@@ -1,4 +1,4 @@
-//! Opening and replacing state files, and what happens to those that cannot be used as they are.
+//! Opens and atomically replaces state files, and sets damaged files aside.
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions},
@@ -9,55 +9,56 @@ use std::{
 
 use crate::{
     StateWarning,
-    lines::{self, Format, Line, Pass, Refusal},
+    lines::{self, Format, Line, ReadError, ReadSummary},
 };
 
 /// How many damaged versions of one file are kept.
 const MAX_SET_ASIDE: u32 = 4;
 
-/// What [`recover`] found.
+/// The result of [`recover`].
 #[derive(Debug)]
-pub(crate) enum Found {
+pub(crate) enum Recovery {
     /// The file does not exist.
     Missing,
-    /// The file is of no use and was moved away. It may have failed after some lines.
+    /// The file is unusable and was renamed. Some lines may already have been passed to the caller.
     SetAside,
     /// A newer release wrote the file. It must not be changed.
     Newer,
     /// The intact lines were read. If there is damage, the caller must rewrite the file.
-    Read(File, Pass),
+    Read(File, ReadSummary),
 }
 
-/// Calls `use_line` for each intact line of a file. Damage becomes warnings, and the damaged file is kept for inspection.
+/// Calls `on_line` for each intact line of a file. Damage becomes warnings, and the damaged file is kept for
+/// inspection.
 pub(crate) fn recover(
     path: &Path,
     format: Format,
     warnings: &mut Vec<StateWarning>,
-    use_line: impl FnMut(Line<'_>) -> Result<(), String>,
-) -> Found {
+    on_line: impl FnMut(Line<'_>) -> Result<(), String>,
+) -> Recovery {
     let read = match open_existing(path) {
-        Ok(None) => return Found::Missing,
-        Ok(Some(file)) => lines::read_lines(&file, path, format, warnings, use_line).map(|pass| (file, pass)),
+        Ok(None) => return Recovery::Missing,
+        Ok(Some(file)) => lines::read_lines(&file, path, format, warnings, on_line).map(|summary| (file, summary)),
         Err(error) => Err(error.into()),
     };
     match read {
-        Ok((file, pass)) => {
-            if !pass.undamaged {
+        Ok((file, summary)) => {
+            if !summary.undamaged {
                 let copy = aside_path(path);
-                // The copy is only for people, and a partial one would waste the space that the repair needs.
+                // The copy is only for inspection, and a partial copy would waste the space that the repair needs.
                 let _ = fs::copy(path, &copy).inspect_err(|_| drop(fs::remove_file(&copy)));
             }
-            Found::Read(file, pass)
+            Recovery::Read(file, summary)
         }
         Err(refusal) => {
             warnings.push(refuse(path, &refusal));
-            if matches!(refusal, Refusal::Newer(_)) { Found::Newer } else { Found::SetAside }
+            if matches!(refusal, ReadError::Newer(_)) { Recovery::Newer } else { Recovery::SetAside }
         }
     }
 }
 
-/// Reports a file that cannot be used. It is renamed so that a person can examine it, unless its format is newer.
-pub(crate) fn refuse(path: &Path, refusal: &Refusal) -> StateWarning {
+/// Reports a file that cannot be used. It is renamed so that an operator can examine it, unless its format is newer.
+pub(crate) fn refuse(path: &Path, refusal: &ReadError) -> StateWarning {
     let set_aside = |reason: &str| {
         let aside = aside_path(path);
         match fs::rename(path, &aside) {
@@ -66,9 +67,9 @@ pub(crate) fn refuse(path: &Path, refusal: &Refusal) -> StateWarning {
         }
     };
     let reason = match refusal {
-        Refusal::Unreadable(error) => set_aside(&format!("the file cannot be read: {error}")),
-        Refusal::Unusable(reason) => set_aside(reason),
-        Refusal::Newer(version) => format!(
+        ReadError::Unreadable(error) => set_aside(&format!("the file cannot be read: {error}")),
+        ReadError::Unusable(reason) => set_aside(reason),
+        ReadError::Newer(version) => format!(
             "a newer release wrote the file (format version {version}), so it is left intact and not used; run that \
              release, or move the file away and restart"
         ),
@@ -82,7 +83,7 @@ pub(crate) fn missing(path: &Path) -> StateWarning {
 }
 
 fn aside_path(path: &Path) -> PathBuf {
-    let numbered = |number| with_ending(path, &format!(".damaged-{number}"));
+    let numbered = |number| with_suffix(path, &format!(".damaged-{number}"));
     (1..MAX_SET_ASIDE).map(numbered).find(|path| !path.exists()).unwrap_or_else(|| numbered(MAX_SET_ASIDE))
 }
 
@@ -95,7 +96,7 @@ pub(crate) fn replace(path: &Path, format: Format, lines: &[u8]) -> io::Result<(
 
 /// Like [`replace`], for a file that consists of `parts`.
 pub(crate) fn replace_with(path: &Path, parts: &[&[u8]]) -> io::Result<File> {
-    let (temporary, directory) = (with_ending(path, "-new"), path.parent().unwrap_or(Path::new(".")));
+    let (temporary, directory) = (with_suffix(path, "-new"), path.parent().unwrap_or(Path::new(".")));
     create_directory(directory)?;
     let mut file = create(&temporary)?;
     parts.iter().try_for_each(|part| file.write_all(part))?;
@@ -119,7 +120,7 @@ pub(crate) fn create(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).write(true).create(true).truncate(true).mode(0o600).open(path)
 }
 
-/// Creates a directory, and missing ones above it, that only this user can access. One that exists stays as it is.
+/// Creates a directory and its parents, accessible only to this user. Existing directories are unchanged.
 pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)
 }
@@ -129,9 +130,9 @@ pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
-/// The path with `ending` appended.
-pub(crate) fn with_ending(path: &Path, ending: &str) -> PathBuf {
+/// The path with `suffix` appended.
+pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
-    name.push(ending);
+    name.push(suffix);
     PathBuf::from(name)
 }

@@ -1,4 +1,4 @@
-//! What changed when and why, per owner name.
+//! The change history: when and why the records of each owner name changed.
 //!
 //! A ring in memory, bounded by count and by size, with an index by owner name. It works without a state directory;
 //! with one, every change also goes to segment files ([`crate::segments`]) from which the ring is filled at the next
@@ -13,10 +13,11 @@ use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
 use mcdns_model::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use crate::{lines::Format, segments::Kind, writer::Queue};
+use crate::{lines::Format, segments::SegmentKind, writer::Queue};
 
 /// The segment files of changes.
-pub(crate) const KIND: Kind = Kind { format: Format { name: "mcdns-history", version: 1 }, prefix: "history-" };
+pub(crate) const KIND: SegmentKind =
+    SegmentKind { format: Format { name: "mcdns-history", version: 1 }, prefix: "history-" };
 
 /// One change of one name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +36,7 @@ pub struct Change {
     /// Its RRsets afterwards; empty if it is gone.
     #[serde(with = "compact")]
     pub after: Vec<Rrset>,
-    /// Which observations caused it, as text for people.
+    /// A human-readable description of the observations that caused it.
     pub reason: String,
 }
 
@@ -83,7 +84,7 @@ impl History {
         Self { ring: Mutex::new(ring), sink: Some(sink) }
     }
 
-    /// Adds a change; the oldest ones make room.
+    /// Adds a change, and evicts the oldest changes beyond the limits.
     pub fn record(&self, change: Change) {
         let change = Arc::new(change);
         self.ring().push(change.clone());
@@ -113,7 +114,7 @@ impl History {
     }
 
     fn ring(&self) -> MutexGuard<'_, Ring> {
-        // Every update leaves the ring whole, so another thread's panic does not spoil it.
+        // Every update leaves the ring consistent, so a poisoned lock is safe to use.
         self.ring.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -166,7 +167,7 @@ impl Ring {
     }
 }
 
-/// Memory of a change, with its share of the index: an estimate that errs upwards.
+/// Returns an upper estimate of the memory for a change and its index entry.
 fn size_of_change(change: &Change) -> usize {
     let data = change.before.iter().chain(&change.after).map(|rrset| {
         let octets: usize = rrset.data().iter().map(|data| data.len() + 32).sum();
@@ -266,7 +267,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_change_survives_its_text_form() {
+    fn a_change_round_trips_through_json() {
         let change = change("a.example.com", 7);
         let text = serde_json::to_string(&change).expect("serialised");
         assert!(text.contains(r#"["A",180,["c0000201"]]"#), "{text}");

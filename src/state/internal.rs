@@ -1,4 +1,4 @@
-//! Items that the crates of mcdns share. They are no interface.
+//! Items that the crates of mcdns share. They are not a stable API.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -7,7 +7,7 @@ use mcdns_model::{Object, ObjectKey, ResourceKind};
 
 use crate::{Chain, History, Serials};
 
-/// What was known when the program ended.
+/// The state stored by the previous run.
 #[derive(Debug)]
 pub struct Recovered {
     /// Every object as last observed, sorted by key.
@@ -18,7 +18,7 @@ pub struct Recovered {
     pub serials: Arc<Serials>,
     /// Change history; writes its changes to disk by itself.
     pub history: Arc<History>,
-    /// What was published of every zone; see [`record_difference`](crate::StateDirectory::record_difference).
+    /// The IXFR history of each zone; see [`record_difference`](crate::StateDirectory::record_difference).
     pub differences: BTreeMap<OwnerName, Chain>,
 }
 

@@ -1,7 +1,7 @@
-//! The state directory: what this program must still know after a restart.
+//! The state directory: data that must survive a restart.
 //!
 //! ```text
-//!   StateDirectory::recover ──► Recovered { objects, notes, serials, history, differences }    what was known
+//!   StateDirectory::recover ──► Recovered { objects, notes, serials, history, differences }
 //!          │
 //!          ├── record_objects, record_note ──┐
 //!          │             History::record ─────────┴─► queue ──► writer thread ──► journal ──► checkpoint
@@ -18,14 +18,14 @@
 //! | `differences-00000001` … | differences of zones, for incremental transfers |
 //! | `zone-example.com` … | copies of zones whose master file may change while the program is down |
 //! | `records-example.com`, `dnssec-example.com`, `signed-example.com` … | dynamic records and keys of zones |
-//! | `*.damaged-1` … | damaged files as they were found, kept for a person |
+//! | `*.damaged-1` … | damaged files as they were found, kept for inspection |
 //!
 //! Invariants:
 //!
 //! * The caller never waits for the disk, except in [`Serials`] once in a thousand changes, for
 //!   [copies of zones](StateDirectory::write_zone), and where it [asks to](StateDirectory::commit_objects).
-//! * What was recorded is on disk within a second, at a cost that follows the change, not the size of the whole.
-//! * Damage costs only the damaged lines. It is reported and never keeps the program from starting.
+//! * A change is on disk within a second, at a cost that does not depend on the size of the state.
+//! * Only damaged lines are lost. Damage is reported and never keeps the program from starting.
 //! * A file of a newer format is reported, and is never changed, moved or deleted.
 //! * A disk that fails is reported once, tried again, and never keeps the program from serving.
 //! * The only secrets here are DNSSEC keys. Every file is accessible to this user only.
@@ -35,9 +35,9 @@
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]
 mod compat;
 mod differences;
-mod digits;
 mod documents;
 mod files;
+mod hex_digest;
 mod history;
 #[doc(hidden)]
 pub mod internal;
@@ -68,7 +68,7 @@ use mcdns_dns::{OwnerName, Serial};
 use mcdns_model::Observation;
 use observations::ObservationFiles;
 use segments::Segments;
-use status::StatusBoard;
+use status::StatusTracker;
 use thiserror::Error;
 use writer::{Queue, Writer};
 
@@ -79,8 +79,8 @@ pub use history::{Change, History, HistoryLimits};
 pub use serials::Serials;
 pub use status::{Area, Problem, StateStatus};
 
-/// Why a state directory cannot be used. Retrying does not help, except with [`StateError::NotWritten`]: a person has
-/// to act.
+/// Why a state directory cannot be used. Retrying does not help, except with [`StateError::NotWritten`]: an operator
+/// has to act.
 #[derive(Debug, Error)]
 pub enum StateError {
     /// It does not exist and cannot be created.
@@ -88,7 +88,7 @@ pub enum StateError {
     Create {
         /// The directory.
         path: PathBuf,
-        /// Why.
+        /// The I/O error.
         source: io::Error,
     },
     /// Another process uses it.
@@ -96,7 +96,7 @@ pub enum StateError {
     Locked {
         /// The directory.
         path: PathBuf,
-        /// Process id of the other one, if known.
+        /// The process ID of the lock holder, if known.
         holder: Option<u32>,
     },
     /// The lock file cannot be opened or locked.
@@ -104,7 +104,7 @@ pub enum StateError {
     Lock {
         /// The lock file.
         path: PathBuf,
-        /// Why.
+        /// The I/O error.
         source: io::Error,
     },
     /// The operating system does not provide a thread.
@@ -115,12 +115,12 @@ pub enum StateError {
     NotWritten {
         /// The directory.
         path: PathBuf,
-        /// What fails.
+        /// The cause of the failure.
         reason: String,
     },
 }
 
-/// Something in a state file that is ignored.
+/// A part of a state file that could not be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StateWarning {
     /// The file.
@@ -131,7 +131,8 @@ pub struct StateWarning {
     pub reason: String,
 }
 
-/// A state directory in use. Dropping it writes pending changes, but only [`StateDirectory::shutdown`] is a clean end.
+/// An open state directory. Dropping it writes pending changes, but a clean shutdown needs
+/// [`StateDirectory::shutdown`].
 #[derive(Debug)]
 pub struct StateDirectory {
     path: PathBuf,
@@ -152,7 +153,8 @@ impl StateDirectory {
         let mut warnings = Vec::new();
         let (mut files, known) = ObservationFiles::recover(path, &mut warnings);
         if !files.is_newer {
-            // Before any other file, whose existence would make the journal look lost. The writer reports a failure.
+            // Create the journal first: if other files exist without it, it is reported as lost. The writer reports a
+            // failure.
             let _ = files.prepare();
         }
         let (segments, changes) = Segments::recover(history::KIND, path, limits.disk, limits.changes, &mut warnings);
@@ -163,7 +165,7 @@ impl StateDirectory {
             differences::MAX_READ,
             &mut warnings,
         );
-        let status = Arc::new(StatusBoard::default());
+        let status = Arc::new(StatusTracker::default());
         let last_serials = published.iter().map(|one| (one.difference.apex.clone(), one.difference.to.serial));
         let serials = Arc::new(Serials::recover(path, last_serials, status.clone(), &mut warnings));
         zones::verify_all(path, &mut warnings);
@@ -214,7 +216,7 @@ impl StateDirectory {
         self.record_note_with(key, || value);
     }
 
-    /// Like [`StateDirectory::record_note`], but a burst of changes computes only the last value. It is no interface.
+    /// Like [`StateDirectory::record_note`], but a burst of changes computes only the last value. Not a stable API.
     #[doc(hidden)]
     pub fn record_note_with(&self, key: &str, value: impl FnOnce() -> serde_json::Value + Send + 'static) {
         self.queue.push_note(key, std::sync::LazyLock::new(Box::new(value)));
@@ -222,20 +224,20 @@ impl StateDirectory {
 
     /// Stores a published difference of a zone, for incremental transfers after a restart. Does not wait for the disk.
     pub fn record_difference(&self, published: Published) {
-        if published.is_kept() {
+        if published.is_storable() {
             self.queue.push_difference(Arc::new(published));
         }
     }
 
-    /// Writes what a zone holds now, with its digest, in place of the copy before; see [`StateDirectory::read_zone`].
-    /// Waits for the disk, and is meant for programs that have just read the whole zone from there. If the disk fails,
-    /// returns false and adds a problem to the [status](StateDirectory::status): try again.
+    /// Replaces the stored copy of a zone and its digest; see [`StateDirectory::read_zone`]. Blocks on the disk, so it
+    /// is meant for callers that have just loaded the zone from a file. On failure, returns false and adds a problem to
+    /// the [status](StateDirectory::status); the caller should retry.
     pub fn write_zone(&self, zone: &AuthoritativeZone, digest: u128) -> bool {
         let path = zones::path(&self.path, zone.apex());
         match zones::write(&path, zone, digest) {
-            Ok(()) => self.queue.status.works(Area::Zones),
+            Ok(()) => self.queue.status.record_success(Area::Zones),
             Err(ref error) => {
-                self.queue.status.fails(Area::Zones, &path, error);
+                self.queue.status.record_failure(Area::Zones, &path, error);
                 return false;
             }
         }
@@ -244,7 +246,7 @@ impl StateDirectory {
 
     /// Serial and digest of the copy of a zone, without reading the rest of it; none if there is no copy.
     pub fn zone_mark(&self, apex: &OwnerName) -> Option<(Serial, u128)> {
-        zones::mark(&zones::path(&self.path, apex))
+        zones::serial_and_digest(&zones::path(&self.path, apex))
     }
 
     /// The last copy of a zone, with its digest; none if there is no copy, or, with a warning, if it is damaged.
@@ -282,8 +284,8 @@ impl StateDirectory {
         if self.queue.flush(timeout) { Ok(()) } else { Err(self.not_written("it took too long")) }
     }
 
-    /// The clean end: writes pending changes and the exact serials, and releases the directory. Later calls do nothing,
-    /// and later records are dropped.
+    /// Shuts down cleanly: writes pending changes and the exact serials, and releases the directory. Later calls do
+    /// nothing, and later records are dropped.
     pub fn shutdown(&self) -> Result<(), StateError> {
         if !self.stop_writer() {
             return Ok(());
@@ -297,7 +299,7 @@ impl StateDirectory {
         if status.waiting > 0 { Err(self.not_written("the last changes are lost")) } else { Ok(()) }
     }
 
-    /// False if it had ended already.
+    /// Stops the writer thread. Returns false if it had already stopped.
     fn stop_writer(&self) -> bool {
         let writer = self.writer.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(writer) = writer else { return false };

@@ -1,8 +1,8 @@
 //! The format of every file here except the copies of zones: lines of `crc32-hex SPACE json`, the first one a header.
 //!
-//! A checksum per line keeps damage small: whatever happened to a line, those around it are still used. Text keeps the
-//! files readable with `less` in an emergency. The header states how long the file is at least, which reveals the loss of
-//! whole lines at its end.
+//! A checksum per line limits damage: the lines around a corrupt line are still used. Text keeps the
+//! files readable with `less` in an emergency. The header states how long the file is at least, which reveals the loss
+//! of whole lines at its end.
 
 use std::{
     fs::File,
@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize, de::IgnoredAny};
 
 use crate::StateWarning;
 
-/// Longest line that is read. Kubernetes objects end at 1.5 MiB (etcd's request limit); a longer line is what
-/// a lost line end looks like, and must not be read into memory whole.
+/// Maximum line length. Kubernetes objects are limited to 1.5 MiB (etcd's request limit), so a longer line indicates
+/// lost newlines and must not be read into memory.
 const MAX_LINE: usize = 16 << 20;
 /// Damaged lines of one file that are reported one by one; the rest is counted.
 const MAX_REPORTS: usize = 5;
@@ -56,7 +56,7 @@ impl Format {
 
     /// Records in the header that `length` octets are durable, unless the header is damaged or has no room for that.
     /// An outdated length is still a lower bound, so this needs no sync and may fail.
-    pub(crate) fn note_length(self, file: &File, length: u64) {
+    pub(crate) fn record_length(self, file: &File, length: u64) {
         let header = self.header(length);
         let mut old = vec![0; header.len()];
         if file.read_exact_at(&mut old, 0).is_ok()
@@ -66,12 +66,12 @@ impl Format {
         }
     }
 
-    /// The length that a header states, if the file is one for this release.
-    fn accept(self, header: &Header) -> Result<u64, Refusal> {
+    /// Checks the format and version, and returns the length that the header states.
+    fn accept(self, header: &Header) -> Result<u64, ReadError> {
         if header.format != self.name {
-            Err(Refusal::Unusable(format!("the file is a `{}`, not a `{}`", header.format, self.name)))
+            Err(ReadError::Unusable(format!("the file is a `{}`, not a `{}`", header.format, self.name)))
         } else if header.version > self.version {
-            Err(Refusal::Newer(header.version))
+            Err(ReadError::Newer(header.version))
         } else {
             Ok(header.length.as_str().and_then(|digits| digits.parse().ok()).unwrap_or_default())
         }
@@ -108,48 +108,48 @@ impl Line<'_> {
     }
 }
 
-/// How a pass over a file ended.
+/// The result of reading all lines of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Pass {
+pub(crate) struct ReadSummary {
     /// Octets of the file.
     pub(crate) length: u64,
     /// True if the file ends with a line end.
-    pub(crate) ended: bool,
+    pub(crate) ends_with_newline: bool,
     /// True if every line was good, and none is missing.
     pub(crate) undamaged: bool,
 }
 
 /// Why a file was not read.
 #[derive(Debug)]
-pub(crate) enum Refusal {
+pub(crate) enum ReadError {
     /// It could not be read at all.
     Unreadable(io::Error),
-    /// Nothing in it is of use.
+    /// Its content is unusable.
     Unusable(String),
     /// It has this version of the format, which only a newer release knows.
     Newer(u32),
 }
 
-impl From<io::Error> for Refusal {
+impl From<io::Error> for ReadError {
     fn from(error: io::Error) -> Self {
         Self::Unreadable(error)
     }
 }
 
-/// Calls `use_line` for each intact line except the header, in order; damage becomes warnings about `path`.
+/// Calls `on_line` for each intact line except the header, in order; damage becomes warnings about `path`.
 ///
-/// `use_line` returns an error for a line that has a correct checksum but still makes no sense.
+/// `on_line` returns an error for a line that has a correct checksum but invalid content.
 pub(crate) fn read_lines(
     file: &File,
     path: &Path,
     format: Format,
     warnings: &mut Vec<StateWarning>,
-    mut use_line: impl FnMut(Line<'_>) -> Result<(), String>,
-) -> Result<Pass, Refusal> {
+    mut on_line: impl FnMut(Line<'_>) -> Result<(), String>,
+) -> Result<ReadSummary, ReadError> {
     let mut input = BufReader::with_capacity(256 << 10, ReadAt { file, offset: 0 });
     let mut damage = Damage { path, count: 0, warnings };
     let mut raw = Vec::new();
-    let (mut number, mut length, mut stated, mut ended) = (0, 0, 0, true);
+    let (mut number, mut length, mut stated, mut ends_with_newline) = (0, 0, 0, true);
     loop {
         raw.clear();
         let start = length;
@@ -158,16 +158,16 @@ pub(crate) fn read_lines(
         }
         number += 1;
         length += raw.len() as u64;
-        ended = raw.last() == Some(&b'\n');
-        if !ended && raw.len() == MAX_LINE {
+        ends_with_newline = raw.last() == Some(&b'\n');
+        if !ends_with_newline && raw.len() == MAX_LINE {
             length += input.skip_until(b'\n')? as u64;
         }
-        let whole = raw.strip_suffix(b"\n").ok_or("the line is cut off").and_then(checked);
-        let salvaged = whole.err().map(|reason| {
+        let intact = raw.strip_suffix(b"\n").ok_or("the line is cut off").and_then(checked);
+        let salvaged = intact.err().map(|reason| {
             damage.report(number, reason.to_owned());
             salvage(&raw)
         });
-        for (at, json) in whole.ok().map(|json| (0, json)).into_iter().chain(salvaged.into_iter().flatten()) {
+        for (at, json) in intact.ok().map(|json| (0, json)).into_iter().chain(salvaged.into_iter().flatten()) {
             let line = Line { offset: start + at as u64, json };
             if line.offset == 0 {
                 if let Ok(header) = serde_json::from_slice(json) {
@@ -176,20 +176,20 @@ pub(crate) fn read_lines(
                 }
                 damage.report(number, "the header is missing".to_owned());
             }
-            if let Err(reason) = use_line(line) {
+            if let Err(reason) = on_line(line) {
                 damage.report(number, reason);
             }
         }
     }
     if length == 0 {
-        return Err(Refusal::Unusable("the file is empty".to_owned()));
+        return Err(ReadError::Unusable("the file is empty".to_owned()));
     }
     if length < stated && damage.count == 0 {
         damage.report(0, format!("lines are missing: the file had {stated} octets and has {length}"));
     }
     let undamaged = damage.count == 0;
     damage.finish();
-    Ok(Pass { length, ended, undamaged })
+    Ok(ReadSummary { length, ends_with_newline, undamaged })
 }
 
 /// The intact lines within a damaged one, each with its position: the loss of a line end joins its neighbours.
@@ -204,24 +204,24 @@ fn salvage(raw: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     })
 }
 
-/// Calls `use_line` with the lines of `file` that have these offsets (ascending) and [lengths](Line::length), each with
+/// Calls `on_line` with the lines of `file` that have these offsets (ascending) and [lengths](Line::length), each with
 /// a line end.
 pub(crate) fn visit_lines(
     file: &File,
-    places: impl IntoIterator<Item = (u64, usize)>,
-    mut use_line: impl FnMut(&[u8]) -> io::Result<()>,
+    spans: impl IntoIterator<Item = (u64, usize)>,
+    mut on_line: impl FnMut(&[u8]) -> io::Result<()>,
 ) -> io::Result<()> {
     let mut input = BufReader::with_capacity(256 << 10, ReadAt { file, offset: 0 });
     let mut at = 0;
     let mut raw = Vec::new();
-    for (offset, length) in places {
+    for (offset, length) in spans {
         let gap = offset.checked_sub(at).ok_or(io::ErrorKind::InvalidData)?;
         io::copy(&mut (&mut input).take(gap), &mut io::sink())?;
         raw.resize(length, 0);
         input.read_exact(&mut raw)?;
         raw.push(b'\n');
         at = offset + length as u64;
-        use_line(&raw)?;
+        on_line(&raw)?;
     }
     Ok(())
 }
@@ -270,8 +270,8 @@ impl Damage<'_> {
 
 /// The JSON of a line without its line end, if the checksum is right.
 ///
-/// Digits count only as [`push_line`] writes them. `from_str_radix` also takes capitals and a sign, which nothing but
-/// damage puts there.
+/// Digits are accepted only as [`push_line`] writes them. `from_str_radix` also takes capitals and a sign, which
+/// nothing but damage puts there.
 fn checked(content: &[u8]) -> Result<&[u8], &'static str> {
     const NO_LINE: &str = "the line does not start with a checksum";
     let (prefix, json) = content.split_at_checked(PREFIX).ok_or(NO_LINE)?;
@@ -299,15 +299,15 @@ mod tests {
         (directory, path)
     }
 
-    fn numbers(path: &Path) -> (Result<Pass, Refusal>, Vec<u32>, Vec<StateWarning>) {
+    fn numbers(path: &Path) -> (Result<ReadSummary, ReadError>, Vec<u32>, Vec<StateWarning>) {
         let mut warnings = Vec::new();
         let mut seen = Vec::new();
         let file = File::open(path).expect("opened");
-        let pass = read_lines(&file, path, FORMAT, &mut warnings, |line| {
+        let summary = read_lines(&file, path, FORMAT, &mut warnings, |line| {
             seen.push(serde_json::from_slice(line.json).map_err(|error| error.to_string())?);
             Ok(())
         });
-        (pass, seen, warnings)
+        (summary, seen, warnings)
     }
 
     fn three_lines() -> Vec<u8> {
@@ -319,16 +319,16 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn lines_round_trip() {
         let (_directory, path) = written(&three_lines());
-        let (pass, seen, warnings) = numbers(&path);
+        let (summary, seen, warnings) = numbers(&path);
         assert_eq!(seen, [1, 2, 3]);
         assert!(warnings.is_empty());
-        assert!(pass.is_ok_and(|pass| pass.undamaged && pass.length == three_lines().len() as u64));
+        assert!(summary.is_ok_and(|summary| summary.undamaged && summary.length == three_lines().len() as u64));
     }
 
     #[test]
-    fn a_bad_line_costs_itself_alone() {
+    fn only_the_corrupt_line_is_lost() {
         let mut content = three_lines();
         let at = FORMAT.header(0).len() + PREFIX + 2 + 3;
         content[at] ^= 1;
@@ -340,15 +340,15 @@ mod tests {
     }
 
     #[test]
-    fn every_flipped_bit_costs_its_line_alone() {
-        let whole = three_lines();
-        let length = (whole.len() - FORMAT.header(0).len()) / 3;
+    fn any_flipped_bit_loses_only_its_line() {
+        let intact = three_lines();
+        let length = (intact.len() - FORMAT.header(0).len()) / 3;
         let second = FORMAT.header(0).len() + length;
-        let (_directory, path) = written(&whole);
-        // Its line end belongs to the third line as well.
+        let (_directory, path) = written(&intact);
+        // Skip the newline, which also delimits the third line.
         for at in second..second + length - 1 {
             for bit in 0..8 {
-                let mut content = whole.clone();
+                let mut content = intact.clone();
                 content[at] ^= 1 << bit;
                 fs::write(&path, &content).expect("written");
                 let (_, seen, warnings) = numbers(&path);
@@ -359,13 +359,13 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_tail_is_told_apart_from_a_whole_line() {
+    fn a_truncated_last_line_is_detected() {
         let content = three_lines();
         let (_directory, path) = written(&content[..content.len() - 2]);
-        let (pass, seen, warnings) = numbers(&path);
+        let (summary, seen, warnings) = numbers(&path);
         assert_eq!(seen, [1, 2]);
         assert!(warnings[0].reason.contains("cut off"), "{warnings:?}");
-        assert!(pass.is_ok_and(|pass| !pass.ended && !pass.undamaged));
+        assert!(summary.is_ok_and(|summary| !summary.ends_with_newline && !summary.undamaged));
     }
 
     #[test]
@@ -374,7 +374,7 @@ mod tests {
         push_line(&mut content, &serde_json::json!({"format": "mcdns-test", "version": 1})).expect("serialised");
         (1..10).for_each(|number| push_line(&mut content, &number).expect("serialised"));
         let (_directory, path) = written(&content);
-        FORMAT.note_length(&File::options().read(true).write(true).open(&path).expect("opened"), 1);
+        FORMAT.record_length(&File::options().read(true).write(true).open(&path).expect("opened"), 1);
         assert_eq!(fs::read(&path).expect("read"), content);
         assert_eq!(numbers(&path).2, []);
     }
@@ -413,7 +413,7 @@ mod tests {
         let (directory, path) = written(b"");
         for _ in 0..10 {
             fs::write(&path, "garbage").expect("written");
-            let warning = refuse(&path, &Refusal::Unusable("no header".to_owned()));
+            let warning = refuse(&path, &ReadError::Unusable("no header".to_owned()));
             assert!(warning.reason.contains("set aside as"), "{}", warning.reason);
         }
         assert_eq!(fs::read_dir(directory.path()).expect("listed").count(), 4);
@@ -422,8 +422,8 @@ mod tests {
     #[test]
     fn a_newer_version_and_another_kind_are_refused() {
         let (_directory, path) = written(&Format { name: "mcdns-test", version: 2 }.header(0));
-        assert!(matches!(numbers(&path).0, Err(Refusal::Newer(2))));
+        assert!(matches!(numbers(&path).0, Err(ReadError::Newer(2))));
         let (_directory, path) = written(&Format { name: "mcdns-other", version: 1 }.header(0));
-        assert!(matches!(numbers(&path).0, Err(Refusal::Unusable(reason)) if reason.contains("mcdns-other")));
+        assert!(matches!(numbers(&path).0, Err(ReadError::Unusable(reason)) if reason.contains("mcdns-other")));
     }
 }

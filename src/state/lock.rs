@@ -1,4 +1,4 @@
-//! One program per state directory.
+//! The lock file, which restricts a state directory to one process.
 
 use std::{
     fs::{File, OpenOptions, TryLockError},
@@ -29,7 +29,7 @@ pub(crate) fn acquire(directory: &Path) -> Result<File, StateError> {
         }
         Err(TryLockError::Error(error)) => return Err(open_error(error)),
     }
-    // The process id is only for people, so failing to write it does no harm.
+    // The process ID is only for error messages, so a failed write is harmless.
     if file.set_len(0).is_ok() {
         let _ = writeln!(file, "{}", process::id());
     }

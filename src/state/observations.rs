@@ -29,8 +29,8 @@ use serde_json::value::RawValue;
 
 use crate::{
     StateWarning,
-    files::{self, Found},
-    lines::{self, Format, Line, Refusal},
+    files::{self, Recovery},
+    lines::{self, Format, Line, ReadError},
 };
 
 const FORMAT: Format = Format { name: "mcdns-observations", version: 1 };
@@ -41,12 +41,12 @@ pub(crate) const CHECKPOINT: &str = "observations.checkpoint";
 pub(crate) const OLD_JOURNAL: &str = "observations.journal-old";
 pub(crate) const JOURNAL: &str = "observations.journal";
 const NEW_CHECKPOINT: &str = "observations.checkpoint-new";
-/// Key of the note with which a journal says that it continues a checkpoint, so that the loss of that file is noticed.
+/// Key of the note that marks a journal as continuing a checkpoint, so that a lost checkpoint is detected.
 const CONTINUES: &str = "continues-checkpoint";
 
 /// One line, as written.
 #[derive(Serialize)]
-enum Written<'a> {
+enum LineRef<'a> {
     #[serde(rename = "object")]
     Object(&'a ObjectKey, Option<Box<StoredObject>>),
     #[serde(rename = "note")]
@@ -55,7 +55,7 @@ enum Written<'a> {
 
 /// One line, as read in full.
 #[derive(Deserialize)]
-enum Read {
+enum OwnedLine {
     #[serde(rename = "object")]
     Object(ObjectKey, Option<Box<StoredObject>>),
     #[serde(rename = "note")]
@@ -64,16 +64,16 @@ enum Read {
 
 /// One line, as far as needed to find its key and whether it is a deletion.
 #[derive(Deserialize)]
-enum Head<'a> {
+enum LineKey<'a> {
     #[serde(rename = "object")]
     Object(#[serde(borrow)] &'a RawValue, Option<IgnoredAny>),
     #[serde(rename = "note")]
     Note(#[serde(borrow)] &'a RawValue, Option<IgnoredAny>),
 }
 
-/// What the files said.
+/// The objects and notes recovered from the files.
 #[derive(Debug, Default)]
-pub(crate) struct Known {
+pub(crate) struct Contents {
     pub(crate) objects: Vec<(ObjectKey, Arc<Object>)>,
     pub(crate) notes: BTreeMap<String, serde_json::Value>,
 }
@@ -84,15 +84,15 @@ pub(crate) fn push_observation(
     key: &ObjectKey,
     object: Option<&Object>,
 ) -> Result<(), serde_json::Error> {
-    lines::push_line(buffer, &Written::Object(key, object.map(|object| Box::new(object.into()))))
+    lines::push_line(buffer, &LineRef::Object(key, object.map(|object| Box::new(object.into()))))
 }
 
 /// Appends the line of a note; a null value removes it.
 pub(crate) fn push_note(buffer: &mut Vec<u8>, key: &str, value: &serde_json::Value) -> Result<(), serde_json::Error> {
-    lines::push_line(buffer, &Written::Note(key, value))
+    lines::push_line(buffer, &LineRef::Note(key, value))
 }
 
-/// The three files, open. The handles keep what they hold even if somebody deletes the directory.
+/// The open checkpoint and journals. The handles keep their data readable even if the directory is deleted.
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "the conditions are independent")]
 pub(crate) struct ObservationFiles {
@@ -101,19 +101,19 @@ pub(crate) struct ObservationFiles {
     checkpoint_length: u64,
     old_journal: Option<Arc<File>>,
     journal: Option<Arc<File>>,
-    /// Octets of the journal that count; what follows is cut off before more is written.
+    /// Length of the valid part of the journal. The file is truncated to it before the next write.
     journal_length: u64,
-    /// True if the journal may have something behind `journal_length`.
+    /// True if the journal may have a partial write after `journal_length`.
     journal_torn: bool,
     /// True if the last line of the journal lacks its line end.
-    journal_unended: bool,
+    journal_lacks_newline: bool,
     /// True if a file has bad lines, which a new checkpoint gets rid of.
     damaged: bool,
     /// True if a file has a newer format. The three belong together, so none may be written.
     pub(crate) is_newer: bool,
 }
 
-/// What a thread needs to make a checkpoint while another one keeps writing.
+/// Writes a checkpoint on another thread while the journal is still appended to.
 pub(crate) struct CheckpointJob {
     directory: PathBuf,
     sources: Vec<Arc<File>>,
@@ -121,7 +121,7 @@ pub(crate) struct CheckpointJob {
 
 impl ObservationFiles {
     /// Reads the files. Damaged lines become warnings and are left out.
-    pub(crate) fn recover(directory: &Path, warnings: &mut Vec<StateWarning>) -> (Self, Known) {
+    pub(crate) fn recover(directory: &Path, warnings: &mut Vec<StateWarning>) -> (Self, Contents) {
         let mut files = Self {
             directory: directory.to_owned(),
             checkpoint: None,
@@ -130,7 +130,7 @@ impl ObservationFiles {
             journal: None,
             journal_length: 0,
             journal_torn: false,
-            journal_unended: false,
+            journal_lacks_newline: false,
             damaged: false,
             is_newer: false,
         };
@@ -143,39 +143,39 @@ impl ObservationFiles {
         }
         for name in [CHECKPOINT, OLD_JOURNAL, JOURNAL] {
             let (path, source) = (directory.join(name), sources.len());
-            let (file, pass) = match files::recover(&path, FORMAT, warnings, |line| index.note(source, line)) {
-                Found::Read(file, pass) => (Arc::new(file), pass),
+            let (file, summary) = match files::recover(&path, FORMAT, warnings, |line| index.add(source, line)) {
+                Recovery::Read(file, summary) => (Arc::new(file), summary),
                 found => {
-                    files.is_newer |= matches!(found, Found::Newer);
+                    files.is_newer |= matches!(found, Recovery::Newer);
                     // Lines that were read before the disk failed must not be used.
                     index.last.retain(|_, last| last.source != source);
                     continue;
                 }
             };
             sources.push((path, file.clone()));
-            files.damaged |= !pass.undamaged;
+            files.damaged |= !summary.undamaged;
             match name {
                 CHECKPOINT => {
-                    files.checkpoint_length = pass.length;
+                    files.checkpoint_length = summary.length;
                     files.checkpoint = Some(file);
                 }
                 OLD_JOURNAL => files.old_journal = Some(file),
                 _ => {
-                    files.journal_length = pass.length;
-                    files.journal_unended = !pass.ended;
+                    files.journal_length = summary.length;
+                    files.journal_lacks_newline = !summary.ends_with_newline;
                     files.journal = Some(file);
                 }
             }
         }
-        let mut known = read_known(&sources, &index, warnings);
-        if known.notes.remove(CONTINUES).is_some() && files.checkpoint.is_none() {
+        let mut contents = read_contents(&sources, &index, warnings);
+        if contents.notes.remove(CONTINUES).is_some() && files.checkpoint.is_none() {
             files.damaged = true;
             warnings.extend((!has_checkpoint && !has_old_journal).then(|| files::missing(&directory.join(CHECKPOINT))));
         }
         if !files.is_newer {
             let _ = fs::remove_file(directory.join(NEW_CHECKPOINT));
         }
-        (files, known)
+        (files, contents)
     }
 
     /// Octets of the checkpoint and of the journal.
@@ -206,7 +206,7 @@ impl ObservationFiles {
             }
             let (journal, length) = files::replace(&path, FORMAT, &first)?;
             (self.journal, self.journal_length) = (Some(Arc::new(journal)), length);
-            (self.journal_torn, self.journal_unended) = (false, false);
+            (self.journal_torn, self.journal_lacks_newline) = (false, false);
         }
         if self.journal_torn {
             // The file may have been opened while the disk was read-only.
@@ -215,9 +215,9 @@ impl ObservationFiles {
             self.journal = Some(Arc::new(journal));
             self.journal_torn = false;
         }
-        if self.journal_unended {
+        if self.journal_lacks_newline {
             self.append(b"\n")?;
-            self.journal_unended = false;
+            self.journal_lacks_newline = false;
         }
         Ok(deleted)
     }
@@ -236,7 +236,7 @@ impl ObservationFiles {
     pub(crate) fn sync(&self) -> io::Result<()> {
         let Some(journal) = &self.journal else { return Ok(()) };
         journal.sync_data()?;
-        FORMAT.note_length(journal, self.journal_length);
+        FORMAT.record_length(journal, self.journal_length);
         Ok(())
     }
 
@@ -308,10 +308,10 @@ impl CheckpointJob {
         for (source, file) in self.sources.iter().enumerate() {
             match lines::read_lines(file, temporary, FORMAT, &mut ignored, |line| {
                 check_stop(stop).map_err(|error| error.to_string())?;
-                index.note(source, line)
+                index.add(source, line)
             }) {
-                Ok(_) | Err(Refusal::Unusable(_) | Refusal::Newer(_)) => {}
-                Err(Refusal::Unreadable(error)) => return Err(error),
+                Ok(_) | Err(ReadError::Unusable(_) | ReadError::Newer(_)) => {}
+                Err(ReadError::Unreadable(error)) => return Err(error),
             }
         }
         let mut output = BufWriter::with_capacity(256 << 10, files::create(temporary)?);
@@ -326,7 +326,7 @@ impl CheckpointJob {
             })?;
         }
         let file = output.into_inner().map_err(io::IntoInnerError::into_error)?;
-        FORMAT.note_length(&file, length);
+        FORMAT.record_length(&file, length);
         file.sync_all()?;
         check_stop(stop)?;
         Ok(length)
@@ -336,37 +336,38 @@ impl CheckpointJob {
 /// The position of the last line of each key that is not deleted.
 #[derive(Default)]
 struct Index {
-    last: HashMap<[u64; 2], Last>,
+    last: HashMap<[u64; 2], LinePosition>,
 }
 
-struct Last {
+struct LinePosition {
     /// Number of the file.
     source: usize,
     /// Offset and length.
-    place: (u64, usize),
+    span: (u64, usize),
 }
 
 impl Index {
-    /// Adds a line; the error says why it makes no sense.
-    fn note(&mut self, source: usize, line: Line<'_>) -> Result<(), String> {
-        let head: Head<'_> = serde_json::from_slice(line.json).map_err(|error| format!("not understood: {error}"))?;
-        let (hash, gone) = match &head {
-            Head::Object(key, object) => (hash_of(0, key.get()), object.is_none()),
-            Head::Note(key, value) => (hash_of(1, key.get()), value.is_none()),
+    /// Indexes a line. Fails if it cannot be parsed.
+    fn add(&mut self, source: usize, line: Line<'_>) -> Result<(), String> {
+        let head: LineKey<'_> =
+            serde_json::from_slice(line.json).map_err(|error| format!("not understood: {error}"))?;
+        let (hash, is_deletion) = match &head {
+            LineKey::Object(key, object) => (hash_of(0, key.get()), object.is_none()),
+            LineKey::Note(key, value) => (hash_of(1, key.get()), value.is_none()),
         };
-        if gone {
+        if is_deletion {
             self.last.remove(&hash);
         } else {
-            self.last.insert(hash, Last { source, place: (line.offset, line.length()) });
+            self.last.insert(hash, LinePosition { source, span: (line.offset, line.length()) });
         }
         Ok(())
     }
 
-    /// Offsets and lengths of the lines that count, ascending, for each of `count` files.
+    /// Returns the offsets and lengths of the live lines, ascending, for each of `count` files.
     fn kept(&self, count: usize) -> Vec<Vec<(u64, usize)>> {
         let mut kept = vec![Vec::new(); count];
         for last in self.last.values() {
-            kept[last.source].push(last.place);
+            kept[last.source].push(last.span);
         }
         for offsets in &mut kept {
             offsets.sort_unstable();
@@ -375,15 +376,15 @@ impl Index {
     }
 }
 
-/// Parses the lines that count.
-fn read_known(sources: &[(PathBuf, Arc<File>)], index: &Index, warnings: &mut Vec<StateWarning>) -> Known {
-    let mut known = Known::default();
+/// Parses the last line of each key.
+fn read_contents(sources: &[(PathBuf, Arc<File>)], index: &Index, warnings: &mut Vec<StateWarning>) -> Contents {
+    let mut contents = Contents::default();
     let mut interner = Interner::default();
     for ((path, file), offsets) in sources.iter().zip(index.kept(sources.len())) {
         let mut bad = 0_usize;
         let mut reason = String::new();
         let read = lines::visit_lines(file, offsets, |raw| {
-            if let Err(why) = known.take(raw, &mut interner) {
+            if let Err(why) = contents.take(raw, &mut interner) {
                 bad += 1;
                 reason = why;
             }
@@ -398,15 +399,15 @@ fn read_known(sources: &[(PathBuf, Arc<File>)], index: &Index, warnings: &mut Ve
             warnings.push(StateWarning { file: path.clone(), line: 0, reason });
         }
     }
-    known.objects.sort_by(|(left, _), (right, _)| left.cmp(right));
-    known
+    contents.objects.sort_by(|(left, _), (right, _)| left.cmp(right));
+    contents
 }
 
-impl Known {
+impl Contents {
     fn take(&mut self, raw: &[u8], interner: &mut Interner) -> Result<(), String> {
         let json = lines::json_of(raw).ok_or("the checksum is wrong")?;
         match serde_json::from_slice(json).map_err(|error| error.to_string())? {
-            Read::Object(mut key, Some(object)) => {
+            OwnedLine::Object(mut key, Some(object)) => {
                 let mut object = object.open(&key);
                 if !object.resource.fits(key.kind) {
                     return Err(format!("its contents do not fit {key}"));
@@ -414,16 +415,16 @@ impl Known {
                 interner.compact(&mut key, &mut object);
                 self.objects.push((key, object));
             }
-            Read::Note(key, value) => {
+            OwnedLine::Note(key, value) => {
                 self.notes.insert(key, value);
             }
-            Read::Object(_, None) => {}
+            OwnedLine::Object(_, None) => {}
         }
         Ok(())
     }
 }
 
-/// 128 bits, so that two of some million keys never meet (the chance is below 2^-80).
+/// Hashes a key to 128 bits, so that the chance of a collision among millions of keys is below 2^-80.
 fn hash_of(tag: u8, text: &str) -> [u64; 2] {
     let half = |seed: u8| {
         let mut hasher = DefaultHasher::new();

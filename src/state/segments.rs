@@ -1,4 +1,4 @@
-//! Histories on disk: segment files such as `history-00000001`, written in turn and deleted oldest first.
+//! A size-limited log in segment files such as `history-00000001`. The oldest segment is deleted first.
 
 use std::{
     collections::VecDeque,
@@ -14,7 +14,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
     StateWarning,
-    files::{self, Found},
+    files::{self, Recovery},
     lines::{self, Format},
 };
 
@@ -23,7 +23,7 @@ const SEGMENTS: u64 = 8;
 
 /// Names and format of the files.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Kind {
+pub(crate) struct SegmentKind {
     pub(crate) format: Format,
     /// File names consist of this and a number.
     pub(crate) prefix: &'static str,
@@ -32,7 +32,7 @@ pub(crate) struct Kind {
 /// Segment files of items of one kind.
 #[derive(Debug)]
 pub(crate) struct Segments<T> {
-    kind: Kind,
+    kind: SegmentKind,
     directory: PathBuf,
     limit: u64,
     /// Number and length of each file, oldest first; the last one is written to.
@@ -41,7 +41,7 @@ pub(crate) struct Segments<T> {
     last_number: u32,
     /// The last file; none if it is missing or cannot be appended to, so that a new one must be started.
     current: Option<File>,
-    /// True if the last file may have something behind the length noted for it.
+    /// True if the last file may have a partial write after its recorded length.
     torn: bool,
     items: PhantomData<fn() -> T>,
 }
@@ -49,7 +49,7 @@ pub(crate) struct Segments<T> {
 impl<T: Serialize + DeserializeOwned> Segments<T> {
     /// Reads the files; returns at most the last `count` items, oldest first.
     pub(crate) fn recover(
-        kind: Kind,
+        kind: SegmentKind,
         directory: &Path,
         limit: u64,
         count: usize,
@@ -85,15 +85,15 @@ impl<T: Serialize + DeserializeOwned> Segments<T> {
                 Ok(())
             });
             (segments.last_number, segments.current) = (number, None);
-            let Found::Read(file, pass) = found else { continue };
-            let usable = if pass.undamaged {
-                Ok((file, pass.length))
+            let Recovery::Read(file, summary) = found else { continue };
+            let usable = if summary.undamaged {
+                Ok((file, summary.length))
             } else {
                 let mut content = Vec::new();
                 lines::visit_lines(&file, intact, |raw| content.write_all(raw))
                     .and_then(|()| files::replace(&path, kind.format, &content))
             };
-            segments.files.push_back((number, usable.as_ref().map_or(pass.length, |(_, length)| *length)));
+            segments.files.push_back((number, usable.as_ref().map_or(summary.length, |(_, length)| *length)));
             segments.current = usable.ok().map(|(file, _)| file);
         }
         (segments, known)
@@ -112,7 +112,7 @@ impl<T: Serialize + DeserializeOwned> Segments<T> {
         let written = self.append_lines(&buffer);
         self.torn = written.is_err();
         if let (true, Some(file), Some((_, length))) = (self.torn, &self.current, self.files.back()) {
-            // At once, so that a restart does not take the partial line for damage.
+            // Truncate now, so that a restart does not report the partial line as damage.
             self.torn = file.set_len(*length).is_err();
         }
         written
@@ -136,7 +136,7 @@ impl<T: Serialize + DeserializeOwned> Segments<T> {
         file.write_all_at(content, *length)?;
         file.sync_data()?;
         *length += content.len() as u64;
-        self.kind.format.note_length(file, *length);
+        self.kind.format.record_length(file, *length);
         self.delete_oldest();
         Ok(())
     }
@@ -156,7 +156,7 @@ impl<T: Serialize + DeserializeOwned> Segments<T> {
     fn delete_oldest(&mut self) {
         while self.files.len() > 1 && self.files.iter().map(|(_, length)| length).sum::<u64>() > self.limit {
             if let Some((number, _)) = self.files.pop_front() {
-                // If it is already gone, all is well; any other error shows when the program starts again.
+                // A missing file is fine; any other error is reported at the next start.
                 let _ = fs::remove_file(self.path(number));
             }
         }
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_segment_costs_only_what_is_damaged() {
+    fn a_damaged_segment_keeps_its_intact_lines() {
         let directory = tempfile::tempdir().expect("a directory");
         let (mut segments, ..) = recovered(directory.path(), 1 << 20, 100);
         segments.append(&changes(0..3)).expect("written");
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deleted_directory_comes_back() {
+    fn a_deleted_directory_is_recreated() {
         let parent = tempfile::tempdir().expect("a directory");
         let directory = parent.path().join("state");
         let (mut segments, ..) = recovered(&directory, 1 << 20, 100);

@@ -1,14 +1,14 @@
 //! Serials of zones that never go backwards (RFC 1982), however the program ended.
 //!
 //! The disk has the highest serial that may have been served: 1,000 are reserved ahead, so that a change costs a write
-//! once in a thousand times. A clean end writes the exact serial with the digest of the zone's content.
+//! once in a thousand times. A clean shutdown writes the exact serial with the digest of the zone's content.
 //!
 //! | at the start | serial |
 //! |---|---|
 //! | the zone was never seen | Unix time |
-//! | clean end, same content | the same serial: secondaries have nothing to fetch |
-//! | clean end, other content | one more |
-//! | any other end | one more than was reserved |
+//! | clean shutdown, same content | the same serial: secondaries have nothing to fetch |
+//! | clean shutdown, other content | one more |
+//! | crash | one more than was reserved |
 //! | no file is intact | 100,000 more than Unix time and than any serial that is still known |
 //!
 //! A lost line could hide any reservation, so there are two files with the same content, and the higher serial counts.
@@ -26,10 +26,11 @@ use mcdns_dns::{OwnerName, Serial};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    StateWarning, digits,
-    files::{self, Found},
+    StateWarning,
+    files::{self, Recovery},
+    hex_digest,
     lines::{self, Format},
-    status::{Area, StatusBoard},
+    status::{Area, StatusTracker},
 };
 
 const FORMAT: Format = Format { name: "mcdns-serials", version: 1 };
@@ -45,12 +46,12 @@ const MIN_REWRITE: u64 = 64 << 10;
 
 /// One line of a file; the highest serial of an apex counts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Entry {
+struct SerialEntry {
     apex: OwnerName,
     /// The highest serial that may have been served.
     reserved: Serial,
-    /// Digest of the content at a clean end, where `reserved` is the serial itself.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "digits")]
+    /// Digest of the content at a clean shutdown, where `reserved` is the serial itself.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "hex_digest")]
     digest: Option<u128>,
 }
 
@@ -62,15 +63,15 @@ pub struct Serials {
 
 #[derive(Debug)]
 struct Inner {
-    book: Book,
+    table: SerialTable,
     files: Vec<SerialFile>,
-    status: Arc<StatusBoard>,
+    status: Arc<StatusTracker>,
 }
 
 impl Serials {
     /// Serials without a state directory: every start begins at Unix time.
     pub fn in_memory() -> Self {
-        Self { inner: Mutex::new(Inner { book: Book::default(), files: Vec::new(), status: Arc::default() }) }
+        Self { inner: Mutex::new(Inner { table: SerialTable::default(), files: Vec::new(), status: Arc::default() }) }
     }
 
     /// Reads the files; damage becomes warnings and is repaired. `published` has serials that are known to have been
@@ -78,10 +79,10 @@ impl Serials {
     pub(crate) fn recover(
         directory: &Path,
         published: impl IntoIterator<Item = (OwnerName, Serial)>,
-        status: Arc<StatusBoard>,
+        status: Arc<StatusTracker>,
         warnings: &mut Vec<StateWarning>,
     ) -> Self {
-        let (mut book, mut files) = (Book::default(), Vec::new());
+        let (mut table, mut files) = (SerialTable::default(), Vec::new());
         let (mut any_exists, mut any_intact, mut is_damaged) = (false, false, false);
         let mut contents = Vec::new();
         for name in [SERIALS, COPY] {
@@ -90,21 +91,21 @@ impl Serials {
                 entries.push(serde_json::from_slice(line.json).map_err(|error| format!("not understood: {error}"))?);
                 Ok(())
             });
-            entries.iter().cloned().for_each(|entry| book.remember(entry));
-            any_exists |= !matches!(found, Found::Missing);
+            entries.iter().cloned().for_each(|entry| table.remember(entry));
+            any_exists |= !matches!(found, Recovery::Missing);
             let mut file = SerialFile { path, file: None, length: 0 };
             match found {
-                Found::Newer => continue,
-                Found::Read(opened, pass) if pass.undamaged => {
+                Recovery::Newer => continue,
+                Recovery::Read(opened, summary) if summary.undamaged => {
                     any_intact = true;
-                    let mostly_outdated = pass.length > MIN_REWRITE && entries.len() > 2 * book.zones.len();
-                    (file.file, file.length) = ((!mostly_outdated).then_some(opened), pass.length);
+                    let mostly_outdated = summary.length > MIN_REWRITE && entries.len() > 2 * table.zones.len();
+                    (file.file, file.length) = ((!mostly_outdated).then_some(opened), summary.length);
                 }
-                Found::Missing if name == SERIALS && directory.join(COPY).exists() => {
+                Recovery::Missing if name == SERIALS && directory.join(COPY).exists() => {
                     warnings.push(files::missing(&file.path));
                 }
-                Found::Missing => {}
-                Found::Read(..) | Found::SetAside => is_damaged = true,
+                Recovery::Missing => {}
+                Recovery::Read(..) | Recovery::SetAside => is_damaged = true,
             }
             contents.push(entries);
             files.push(file);
@@ -112,15 +113,15 @@ impl Serials {
         if !any_intact {
             let mut any_published = false;
             for (apex, reserved) in published {
-                book.remember(Entry { apex, reserved, digest: None });
+                table.remember(SerialEntry { apex, reserved, digest: None });
                 any_published = true;
             }
-            book.has_lost = any_exists || any_published;
-            for zone in book.zones.values_mut() {
+            table.reservations_lost = any_exists || any_published;
+            for zone in table.zones.values_mut() {
                 (zone.reserved, zone.digest) = (zone.reserved.map(skip), None);
             }
         }
-        let mut inner = Inner { book, files, status };
+        let mut inner = Inner { table, files, status };
         // After a loss, the files are rewritten only with the serials that skip ahead.
         if any_intact && (is_damaged || contents.first() != contents.last()) {
             inner.files.iter_mut().for_each(|file| file.file = None);
@@ -147,8 +148,8 @@ impl Serials {
         let mut inner = self.inner();
         let mut reservations = Vec::new();
         let serials = zones.into_iter().map(|(apex, digest)| {
-            let serial = inner.book.start(&apex, digest, now_unix);
-            reservations.extend(inner.book.reserve(&apex));
+            let serial = inner.table.start(&apex, digest, now_unix);
+            reservations.extend(inner.table.reserve(&apex));
             (apex, serial)
         });
         let serials = serials.collect();
@@ -158,57 +159,58 @@ impl Serials {
 
     /// The serial of the zone after one more published change; none for a zone that was never started.
     ///
-    /// Returns after the reservation that covers it is on disk. If the disk fails, the serial is returned all the same
-    /// so that serving goes on, the state directory reports the problem, and the next change tries again.
+    /// Returns after the reservation that covers it is on disk. If the disk fails, the serial is returned anyway so
+    /// that serving continues, the state directory reports the problem, and the next change tries again.
     pub fn advance(&self, apex: &OwnerName) -> Option<Serial> {
         let mut inner = self.inner();
-        let serial = inner.book.advance(apex)?;
-        let reservation = inner.book.reserve(apex);
+        let serial = inner.table.advance(apex)?;
+        let reservation = inner.table.reserve(apex);
         inner.write(reservation.as_slice());
         Some(serial)
     }
 
-    /// Goes on from the serials of `before`: for a directory that another process had meanwhile, while the zones were
-    /// served.
+    /// Continues from the serials in `before`. Used when this process reopens a directory that another process held
+    /// while this one kept serving.
     pub fn go_on(&self, before: &Self) {
         let served: Vec<(OwnerName, Serial, Option<u128>)> = {
             let before = before.inner();
-            let zones = before.book.zones.iter();
+            let zones = before.table.zones.iter();
             zones.filter_map(|(apex, zone)| Some((apex.clone(), zone.current?, zone.digest))).collect()
         };
         let mut inner = self.inner();
         let mut reservations = Vec::new();
         for (apex, serial, digest) in served {
-            let zone = inner.book.zones.entry(apex.clone()).or_default();
+            let zone = inner.table.zones.entry(apex.clone()).or_default();
             // Without a digest, the other process has begun to serve: it may have given out all that it reserved.
             let reserved = zone.reserved.filter(|reserved| zone.digest.is_none() && serial < *reserved);
             (zone.current, zone.digest, zone.written) = (Some(reserved.unwrap_or(serial)), digest, false);
-            reservations.extend(inner.book.reserve(&apex));
+            reservations.extend(inner.table.reserve(&apex));
         }
         inner.write(&reservations);
     }
 
     /// The serial that the zone has now.
     pub fn current(&self, apex: &OwnerName) -> Option<Serial> {
-        self.inner().book.zones.get(apex)?.current
+        self.inner().table.zones.get(apex)?.current
     }
 
     /// The highest serial that the zone may have had, in this run or an earlier one.
     #[doc(hidden)]
     pub fn highest(&self, apex: &OwnerName) -> Option<Serial> {
-        self.inner().book.zones.get(apex).and_then(|zone| zone.current.or(zone.reserved))
+        self.inner().table.zones.get(apex).and_then(|zone| zone.current.or(zone.reserved))
     }
 
     /// Continues after a higher serial that the zone got from elsewhere, and returns its successor.
     #[doc(hidden)]
     pub fn skip_past(&self, apex: &OwnerName, serial: Serial) -> Serial {
-        self.inner().book.zones.entry(apex.clone()).or_default().current = Some(serial);
+        self.inner().table.zones.entry(apex.clone()).or_default().current = Some(serial);
         self.advance(apex).unwrap_or(serial.next())
     }
 
-    /// Notes the digest of the zone at its current serial, which a clean end writes. [`Serials::advance`] forgets it.
+    /// Notes the digest of the zone at its current serial, which a clean shutdown writes. [`Serials::advance`] forgets
+    /// it.
     pub fn note_digest(&self, apex: &OwnerName, digest: u128) {
-        if let Some(zone) = self.inner().book.zones.get_mut(apex).filter(|zone| zone.current.is_some()) {
+        if let Some(zone) = self.inner().table.zones.get_mut(apex).filter(|zone| zone.current.is_some()) {
             zone.digest = Some(digest);
         }
     }
@@ -216,73 +218,76 @@ impl Serials {
     /// Writes the exact serial of each zone whose digest is known, in place of its reservation.
     pub(crate) fn finish(&self) -> io::Result<()> {
         let mut inner = self.inner();
-        let entries = inner.book.exact();
+        let entries = inner.table.shutdown_entries();
         inner.files.iter_mut().try_for_each(|file| file.rewrite(&entries))
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
-        // Every update leaves the book whole, so another thread's panic does not spoil it.
+        // Every update leaves the table consistent, so a poisoned lock is safe to use.
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Inner {
     /// Writes reservations durably; those that fail are tried again with the next change.
-    fn write(&mut self, reservations: &[Entry]) {
+    fn write(&mut self, reservations: &[SerialEntry]) {
         if !reservations.is_empty() && !self.write_files(reservations) {
             for entry in reservations {
-                self.book.take_back(&entry.apex);
+                self.table.mark_unwritten(&entry.apex);
             }
         }
     }
 
     /// True if all files are up to date.
-    fn write_files(&mut self, reservations: &[Entry]) -> bool {
+    fn write_files(&mut self, reservations: &[SerialEntry]) -> bool {
         let mut good = true;
         for file in &mut self.files {
             // After a failure the file may lack anything, so all of it is written.
-            let written = if file.is_ready() { file.append(reservations) } else { file.rewrite(&self.book.entries()) };
+            let written = if file.is_ready() { file.append(reservations) } else { file.rewrite(&self.table.entries()) };
             if let Err(error) = written {
                 // A restart must not take a partial line for damage.
                 let _ = file.file.take().map(|opened| opened.set_len(file.length));
-                self.status.fails(Area::Serials, &file.path, &error);
+                self.status.record_failure(Area::Serials, &file.path, &error);
                 good = false;
             }
         }
         if good {
-            self.status.works(Area::Serials);
+            self.status.record_success(Area::Serials);
         }
         good
     }
 }
 
-/// The rules, without a disk.
+/// The serials and reservations in memory. It does no I/O.
 #[derive(Debug, Default)]
-struct Book {
-    zones: BTreeMap<OwnerName, Zone>,
+struct SerialTable {
+    zones: BTreeMap<OwnerName, ZoneSerial>,
     /// True if reservations of earlier runs may be missing.
-    has_lost: bool,
+    reservations_lost: bool,
 }
 
 #[derive(Debug, Default)]
-struct Zone {
+struct ZoneSerial {
     /// The reservation on disk, or the one that should be there.
     reserved: Option<Serial>,
     /// False while `reserved` is not on disk.
     written: bool,
     /// The serial of this run; none until the zone is started.
     current: Option<Serial>,
-    /// Digest of the content at `current`, or at the clean end before this run.
+    /// Digest of the content at `current`, or at the clean shutdown before this run.
     digest: Option<u128>,
 }
 
-impl Book {
-    fn remember(&mut self, entry: Entry) {
+impl SerialTable {
+    fn remember(&mut self, entry: SerialEntry) {
         let zone = self.zones.entry(entry.apex).or_default();
         match zone.reserved {
             Some(known) if known > entry.reserved => {}
             Some(known) if known == entry.reserved => zone.digest = zone.digest.filter(|_| zone.digest == entry.digest),
-            _ => *zone = Zone { reserved: Some(entry.reserved), written: true, current: None, digest: entry.digest },
+            _ => {
+                *zone =
+                    ZoneSerial { reserved: Some(entry.reserved), written: true, current: None, digest: entry.digest }
+            }
         }
     }
 
@@ -292,7 +297,7 @@ impl Book {
             return current;
         }
         let serial = match zone.reserved {
-            known if self.has_lost && known.is_none_or(|known| known < skip(Serial(now_unix))) => {
+            known if self.reservations_lost && known.is_none_or(|known| known < skip(Serial(now_unix))) => {
                 skip(Serial(now_unix))
             }
             None => Serial(now_unix),
@@ -301,8 +306,7 @@ impl Book {
         };
         zone.current = Some(serial);
         zone.digest = Some(digest);
-        // What a clean end wrote is not a reservation for this run: without a new one, the end of this run would look
-        // clean.
+        // Force a new reservation. Otherwise a crash of this run would look like the previous clean shutdown.
         zone.written = false;
         serial
     }
@@ -318,35 +322,35 @@ impl Book {
     }
 
     /// A reservation to be written before the current serial is handed out; none if one is on disk.
-    fn reserve(&mut self, apex: &OwnerName) -> Option<Entry> {
+    fn reserve(&mut self, apex: &OwnerName) -> Option<SerialEntry> {
         let zone = self.zones.get_mut(apex).filter(|zone| !zone.written)?;
         let reserved = zone.current?.advance(RESERVATION);
         zone.reserved = Some(reserved);
         zone.written = true;
-        Some(Entry { apex: apex.clone(), reserved, digest: None })
+        Some(SerialEntry { apex: apex.clone(), reserved, digest: None })
     }
 
     /// Notes that a reservation could not be written.
-    fn take_back(&mut self, apex: &OwnerName) {
+    fn mark_unwritten(&mut self, apex: &OwnerName) {
         if let Some(zone) = self.zones.get_mut(apex) {
             zone.written = false;
         }
     }
 
-    /// What must be on disk while the program runs.
-    fn entries(&self) -> Vec<Entry> {
-        let entry = |(apex, zone): (&OwnerName, &Zone)| {
+    /// Returns the entries to store while the program runs.
+    fn entries(&self) -> Vec<SerialEntry> {
+        let entry = |(apex, zone): (&OwnerName, &ZoneSerial)| {
             let digest = zone.digest.filter(|_| zone.current.is_none());
-            Some(Entry { apex: apex.clone(), reserved: zone.reserved?, digest })
+            Some(SerialEntry { apex: apex.clone(), reserved: zone.reserved?, digest })
         };
         self.zones.iter().filter_map(entry).collect()
     }
 
-    /// What must be on disk after a clean end.
-    fn exact(&self) -> Vec<Entry> {
-        let entry = |(apex, zone): (&OwnerName, &Zone)| {
+    /// Returns the entries to store at a clean shutdown.
+    fn shutdown_entries(&self) -> Vec<SerialEntry> {
+        let entry = |(apex, zone): (&OwnerName, &ZoneSerial)| {
             // Without a digest the next start cannot tell whether the content is the same, and increments the serial.
-            Some(Entry { apex: apex.clone(), reserved: zone.current.or(zone.reserved)?, digest: zone.digest })
+            Some(SerialEntry { apex: apex.clone(), reserved: zone.current.or(zone.reserved)?, digest: zone.digest })
         };
         self.zones.iter().filter_map(entry).collect()
     }
@@ -356,7 +360,7 @@ impl Book {
 #[derive(Debug)]
 struct SerialFile {
     path: PathBuf,
-    /// None where the whole file must be written next.
+    /// `None` if the next write must rewrite the file.
     file: Option<File>,
     length: u64,
 }
@@ -367,17 +371,17 @@ impl SerialFile {
         self.file.as_ref().is_some_and(linked)
     }
 
-    fn append(&mut self, entries: &[Entry]) -> io::Result<()> {
+    fn append(&mut self, entries: &[SerialEntry]) -> io::Result<()> {
         let content = to_lines(entries)?;
         let file = self.file.as_ref().ok_or(io::ErrorKind::NotFound)?;
         file.write_all_at(&content, self.length)?;
         file.sync_data()?;
         self.length += content.len() as u64;
-        FORMAT.note_length(file, self.length);
+        FORMAT.record_length(file, self.length);
         Ok(())
     }
 
-    fn rewrite(&mut self, entries: &[Entry]) -> io::Result<()> {
+    fn rewrite(&mut self, entries: &[SerialEntry]) -> io::Result<()> {
         let (file, length) = files::replace(&self.path, FORMAT, &to_lines(entries)?)?;
         (self.file, self.length) = (Some(file), length);
         Ok(())
@@ -388,7 +392,7 @@ fn skip(serial: Serial) -> Serial {
     Serial(serial.0.wrapping_add(LOSS_MARGIN))
 }
 
-fn to_lines(entries: &[Entry]) -> io::Result<Vec<u8>> {
+fn to_lines(entries: &[SerialEntry]) -> io::Result<Vec<u8>> {
     let mut content = Vec::new();
     for entry in entries {
         lines::push_line(&mut content, entry)?;
@@ -410,12 +414,12 @@ mod tests {
 
     fn open(directory: &Path) -> Serials {
         let mut warnings = Vec::new();
-        let serials = Serials::recover(directory, [], Arc::new(StatusBoard::default()), &mut warnings);
+        let serials = Serials::recover(directory, [], Arc::new(StatusTracker::default()), &mut warnings);
         assert_eq!(warnings, []);
         serials
     }
 
-    /// What the file says before the start, digest of the content at the start, serial then.
+    /// Each row has the stored entry, the digest at startup, and the expected serial.
     #[test]
     fn the_serial_at_the_start_follows_the_table() {
         let last = |serial, digest| Some((Serial(serial), digest));
@@ -429,25 +433,25 @@ mod tests {
             ("a clock behind the serial changes nothing", last(NOW + 5, None), 1, NOW + 6),
         ];
         for (name, before, digest, expected) in rows {
-            let mut book = Book::default();
+            let mut table = SerialTable::default();
             if let Some((reserved, digest)) = before {
-                book.remember(Entry { apex: apex(), reserved, digest });
+                table.remember(SerialEntry { apex: apex(), reserved, digest });
             }
-            assert_eq!(book.start(&apex(), digest, NOW), Serial(expected), "{name}");
+            assert_eq!(table.start(&apex(), digest, NOW), Serial(expected), "{name}");
         }
     }
 
     #[test]
     fn a_reservation_is_written_once_in_a_thousand_changes() {
         for first in [NOW, u32::MAX - 1500] {
-            let mut book = Book::default();
-            book.start(&apex(), 1, first);
-            let mut on_disk = book.reserve(&apex()).expect("a first reservation").reserved;
+            let mut table = SerialTable::default();
+            table.start(&apex(), 1, first);
+            let mut on_disk = table.reserve(&apex()).expect("a first reservation").reserved;
             let mut writes = 0;
             for step in 1..=3003 {
-                let serial = book.advance(&apex()).expect("started");
+                let serial = table.advance(&apex()).expect("started");
                 assert_eq!(serial, Serial(first.wrapping_add(step)));
-                if let Some(entry) = book.reserve(&apex()) {
+                if let Some(entry) = table.reserve(&apex()) {
                     assert!(entry.reserved > on_disk);
                     on_disk = entry.reserved;
                     writes += 1;
@@ -459,7 +463,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kill_never_brings_a_serial_back() {
+    fn serials_are_not_reused_after_a_crash() {
         let directory = tempfile::tempdir().expect("a directory");
         let mut highest = None;
         for run in 0..4 {
@@ -474,7 +478,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clean_end_keeps_the_serial_of_unchanged_content() {
+    fn a_clean_shutdown_keeps_the_serial_of_unchanged_content() {
         let directory = tempfile::tempdir().expect("a directory");
         let serials = open(directory.path());
         serials.serial_at_start(&apex(), 1, NOW);
@@ -487,7 +491,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_without_a_digest_counts_on_after_a_clean_end() {
+    fn serial_increments_after_a_shutdown_without_digest() {
         let directory = tempfile::tempdir().expect("a directory");
         let serials = open(directory.path());
         serials.serial_at_start(&apex(), 1, NOW);
@@ -497,7 +501,7 @@ mod tests {
     }
 
     #[test]
-    fn a_zone_that_is_away_for_a_run_keeps_its_serial() {
+    fn a_zone_not_served_for_one_run_keeps_its_serial() {
         let directory = tempfile::tempdir().expect("a directory");
         let serials = open(directory.path());
         serials.serial_at_start(&apex(), 1, NOW);
@@ -509,7 +513,7 @@ mod tests {
     }
 
     #[test]
-    fn serials_go_on_where_another_process_had_the_directory() {
+    fn serials_continue_after_another_process_held_the_directory() {
         let directory = tempfile::tempdir().expect("a directory");
         let first = open(directory.path());
         first.serial_at_start(&apex(), 1, NOW);
@@ -519,18 +523,18 @@ mod tests {
         again.go_on(&first);
         assert_eq!(again.current(&apex()), Some(serial));
         assert_eq!(again.advance(&apex()), Some(serial.next()));
-        // A kill after that does not bring it back.
+        // A crash after that does not reuse the serial.
         let later = open(directory.path()).serial_at_start(&apex(), 2, NOW);
         assert!(later > serial.next(), "{later:?}");
     }
 
     #[test]
-    fn a_failing_disk_hands_serials_out_and_says_so() {
+    fn serials_advance_despite_a_reported_disk_failure() {
         let parent = tempfile::tempdir().expect("a directory");
         let directory = parent.path().join("state");
-        let status = Arc::new(StatusBoard::default());
+        let status = Arc::new(StatusTracker::default());
         let serials = Serials::recover(&directory, [], status.clone(), &mut Vec::new());
-        // A file stands where the directory should be.
+        // A regular file blocks the path of the directory.
         fs::write(&directory, "").expect("written");
         assert_eq!(serials.serial_at_start(&apex(), 1, NOW), Serial(NOW));
         assert_eq!(serials.advance(&apex()), Some(Serial(NOW + 1)));

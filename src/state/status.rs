@@ -1,4 +1,4 @@
-//! State of the state directory: what fails and since when, logged once.
+//! Health of the state directory. Tracks read and write failures, and logs each write failure once.
 
 use std::{
     io,
@@ -43,17 +43,17 @@ impl Area {
     }
 }
 
-/// Something that cannot be written and is tried again, or a file that could not be read in full. Serving goes on.
+/// A failed write that is being retried, or a file that could not be read in full. Serving continues.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Problem {
-    /// What is affected.
+    /// The affected part of the state.
     pub area: Area,
-    /// Where.
+    /// The affected file.
     pub path: PathBuf,
-    /// What is wrong.
+    /// The error message.
     pub reason: String,
-    /// Since when.
+    /// When the problem began.
     pub since: Timestamp,
 }
 
@@ -61,7 +61,7 @@ pub struct Problem {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StateStatus {
-    /// What fails; empty when all is well.
+    /// The current problems.
     pub problems: Vec<Problem>,
     /// Changes waiting to be written (objects, notes and history).
     pub waiting: usize,
@@ -86,15 +86,15 @@ impl StateStatus {
 
 /// Collects the problems of all parts.
 #[derive(Debug, Default)]
-pub(crate) struct StatusBoard {
+pub(crate) struct StatusTracker {
     problems: Mutex<Vec<Problem>>,
-    /// What could not be read, with the time of the discovery. The loss outlasts the repair, so these are never removed.
+    /// Read warnings and when each was found. A repair does not restore lost data, so they are never removed.
     warnings: Mutex<Vec<(StateWarning, Timestamp)>>,
 }
 
-impl StatusBoard {
+impl StatusTracker {
     /// Notes that a part cannot be written; logged only once.
-    pub(crate) fn fails(&self, area: Area, path: &Path, error: &io::Error) {
+    pub(crate) fn record_failure(&self, area: Area, path: &Path, error: &io::Error) {
         let reason = error.to_string();
         let mut problems = self.lock();
         if let Some(known) = problems.iter_mut().find(|problem| problem.area == area) {
@@ -107,7 +107,7 @@ impl StatusBoard {
     }
 
     /// Notes that a part can be written; logged if it could not be before.
-    pub(crate) fn works(&self, area: Area) {
+    pub(crate) fn record_success(&self, area: Area) {
         let mut problems = self.lock();
         let before = problems.len();
         problems.retain(|problem| problem.area != area);
@@ -116,12 +116,12 @@ impl StatusBoard {
         }
     }
 
-    /// What fails now.
+    /// Returns the current write failures.
     pub(crate) fn problems(&self) -> Vec<Problem> {
         self.lock().clone()
     }
 
-    /// Remembers what could not be read.
+    /// Records read warnings, without duplicates.
     pub(crate) fn add_warnings(&self, warnings: &[StateWarning]) {
         let mut known = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
         for warning in warnings {
@@ -131,7 +131,7 @@ impl StatusBoard {
         }
     }
 
-    /// What could not be read, and when that was found.
+    /// Returns the read warnings, and when each was found.
     pub(crate) fn warnings(&self) -> Vec<(StateWarning, Timestamp)> {
         self.warnings.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

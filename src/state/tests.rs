@@ -1,4 +1,4 @@
-//! The state directory as a whole: restarts, damage, failing disks, checkpoints.
+//! Tests of the state directory: restarts, damage, failing disks and checkpoints.
 
 use std::{
     collections::BTreeMap,
@@ -17,8 +17,8 @@ use proptest::prelude::*;
 use super::*;
 use crate::observations::{CHECKPOINT, JOURNAL, OLD_JOURNAL};
 
-/// More than any of these takes on a busy machine.
-const LONG: Duration = Duration::from_mins(1);
+/// Generous enough for a busy machine.
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 type State = BTreeMap<ObjectKey, Arc<Object>>;
 
@@ -60,7 +60,7 @@ fn apply(state: &mut State, observations: &[Observation]) {
 
 /// Waits for something that another thread does.
 fn wait_for(what: &str, mut done: impl FnMut() -> bool) {
-    let end = Instant::now() + LONG;
+    let end = Instant::now() + TIMEOUT;
     while !done() {
         assert!(Instant::now() < end, "{what} did not happen");
         thread::yield_now();
@@ -69,7 +69,7 @@ fn wait_for(what: &str, mut done: impl FnMut() -> bool) {
 }
 
 #[test]
-fn what_was_recorded_is_known_after_a_kill() {
+fn flushed_changes_survive_a_crash() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("state");
     let mut expected = State::new();
@@ -86,8 +86,8 @@ fn what_was_recorded_is_known_after_a_kill() {
         state.record_note(&format!("gone-{run}"), serde_json::Value::Null);
         assert_eq!(recovered.notes.get("unready-since/east"), (run > 0).then(|| serde_json::json!(run - 1)).as_ref());
         assert!(recovered.notes.len() <= 1);
-        state.flush(LONG).expect("flushed");
-        // What a kill leaves behind is what is on disk now.
+        state.flush(TIMEOUT).expect("flushed");
+        // Simulate a crash by copying the files as they are now.
         let copy = directory.path().join(format!("copy-{run}"));
         fs::create_dir(&copy).expect("created");
         for name in [JOURNAL, "serials"] {
@@ -100,7 +100,7 @@ fn what_was_recorded_is_known_after_a_kill() {
 }
 
 #[test]
-fn what_is_recorded_reaches_the_disk_without_being_asked() {
+fn changes_are_written_without_a_flush() {
     let directory = tempfile::tempdir().expect("a directory");
     let (state, ..) = open(directory.path());
     state.record_objects(&[observation(1, Some(1))]);
@@ -110,7 +110,7 @@ fn what_is_recorded_reaches_the_disk_without_being_asked() {
 }
 
 #[test]
-fn the_directory_is_private_and_has_one_user() {
+fn the_directory_is_private_and_locked() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("deep/state");
     let (state, ..) = open(&path);
@@ -118,12 +118,12 @@ fn the_directory_is_private_and_has_one_user() {
     assert_eq!(fs::metadata(path.join("lock")).expect("metadata").permissions().mode() & 0o777, 0o600);
     let error = StateDirectory::recover(&path, HistoryLimits::default()).expect_err("locked");
     assert!(error.to_string().ends_with(&format!("is in use by process {}", std::process::id())), "{error}");
-    state.shutdown().expect("a clean end");
+    state.shutdown().expect("a clean shutdown");
     open(&path);
 }
 
 #[test]
-fn a_path_that_is_no_directory_is_refused_with_its_name() {
+fn a_non_directory_path_is_named_in_the_error() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("file");
     fs::write(&path, "").expect("written");
@@ -132,14 +132,14 @@ fn a_path_that_is_no_directory_is_refused_with_its_name() {
 }
 
 #[test]
-fn serials_and_history_survive_a_clean_end() {
+fn serials_and_history_survive_a_clean_shutdown() {
     let directory = tempfile::tempdir().expect("a directory");
     let apex = "example.com".parse().expect("a name");
     let (state, recovered, _) = open(directory.path());
     let first = recovered.serials.serial_at_start(&apex, 7, 1_700_000_000);
     recovered.history.record(history::tests::change("a.example.com", 3));
-    state.shutdown().expect("a clean end");
-    // What is recorded after the end goes nowhere, and waits nowhere.
+    state.shutdown().expect("a clean shutdown");
+    // Changes recorded after shutdown are dropped, not queued.
     state.record_objects(&[observation(0, Some(1))]);
     assert_eq!(state.status().waiting, 0);
     state.shutdown().expect("nothing to do");
@@ -149,14 +149,14 @@ fn serials_and_history_survive_a_clean_end() {
 }
 
 #[test]
-fn damage_at_any_octet_costs_a_part_and_never_the_start() {
+fn recovery_succeeds_with_damage_at_any_octet() {
     let directory = tempfile::tempdir().expect("a directory");
     let (state, ..) = open(directory.path());
     let first: Vec<_> = (0..4).map(|number| observation(number, Some(1))).collect();
     let second: Vec<_> = (0..2).map(|number| observation(number, Some(2))).collect();
     for observations in [&first, &second] {
         state.record_objects(observations);
-        state.flush(LONG).expect("flushed");
+        state.flush(TIMEOUT).expect("flushed");
     }
     drop(state);
     let content = fs::read(directory.path().join(JOURNAL)).expect("read");
@@ -177,10 +177,10 @@ fn damage_at_any_octet_costs_a_part_and_never_the_start() {
             let (mut files, known) = ObservationFiles::recover(&copy, &mut warnings);
             for (key, object) in &known.objects {
                 let known = possible.iter().any(|seen| seen.key == *key && seen.object.as_ref() == Some(object));
-                assert!(known, "{key} was never so, at {at}");
+                assert!(known, "{key} has a value that was never written, at {at}");
             }
             assert!(!warnings.is_empty(), "at {at}");
-            files.prepare().expect("goes on");
+            files.prepare().expect("prepared");
             let mut line = Vec::new();
             observations::push_observation(&mut line, &possible[0].key, None).expect("serialised");
             files.append(&line).expect("appended");
@@ -218,7 +218,7 @@ fn a_file_of_a_newer_format_is_reported_and_left_intact() {
         state.record_objects(&[observation(0, Some(1))]);
         let is_writable = format != "mcdns-observations";
         assert_eq!(state.commit_objects(&[observation(1, Some(1))]).is_ok(), is_writable, "{name}");
-        assert_eq!(state.flush(LONG).is_ok(), is_writable, "{name}");
+        assert_eq!(state.flush(TIMEOUT).is_ok(), is_writable, "{name}");
         state.shutdown().expect("the newer release can take over");
         assert_eq!(fs::read(directory.path().join(name)).expect("still there"), content, "{name}");
     }
@@ -240,14 +240,14 @@ fn a_commit_is_on_disk_when_it_returns_and_a_failed_one_never_is() {
     fs::write(&path, "").expect("written");
     state.commit_objects(&[observation(0, None), observation(1, Some(1))]).expect_err("no directory");
     fs::remove_file(&path).expect("removed");
-    state.shutdown().expect("a clean end");
+    state.shutdown().expect("a clean shutdown");
     state.commit_objects(&[observation(2, Some(1))]).expect_err("closed");
-    state.flush(LONG).expect_err("closed");
+    state.flush(TIMEOUT).expect_err("closed");
     assert_eq!(stored(), expected);
 }
 
 #[test]
-fn a_fact_that_does_not_fit_its_key_is_left_out() {
+fn an_object_that_does_not_match_its_key_is_skipped() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut content = lines::Format { name: "mcdns-observations", version: 1 }.header(0);
     let object = Object::new(Resource::Member);
@@ -266,7 +266,7 @@ fn damaged_lines_are_gone_after_the_next_checkpoint() {
     let directory = tempfile::tempdir().expect("a directory");
     let (state, ..) = open(directory.path());
     state.record_objects(&[observation(0, Some(1)), observation(1, Some(1))]);
-    state.shutdown().expect("a clean end");
+    state.shutdown().expect("a clean shutdown");
     let mut journal = File::options().append(true).open(directory.path().join(JOURNAL)).expect("opened");
     journal.write_all(b"00000000 {}\nhalf a li").expect("written");
     let (state, _, warnings) = open(directory.path());
@@ -278,7 +278,7 @@ fn damaged_lines_are_gone_after_the_next_checkpoint() {
 }
 
 #[test]
-fn a_journal_that_outgrows_its_checkpoint_becomes_one() {
+fn a_long_journal_is_compacted_into_a_checkpoint() {
     let directory = tempfile::tempdir().expect("a directory");
     let (state, ..) = open(directory.path());
     let mut expected = State::new();
@@ -295,10 +295,10 @@ fn a_journal_that_outgrows_its_checkpoint_becomes_one() {
         state.record_objects(&observations);
         state.record_objects(std::slice::from_ref(&large));
         apply(&mut expected, &[large]);
-        state.flush(LONG).expect("flushed");
+        state.flush(TIMEOUT).expect("flushed");
         state.status().checkpoints >= 2
     });
-    state.shutdown().expect("a clean end");
+    state.shutdown().expect("a clean shutdown");
     let size = |name| fs::metadata(directory.path().join(name)).map_or(0, |metadata| metadata.len());
     assert!(size(CHECKPOINT) > 0 && size(CHECKPOINT) < 1 << 20);
     let (_state, recovered, warnings) = open(directory.path());
@@ -307,7 +307,7 @@ fn a_journal_that_outgrows_its_checkpoint_becomes_one() {
 }
 
 #[test]
-fn a_directory_that_is_deleted_under_us_is_written_anew_in_full() {
+fn a_directory_deleted_while_open_is_rewritten() {
     let parent = tempfile::tempdir().expect("a directory");
     let path = parent.path().join("state");
     let (state, recovered, _) = open(&path);
@@ -319,21 +319,21 @@ fn a_directory_that_is_deleted_under_us_is_written_anew_in_full() {
     }
     let all: Vec<_> = (0..10).map(|number| observation(number, Some(1))).collect();
     state.record_objects(&all);
-    state.flush(LONG).expect("flushed");
+    state.flush(TIMEOUT).expect("flushed");
     fs::remove_dir_all(&path).expect("removed");
-    // While a file stands in its place nothing can be written, and the state says so.
+    // A regular file at the directory's path makes writes fail, which the status reports.
     fs::write(&path, "").expect("written");
     let newer = [observation(3, Some(9)), observation(4, None)];
     state.record_objects(&newer);
     apply(&mut expected, &newer);
-    let error = state.flush(LONG).expect_err("nothing can be written");
+    let error = state.flush(TIMEOUT).expect_err("nothing can be written");
     assert!(matches!(&error, StateError::NotWritten { reason, .. } if reason.contains(JOURNAL)), "{error}");
     assert!(!state.status().is_healthy());
     fs::remove_file(&path).expect("removed");
-    wait_for("writing", || state.flush(LONG).is_ok());
+    wait_for("writing", || state.flush(TIMEOUT).is_ok());
     assert!(state.status().is_healthy(), "{:?}", state.status());
     assert!(StateDirectory::recover(&path, HistoryLimits::default()).is_err(), "the lock is held again");
-    state.shutdown().expect("a clean end");
+    state.shutdown().expect("a clean shutdown");
     let (_state, recovered, warnings) = open(&path);
     assert_eq!(warnings, []);
     assert_eq!(recovered.objects.into_iter().collect::<State>(), expected);
@@ -341,7 +341,7 @@ fn a_directory_that_is_deleted_under_us_is_written_anew_in_full() {
 }
 
 #[test]
-fn a_directory_full_of_obstacles_still_serves_what_it_can() {
+fn unreadable_files_do_not_prevent_writing() {
     let directory = tempfile::tempdir().expect("a directory");
     // Directories where files should be: neither readable nor writable, for any user.
     for name in [OLD_JOURNAL, "history-00000001"] {
@@ -351,7 +351,7 @@ fn a_directory_full_of_obstacles_still_serves_what_it_can() {
     assert_eq!(warnings.len(), 2, "{warnings:?}");
     assert!(recovered.objects.is_empty());
     state.record_objects(&[observation(0, Some(1))]);
-    state.flush(LONG).expect("flushed");
+    state.flush(TIMEOUT).expect("flushed");
 }
 
 fn steps() -> impl Strategy<Value = Vec<Vec<(u8, Option<u16>)>>> {
@@ -362,9 +362,9 @@ fn steps() -> impl Strategy<Value = Vec<Vec<(u8, Option<u16>)>>> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Checkpoints, restarts and crashes between their steps never change what is known.
+    /// Checkpoints, restarts and crashes during a checkpoint never change the recovered state.
     #[test]
-    fn what_is_read_back_is_the_last_state(steps in steps(), checkpoints in prop::collection::vec(0..5_u8, 12)) {
+    fn recovery_returns_the_last_state(steps in steps(), checkpoints in prop::collection::vec(0..5_u8, 12)) {
         let directory = tempfile::tempdir().expect("a directory");
         let mut warnings = Vec::new();
         let (mut files, _) = ObservationFiles::recover(directory.path(), &mut warnings);
@@ -405,11 +405,11 @@ proptest! {
 }
 
 #[test]
-fn names_shared_by_many_keys_are_one_text_in_memory() {
+fn recovered_names_are_interned() {
     let directory = tempfile::tempdir().expect("a directory");
     let (state, ..) = open(directory.path());
     state.record_objects(&[observation(0, Some(1)), observation(12, Some(1))]);
-    state.shutdown().expect("a clean end");
+    state.shutdown().expect("a clean shutdown");
     let (_state, recovered, _) = open(directory.path());
     let [(first, _), (second, _)] = &recovered.objects[..] else { panic!("two objects") };
     let (Scope::Member(first_cluster), Scope::Member(second_cluster)) = (&first.scope, &second.scope) else {

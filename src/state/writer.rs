@@ -1,4 +1,4 @@
-//! The thread that writes, and the queue in front of it.
+//! The writer thread and its queue.
 //!
 //! The queue holds one state per key, so a burst of changes of one object is one line, and it can never hold more than
 //! there are objects. A change is on disk (and synced) within a second while the disk
@@ -26,13 +26,13 @@ use crate::{
     Change, Published, StateStatus, lock,
     observations::{self, CHECKPOINT, JOURNAL, ObservationFiles},
     segments::Segments,
-    status::{Area, StatusBoard, now},
+    status::{Area, StatusTracker, now},
 };
 
-/// How long a change waits for others, so that a burst costs one sync. With the sync it stays below the second
-/// that may be lost.
-const GATHER: Duration = Duration::from_millis(200);
-/// Objects that may wait while the disk fails; the estimate is 200 octets each for those that are gone.
+/// How long changes are batched, so that a burst needs one sync. Including the sync, a change is durable within a
+/// second.
+const BATCH_DELAY: Duration = Duration::from_millis(200);
+/// Maximum queued objects while the disk fails. A queued deletion takes about 200 octets.
 const MAX_WAITING: usize = 1 << 20;
 /// Changes of names that may wait while the disk fails.
 const MAX_WAITING_CHANGES: usize = 50_000;
@@ -54,43 +54,43 @@ type Transaction = (Vec<u8>, mpsc::Sender<Result<(), String>>);
 /// The value of a note. It is never computed if a later one replaces it in the queue.
 type Note = LazyLock<serde_json::Value, Box<dyn FnOnce() -> serde_json::Value + Send>>;
 
-/// What waits to be written.
+/// The queue of pending writes.
 #[derive(Debug)]
 pub(crate) struct Queue {
-    waiting: Mutex<Waiting>,
-    /// Signals that something was added, or is to be done.
+    waiting: Mutex<QueueState>,
+    /// Wakes the writer thread.
     wake: Condvar,
     /// Signals that an attempt to write has ended.
-    tried: Condvar,
-    /// Ends the making of a checkpoint early.
+    attempt_done: Condvar,
+    /// Cancels a running checkpoint.
     stop: AtomicBool,
     /// True if the journal must not be written; observations and notes are dropped.
     is_newer: bool,
-    pub(crate) status: Arc<StatusBoard>,
+    pub(crate) status: Arc<StatusTracker>,
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct QueueState {
     objects: HashMap<ObjectKey, Option<Arc<Object>>>,
     notes: BTreeMap<String, Note>,
     changes: VecDeque<Arc<Change>>,
     differences: VecDeque<Arc<Published>>,
     transactions: Vec<Transaction>,
-    /// When the first of them was added.
+    /// When the oldest pending change was added.
     since: Option<Instant>,
     /// Number of changes ever added, and how many of them are written.
-    put_in: u64,
+    enqueued: u64,
     written: u64,
     /// Attempts that failed.
     failures: u64,
     failing: bool,
-    hurry: bool,
+    flush_requested: bool,
     stop: bool,
     checkpoint: Option<io::Result<u64>>,
-    numbers: StateStatus,
+    stats: StateStatus,
 }
 
-/// What is written at once.
+/// The changes of one write attempt.
 struct Batch {
     objects: HashMap<ObjectKey, Option<Arc<Object>>>,
     notes: BTreeMap<String, Note>,
@@ -108,11 +108,11 @@ enum Task {
 }
 
 impl Queue {
-    pub(crate) fn new(status: Arc<StatusBoard>, is_newer: bool) -> Self {
+    pub(crate) fn new(status: Arc<StatusTracker>, is_newer: bool) -> Self {
         Self {
             waiting: Mutex::default(),
             wake: Condvar::new(),
-            tried: Condvar::new(),
+            attempt_done: Condvar::new(),
             stop: AtomicBool::new(false),
             is_newer,
             status,
@@ -126,7 +126,7 @@ impl Queue {
         self.push(observations.len(), |waiting| {
             for Observation { key, object } in observations {
                 if waiting.failing && waiting.objects.len() >= MAX_WAITING && !waiting.objects.contains_key(key) {
-                    waiting.numbers.dropped += 1;
+                    waiting.stats.dropped += 1;
                 } else {
                     waiting.objects.insert(key.clone(), object.clone());
                 }
@@ -162,7 +162,7 @@ impl Queue {
         self.is_newer.then_some(NEWER).or_else(|| self.lock().stop.then_some(CLOSED))
     }
 
-    /// Appends lines to the journal, behind everything added before, and waits until they are durable. After an error
+    /// Appends lines to the journal, after everything added before, and waits until they are durable. After an error
     /// they are neither on disk nor queued.
     pub(crate) fn commit(&self, lines: Vec<u8>) -> Result<(), String> {
         if let Some(refusal) = self.refusal() {
@@ -171,7 +171,7 @@ impl Queue {
         let (reply, outcome) = mpsc::channel();
         self.push(1, |waiting| {
             waiting.transactions.push((lines, reply));
-            waiting.hurry = true;
+            waiting.flush_requested = true;
         });
         self.wake.notify_all();
         outcome.recv().unwrap_or_else(|_| Err(CLOSED.to_owned()))
@@ -180,14 +180,14 @@ impl Queue {
     /// Waits until everything added before is on disk. False if an attempt fails or the time is up.
     pub(crate) fn flush(&self, timeout: Duration) -> bool {
         let mut waiting = self.lock();
-        let (target, failures) = (waiting.put_in, waiting.failures);
-        waiting.hurry = true;
+        let (target, failures) = (waiting.enqueued, waiting.failures);
+        waiting.flush_requested = true;
         self.wake.notify_all();
-        let over = |waiting: &mut Waiting| {
+        let is_pending = |waiting: &mut QueueState| {
             waiting.written < target && waiting.failures == failures && !(waiting.stop && waiting.is_empty())
         };
         let (waiting, _) =
-            self.tried.wait_timeout_while(waiting, timeout, over).unwrap_or_else(PoisonError::into_inner);
+            self.attempt_done.wait_timeout_while(waiting, timeout, is_pending).unwrap_or_else(PoisonError::into_inner);
         waiting.written >= target
     }
 
@@ -202,26 +202,26 @@ impl Queue {
         let mut status = {
             let waiting = self.lock();
             let count = waiting.objects.len() + waiting.notes.len() + waiting.changes.len() + waiting.differences.len();
-            StateStatus { waiting: count, ..waiting.numbers.clone() }
+            StateStatus { waiting: count, ..waiting.stats.clone() }
         };
         status.problems = [self.status.problems(), self.status.unread_files()].concat();
         status
     }
 
-    fn push(&self, count: usize, put_in: impl FnOnce(&mut Waiting)) {
+    fn push(&self, count: usize, add: impl FnOnce(&mut QueueState)) {
         let mut waiting = self.lock();
         if waiting.stop || count == 0 {
             return;
         }
-        put_in(&mut waiting);
-        waiting.put_in += count as u64;
+        add(&mut waiting);
+        waiting.enqueued += count as u64;
         if waiting.since.is_none() {
             waiting.since = Some(Instant::now());
             self.wake.notify_all();
         }
     }
 
-    /// The next task: nothing is written before `retry`, and at `wake` there is one even if no change is waiting.
+    /// Waits for the next task. Writes are delayed until `retry`. At `wake`, it returns even if the queue is empty.
     fn next_task(&self, retry: Option<Instant>, wake: Option<Instant>) -> Task {
         let mut waiting = self.lock();
         loop {
@@ -231,24 +231,24 @@ impl Queue {
             if waiting.stop {
                 return Task::Stop(waiting.take());
             }
-            let gathered = waiting.since.map(|since| since + GATHER);
-            let due = retry.or_else(|| gathered.into_iter().chain(wake).min());
+            let batch_deadline = waiting.since.map(|since| since + BATCH_DELAY);
+            let due = retry.or_else(|| batch_deadline.into_iter().chain(wake).min());
             let now = Instant::now();
-            if mem::take(&mut waiting.hurry) || due.is_some_and(|due| due <= now) {
+            if mem::take(&mut waiting.flush_requested) || due.is_some_and(|due| due <= now) {
                 return Task::Write(waiting.take());
             }
-            let patience = due.map_or(Duration::from_hours(1), |due| due.saturating_duration_since(now));
-            waiting = self.wake.wait_timeout(waiting, patience).unwrap_or_else(PoisonError::into_inner).0;
+            let timeout = due.map_or(Duration::from_hours(1), |due| due.saturating_duration_since(now));
+            waiting = self.wake.wait_timeout(waiting, timeout).unwrap_or_else(PoisonError::into_inner).0;
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
-        // Every update leaves the queue whole, so another thread's panic does not spoil it.
+    fn lock(&self) -> MutexGuard<'_, QueueState> {
+        // Every update leaves the queue consistent, so a poisoned lock is safe to use.
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Waiting {
+impl QueueState {
     fn is_empty(&self) -> bool {
         self.objects.is_empty() && self.notes.is_empty() && self.changes.is_empty() && self.differences.is_empty()
     }
@@ -261,12 +261,12 @@ impl Waiting {
             changes: mem::take(&mut self.changes).into(),
             differences: mem::take(&mut self.differences).into(),
             transactions: mem::take(&mut self.transactions),
-            up_to: self.put_in,
+            up_to: self.enqueued,
         }
     }
 
-    /// Puts back what could not be written; changes added since are newer and stay.
-    fn put_back(&mut self, batch: Batch) {
+    /// Requeues a failed batch. Changes added since then take precedence.
+    fn requeue(&mut self, batch: Batch) {
         for (key, object) in batch.objects {
             self.objects.entry(key).or_insert(object);
         }
@@ -286,9 +286,9 @@ impl Waiting {
     fn bound_changes(&mut self) {
         while self.changes.len() > MAX_WAITING_CHANGES {
             self.changes.pop_front();
-            self.numbers.dropped += 1;
+            self.stats.dropped += 1;
         }
-        // The oldest ones cost least: older secondaries get the whole zone.
+        // Drop the oldest differences: a secondary that needs them falls back to AXFR.
         while self.differences.len() > MAX_WAITING_DIFFERENCES {
             self.differences.pop_front();
         }
@@ -338,12 +338,12 @@ impl Writer {
             task = self.queue.next_task(retry, wake);
         }
         if let Some(thread) = self.checkpointing.take() {
-            // It was told to stop; its leftovers are removed at the next start.
+            // The checkpoint is cancelled; its temporary file is removed at the next start.
             let _ = thread.join();
         }
     }
 
-    /// True if all of it is on disk; otherwise the rest is back in the queue.
+    /// Writes a batch. On failure, requeues the unwritten part and returns false.
     fn write(&mut self, mut batch: Batch) -> bool {
         let journal = self.write_journal(&batch);
         if journal.is_err() || !self.append_failed {
@@ -366,19 +366,19 @@ impl Writer {
         if differences.is_ok() {
             batch.differences = Vec::new();
         }
-        let good = journal.is_ok() && history.is_ok() && differences.is_ok();
+        let succeeded = journal.is_ok() && history.is_ok() && differences.is_ok();
         let mut waiting = self.queue.lock();
-        (waiting.numbers.checkpoint_length, waiting.numbers.journal_length) = self.files.lengths();
-        waiting.failing = !good;
-        if good {
+        (waiting.stats.checkpoint_length, waiting.stats.journal_length) = self.files.lengths();
+        waiting.failing = !succeeded;
+        if succeeded {
             waiting.written = batch.up_to;
-            waiting.numbers.written_at = Some(now()).filter(|_| batch.up_to > 0);
+            waiting.stats.written_at = Some(now()).filter(|_| batch.up_to > 0);
         } else {
             waiting.failures += 1;
-            waiting.put_back(batch);
+            waiting.requeue(batch);
         }
-        self.queue.tried.notify_all();
-        good
+        self.queue.attempt_done.notify_all();
+        succeeded
     }
 
     fn write_journal(&mut self, batch: &Batch) -> io::Result<()> {
@@ -446,10 +446,10 @@ impl Writer {
         match result.and_then(|length| self.files.adopt_checkpoint(length)) {
             Ok(()) => {
                 self.checkpoint_retry = None;
-                self.queue.status.works(Area::Checkpoint);
+                self.queue.status.record_success(Area::Checkpoint);
                 let mut waiting = self.queue.lock();
-                waiting.numbers.checkpoints += 1;
-                (waiting.numbers.checkpoint_length, waiting.numbers.journal_length) = self.files.lengths();
+                waiting.stats.checkpoints += 1;
+                (waiting.stats.checkpoint_length, waiting.stats.journal_length) = self.files.lengths();
             }
             Err(error) => self.checkpoint_failed(&error),
         }
@@ -463,8 +463,8 @@ impl Writer {
 
     fn report(&self, area: Area, name: &str, error: Option<&io::Error>) {
         match error {
-            Some(error) => self.queue.status.fails(area, &self.directory.join(name), error),
-            None => self.queue.status.works(area),
+            Some(error) => self.queue.status.record_failure(area, &self.directory.join(name), error),
+            None => self.queue.status.record_success(area),
         }
     }
 }

@@ -8,9 +8,8 @@
 //! ```
 //!
 //! A copy is a master file and not lines of JSON: nothing else is read as fast, and a zone may have a million names.
-//! The digest shows whether it is complete: a copy with any damage is not used. A new copy is written beside the old
-//! one and replaces it once it is complete. The copy of a zone that is no longer served stays, in case the zone is
-//! served again.
+//! The digest shows whether it is complete: a copy with any damage is not used. A new copy is written to a temporary
+//! file and then renamed. The copy of a zone that is no longer served stays, in case the zone is served again.
 
 use std::{
     fmt,
@@ -25,7 +24,7 @@ use mcdns_answer::{AuthoritativeZone, Snapshot, Zone, assembly, master};
 use mcdns_dns::{OwnerName, Serial};
 use mcdns_engine::zone_digest;
 
-use crate::{StateWarning, files, lines::Refusal};
+use crate::{StateWarning, files, lines::ReadError};
 
 /// How the first line begins, up to the serial.
 const HEADER: &str = "; mcdns-zone 1 ";
@@ -45,7 +44,7 @@ pub(crate) fn path(directory: &Path, apex: &OwnerName) -> PathBuf {
 pub(crate) fn path_of_kind(directory: &Path, kind: &str, apex: &OwnerName) -> PathBuf {
     let mut name = format!("{kind}-");
     for letter in apex.to_string().chars() {
-        // However octets of labels are written, the result is never another folder or another file of ours.
+        // Escape other characters, so that no zone name can refer to another directory or state file.
         match letter {
             'a'..='z' | '0'..='9' | '-' | '_' | '.' => name.push(letter),
             other => name.extend(other.to_string().bytes().map(|octet| format!("%{octet:02x}"))),
@@ -62,13 +61,13 @@ pub(crate) fn path_of_kind(directory: &Path, kind: &str, apex: &OwnerName) -> Pa
 
 /// Writes the copy; the old one stays until this is complete.
 pub(crate) fn write(path: &Path, zone: &AuthoritativeZone, digest: u128) -> io::Result<()> {
-    if let Err(newer @ Refusal::Newer(_)) = read_head(path) {
+    if let Err(newer @ ReadError::Newer(_)) = read_head(path) {
         return Err(io::Error::other(files::refuse(path, &newer).reason));
     }
-    let beside = files::with_ending(path, ".new");
+    let temporary = files::with_suffix(path, ".new");
     let first = format!("{HEADER}{} {digest:032x}\n", zone.soa().serial);
-    let out = BufWriter::with_capacity(256 << 10, files::create(&beside)?);
-    let mut out = Text { out, checksum: crc32fast::Hasher::new(), error: None };
+    let out = BufWriter::with_capacity(256 << 10, files::create(&temporary)?);
+    let mut out = ChecksumWriter { out, checksum: crc32fast::Hasher::new(), error: None };
     out.checksum.update(first.as_bytes());
     write!(out.out, "{first}{NO_CHECKSUM}")?;
     if write_text(&mut out, zone).is_err() {
@@ -77,7 +76,7 @@ pub(crate) fn write(path: &Path, zone: &AuthoritativeZone, digest: u128) -> io::
     let file = out.out.into_inner().map_err(io::IntoInnerError::into_error)?;
     file.write_all_at(checksum_line(out.checksum).as_bytes(), first.len() as u64)?;
     file.sync_all()?;
-    fs::rename(&beside, path)?;
+    fs::rename(&temporary, path)?;
     path.parent().map_or(Ok(()), files::sync_directory)
 }
 
@@ -103,9 +102,9 @@ pub(crate) fn verify_all(directory: &Path, warnings: &mut Vec<StateWarning>) {
     let is_copy = |name: &str| name.starts_with("zone-") && !name.contains(".damaged-");
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         let path = entry.path();
-        // A leftover of an interrupted write cannot be told from the copy of a zone below `new.`, which `read` checks.
+        // The temporary file of an interrupted write looks like the copy of a zone below `new.`; `read` checks those.
         if entry.file_name().to_str().is_some_and(is_copy)
-            && path.extension().is_none_or(|ending| ending != "new")
+            && path.extension().is_none_or(|suffix| suffix != "new")
             && let Err(refusal) = verify(&path)
         {
             warnings.push(files::refuse(&path, &refusal));
@@ -113,7 +112,7 @@ pub(crate) fn verify_all(directory: &Path, warnings: &mut Vec<StateWarning>) {
     }
 }
 
-fn verify(path: &Path) -> Result<(), Refusal> {
+fn verify(path: &Path) -> Result<(), ReadError> {
     let (first, mut input) = read_head(path)?;
     let mut second = Vec::new();
     io::Read::take(&mut input, 4096).read_until(b'\n', &mut second)?;
@@ -132,7 +131,7 @@ fn verify(path: &Path) -> Result<(), Refusal> {
 }
 
 /// The first line, which is valid, and the rest of the file.
-fn read_head(path: &Path) -> Result<(String, BufReader<File>), Refusal> {
+fn read_head(path: &Path) -> Result<(String, BufReader<File>), ReadError> {
     if !fs::metadata(path)?.is_file() {
         return Err(refusal("is not a regular file"));
     }
@@ -141,33 +140,33 @@ fn read_head(path: &Path) -> Result<(String, BufReader<File>), Refusal> {
     let first = String::from_utf8_lossy(&first).into_owned();
     let version = first.strip_prefix("; mcdns-zone ").and_then(|rest| rest.split_whitespace().next()?.parse().ok());
     match version {
-        Some(version @ 2..) => Err(Refusal::Newer(version)),
-        _ if parse_mark(&first).is_some() => Ok((first, input)),
+        Some(version @ 2..) => Err(ReadError::Newer(version)),
+        _ if parse_header(&first).is_some() => Ok((first, input)),
         _ => Err(refusal("has no valid first line")),
     }
 }
 
-fn refusal(reason: &str) -> Refusal {
-    Refusal::Unusable(format!("the copy of the zone {reason}"))
+fn refusal(reason: &str) -> ReadError {
+    ReadError::Unusable(format!("the copy of the zone {reason}"))
 }
 
 /// Serial and digest in the first line.
-pub(crate) fn mark(path: &Path) -> Option<(Serial, u128)> {
-    parse_mark(&read_head(path).ok()?.0)
+pub(crate) fn serial_and_digest(path: &Path) -> Option<(Serial, u128)> {
+    parse_header(&read_head(path).ok()?.0)
 }
 
-fn parse_mark(line: &str) -> Option<(Serial, u128)> {
+fn parse_header(line: &str) -> Option<(Serial, u128)> {
     let (serial, digest) = line.strip_prefix(HEADER)?.trim_end().split_once(' ')?;
     Some((Serial(serial.parse().ok()?), u128::from_str_radix(digest, 16).ok()?))
 }
 
-/// Reads the copy. One that cannot be used is set aside.
+/// Reads the copy of a zone. An unusable copy is set aside.
 pub(crate) fn read(
     path: &Path,
     apex: &OwnerName,
     warnings: &mut Vec<StateWarning>,
 ) -> Option<(Arc<AuthoritativeZone>, u128)> {
-    match read_whole(path, apex) {
+    match parse_copy(path, apex) {
         Ok(read) => read,
         Err(refusal) => {
             warnings.push(files::refuse(path, &refusal));
@@ -176,15 +175,15 @@ pub(crate) fn read(
     }
 }
 
-fn read_whole(path: &Path, apex: &OwnerName) -> Result<Option<(Arc<AuthoritativeZone>, u128)>, Refusal> {
+fn parse_copy(path: &Path, apex: &OwnerName) -> Result<Option<(Arc<AuthoritativeZone>, u128)>, ReadError> {
     match read_head(path) {
-        Err(Refusal::Unreadable(error)) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(ReadError::Unreadable(error)) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         head => drop(head?),
     }
     let octets = fs::read(path)?;
     let text = String::from_utf8(octets).map_err(|_| refusal("is not UTF-8 text"))?;
     let first = text.lines().next().unwrap_or_default();
-    let (serial, digest) = parse_mark(first).ok_or_else(|| refusal("has no valid first line"))?;
+    let (serial, digest) = parse_header(first).ok_or_else(|| refusal("has no valid first line"))?;
     let name: Arc<str> = path.display().to_string().into();
     let (records, _) = master::read(&text, &name, apex, &mut master::refuse_includes);
     drop(text);
@@ -197,13 +196,13 @@ fn read_whole(path: &Path, apex: &OwnerName) -> Result<Option<(Arc<Authoritative
 }
 
 /// Writes text to a file, and keeps the I/O error, which `fmt` cannot return.
-struct Text<W> {
+struct ChecksumWriter<W> {
     out: W,
     checksum: crc32fast::Hasher,
     error: Option<io::Error>,
 }
 
-impl<W: Write> fmt::Write for Text<W> {
+impl<W: Write> fmt::Write for ChecksumWriter<W> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         self.checksum.update(text.as_bytes());
         self.out.write_all(text.as_bytes()).map_err(|error| {
@@ -236,7 +235,7 @@ mod tests {
         u 60 IN TYPE65280 \\# 3 0a0b0c\n\\@\\;\\000 60 IN MX 5 .\n";
 
     #[test]
-    fn a_copy_is_the_zone() {
+    fn a_zone_copy_round_trips() {
         let folder = tempfile::tempdir().expect("a folder");
         let state = state(folder.path());
         for apex in ["example.com", ".", "a\\/b.example"] {
@@ -261,10 +260,11 @@ mod tests {
         let zone = zone("example.com", RECORDS);
         let path = folder.path().join("zone-example.com");
         assert!(state.write_zone(&zone, zone_digest(&zone)));
-        let whole = fs::read(&path).expect("read");
-        let cut = whole.len() / 2;
-        let changed = String::from_utf8(whole.clone()).expect("text").replace("192.0.2.1", "192.0.2.2").into_bytes();
-        let cases = [changed, whole[..cut].to_vec(), Vec::new(), b"\xff\xfe".to_vec(), whole[HEADER.len()..].to_vec()];
+        let original = fs::read(&path).expect("read");
+        let cut = original.len() / 2;
+        let changed = String::from_utf8(original.clone()).expect("text").replace("192.0.2.1", "192.0.2.2").into_bytes();
+        let cases =
+            [changed, original[..cut].to_vec(), Vec::new(), b"\xff\xfe".to_vec(), original[HEADER.len()..].to_vec()];
         for (number, damaged) in cases.into_iter().enumerate() {
             fs::write(&path, damaged).expect("written");
             let mut warnings = Vec::new();
@@ -279,18 +279,18 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let (zone, path) = (zone("example.com", RECORDS), folder.path().join("zone-example.com"));
         write(&path, &zone, zone_digest(&zone)).expect("written");
-        let whole = fs::read(&path).expect("read");
+        let original = fs::read(&path).expect("read");
         let reports = |content: &[u8]| {
             fs::write(&path, content).expect("written");
             let mut warnings = Vec::new();
             verify_all(folder.path(), &mut warnings);
             warnings.len()
         };
-        assert_eq!(reports(&whole), 0);
-        for at in 0..whole.len() {
-            let mut flipped = whole.clone();
+        assert_eq!(reports(&original), 0);
+        for at in 0..original.len() {
+            let mut flipped = original.clone();
             flipped[at] ^= 1 << (at % 8);
-            assert_eq!((reports(&flipped), reports(&whole[..at])), (1, 1), "at {at}");
+            assert_eq!((reports(&flipped), reports(&original[..at])), (1, 1), "at {at}");
         }
     }
 
@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_name_still_names_a_file() {
+    fn long_zone_names_fit_the_file_name_limit() {
         let longest = ["\\200".repeat(63).as_str(); 3].join(".");
         let name = path(Path::new("."), &OwnerName::parse(&longest).expect("a name"));
         assert!(name.file_name().expect("a name").len() <= LONGEST_NAME);

@@ -1,4 +1,4 @@
-//! Any damage to any state file: intact lines survive, the serial never goes back, and the damage is reported.
+//! Property test of damaged state files: intact lines survive, the serial never goes back, and the damage is reported.
 
 use std::{collections::BTreeMap, fs, path::Path, sync::Arc, time::Duration};
 
@@ -15,8 +15,8 @@ use proptest::{
 
 use crate::fuzz::directory;
 
-const LONG: Duration = Duration::from_mins(1);
-/// The clock stands still, so that only stored serials can keep the serial from going back.
+const TIMEOUT: Duration = Duration::from_mins(1);
+/// A fixed clock, so that only stored serials can keep the serial from decreasing.
 const NOW: u32 = 1_700_000_000;
 const FILES: [&str; 5] =
     ["observations.checkpoint", "observations.journal", "history-00000001", "serials", "serials-copy"];
@@ -51,15 +51,15 @@ impl Damage {
         ]
     }
 
-    fn apply(&self, whole: &[u8]) -> Option<Vec<u8>> {
-        let (lines, mut content) = (lines(whole), whole.to_vec());
+    fn apply(&self, original: &[u8]) -> Option<Vec<u8>> {
+        let (lines, mut content) = (lines(original), original.to_vec());
         let start = |line: usize| lines[..line].concat().len();
         match self {
-            Self::Flip(at, bit) => content[at.index(whole.len())] ^= 1 << bit,
+            Self::Flip(at, bit) => content[at.index(original.len())] ^= 1 << bit,
             Self::FlipInHeader(at, bit) => content[at.index(lines[0].len())] ^= 1 << bit,
             Self::JoinLines(at) => content[start(at.index(lines.len()) + 1) - 1] = b'*',
-            Self::Zero(at, length) => content[at.index(whole.len())..].iter_mut().take(*length).for_each(|o| *o = 0),
-            Self::Truncate(at) => content.truncate(at.index(whole.len())),
+            Self::Zero(at, length) => content[at.index(original.len())..].iter_mut().take(*length).for_each(|o| *o = 0),
+            Self::Truncate(at) => content.truncate(at.index(original.len())),
             Self::TruncateAtLine(at) => content.truncate(start(at.index(lines.len()))),
             Self::RemoveLine(at) => drop(content.drain(start(at.index(lines.len()))..start(at.index(lines.len()) + 1))),
             Self::Empty => content.clear(),
@@ -70,14 +70,14 @@ impl Damage {
 }
 
 #[test]
-fn any_damage_is_reported_and_costs_only_the_damaged_lines() {
-    let (whole, served) = crashed_directory();
+fn any_damage_is_reported_and_only_damaged_lines_are_lost() {
+    let (original, served) = crashed_directory();
     let config = Config { cases: 200, failure_persistence: None, ..Config::default() };
     let damages = prop::collection::btree_map(prop::sample::select(&FILES[..]), Damage::any(), 1..4);
     let outcome = TestRunner::new(config).run(&damages, |damages| {
         let directory = directory();
         let mut remains = Vec::new();
-        for (name, content) in &whole {
+        for (name, content) in &original {
             let Some(content) = damages.get(name).map_or(Some(content.clone()), |damage| damage.apply(content)) else {
                 continue;
             };
@@ -85,7 +85,8 @@ fn any_damage_is_reported_and_costs_only_the_damaged_lines() {
             remains.extend(content);
         }
         let is_intact = |item: &String| {
-            let line = whole.values().flat_map(|content| lines(content)).find(|line| contains(line, item.as_bytes()));
+            let line =
+                original.values().flat_map(|content| lines(content)).find(|line| contains(line, item.as_bytes()));
             contains(&remains, line.expect("it was written").trim_ascii_end())
         };
         let all = (0..ITEMS).flat_map(|number| [format!("change-{number}"), format!("object-{number}")]);
@@ -94,7 +95,7 @@ fn any_damage_is_reported_and_costs_only_the_damaged_lines() {
 
         let (state, recovered, warnings) = open(directory.path());
         prop_assert_eq!(items(&recovered), &expected[..]);
-        // A deleted file is missed only if one that implies it remains.
+        // A deletion is detected only if a remaining file implies that the deleted file existed.
         for (name, damage) in &damages {
             let is_implied = damages.len() == 1 && (name.starts_with("observations") || *name == "serials");
             let is_reported = warnings.iter().any(|warning| warning.file.ends_with(name));
@@ -107,7 +108,7 @@ fn any_damage_is_reported_and_costs_only_the_damaged_lines() {
         prop_assert!(serial > served || has_no_trace, "{serial} after {served}");
 
         // The repair loses nothing either.
-        state.flush(LONG).expect("flushed");
+        state.flush(TIMEOUT).expect("flushed");
         drop(state);
         let (_state, again, _) = open(directory.path());
         prop_assert_eq!(items(&again), expected);

@@ -1,6 +1,6 @@
-//! Fuzz target of the state directory: files that are damaged in any way cost what is damaged, and nothing else.
+//! Fuzzes the state directory: whatever the damage, only the damaged lines are lost.
 //!
-//! What must be known afterwards is told by a model: a line counts if it is anywhere in the file as it was written.
+//! A model gives the expected state: a line is recovered if it appears unchanged anywhere in its file.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,8 +21,8 @@ use mcdns_core::{
 use mcdns_state::{Change, HistoryLimits, Published, StateDirectory};
 use serde::Deserialize;
 
-/// More than anything takes on a busy machine.
-const LONG: Duration = Duration::from_mins(1);
+/// Generous enough for a busy machine.
+const TIMEOUT: Duration = Duration::from_mins(1);
 /// Files of observations, in the order in which they are read.
 const OBSERVATIONS: [&str; 3] = ["observations.checkpoint", "observations.journal-old", "observations.journal"];
 const HISTORY: &str = "history-00000001";
@@ -42,17 +42,17 @@ enum Line {
 }
 
 type Files = BTreeMap<String, Vec<u8>>;
-/// File, kind, place, length and octet of one damage.
+/// One mutation: file, kind, offset, length and octet.
 type Damage = (u8, u8, u32, u16, u8);
 
 #[test]
-fn damaged_files_cost_what_is_damaged_alone() {
-    let (whole, served) = write_all();
+fn only_damaged_lines_are_lost() {
+    let (original, served) = write_all();
     let directory = directory();
     let path = directory.path().join("state");
     let damages = produce::<Vec<Damage>>().with().len(0..5_usize);
     check!(60, damages, |damages| {
-        let mut files = whole.clone();
+        let mut files = original.clone();
         for damage in damages {
             apply(&mut files, *damage);
         }
@@ -62,7 +62,7 @@ fn damaged_files_cost_what_is_damaged_alone() {
             fs::write(path.join(name), content).expect("written");
         }
         let (state, recovered, warnings) = StateDirectory::open(&path, HistoryLimits::default()).expect("it opens");
-        let lines = |name: &str| undamaged(&whole[name], files.get(name).map_or(&[][..], Vec::as_slice));
+        let lines = |name: &str| undamaged(&original[name], files.get(name).map_or(&[][..], Vec::as_slice));
 
         let (mut objects, mut notes) = (BTreeMap::new(), BTreeMap::new());
         for line in OBSERVATIONS.iter().flat_map(|name| lines(name)) {
@@ -93,21 +93,21 @@ fn damaged_files_cost_what_is_damaged_alone() {
         assert_eq!(known.differences, chain.iter().map(|published| published.difference.clone()).collect::<Vec<_>>());
         assert_eq!(known.digest, chain.last().map_or(0, |last| last.digest));
 
-        // Never backwards, whatever is lost.
+        // The serial never decreases, whatever is lost.
         let serial = recovered.serials.serial_at_start(&apex(), 7, LATER);
         assert!(serial >= served, "{serial} after {served}");
 
         // Damage is reported; whole lines may have been appended.
         let is_sound = |(name, content): (&String, &Vec<u8>)| {
             let count = content.split_inclusive(|octet| *octet == b'\n').count();
-            content.len() >= whole[name].len() && undamaged(&whole[name], content).len() + 1 == count
+            content.len() >= original[name].len() && undamaged(&original[name], content).len() + 1 == count
         };
-        assert!(!warnings.is_empty() || files.iter().all(is_sound), "damage that nobody is told of");
+        assert!(!warnings.is_empty() || files.iter().all(is_sound), "unreported damage");
 
-        // And it goes on: what is recorded now is there next time.
+        // The directory stays usable: a new change survives the next restart.
         let key = ObjectKey::host_addresses("later");
         state.record_observations(&[observation("later", Some(1))]);
-        state.shutdown().expect("a clean end");
+        state.shutdown().expect("a clean shutdown");
         let (_state, again, _) = StateDirectory::open(&path, HistoryLimits::default()).expect("it opens");
         let mut expected: BTreeMap<_, _> = recovered.objects.into_iter().collect();
         expected.extend(observation("later", Some(1)).object.map(|object| (key, object)));
@@ -115,7 +115,7 @@ fn damaged_files_cost_what_is_damaged_alone() {
     });
 }
 
-/// A new directory, in memory where there is one for that: what is tried here is no disk, and disks are slow.
+/// Creates a temporary directory, on tmpfs if available, because syncing to a disk is slow.
 pub(crate) fn directory() -> tempfile::TempDir {
     let memory = Path::new("/dev/shm");
     let made = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() };
@@ -138,14 +138,14 @@ fn write_all() -> (Files, Serial) {
             state.record_note(&format!("note-{}", number % 4), serde_json::json!({"run": run, "number": number}));
             recovered.history.record(change(u64::from(run * 10 + number)));
             state.record_difference(published(u32::from(run * 6 + number)));
-            // One line each, as they come in time.
-            state.flush(LONG).expect("flushed");
+            // Flush, so that each change gets its own line, in order.
+            state.flush(TIMEOUT).expect("flushed");
         }
         state.record_note("note-0", serde_json::Value::Null);
         recovered.serials.serial_at_start(&apex(), 7, FIRST);
         served = recovered.serials.advance(&apex()).expect("a serial");
         recovered.serials.note_digest(&apex(), 7);
-        state.shutdown().expect("a clean end");
+        state.shutdown().expect("a clean shutdown");
         drop(state);
         // All three have the same format. The next run starts with a journal that has only its header.
         if run < 2 {
@@ -182,12 +182,12 @@ fn apply(files: &mut Files, (file, kind, at, length, octet): Damage) {
         3 => drop(content.drain(at..end)),
         4 => content[at..end].fill(0),
         5 => content.insert(at, octet),
-        // A piece that stands somewhere else as well.
+        // Duplicate a range of octets.
         6 => {
             let piece = content[at..end].to_vec();
             content.extend(piece);
         }
-        // A line that stands somewhere else as well.
+        // Duplicate a line.
         7 => {
             let lines: Vec<&[u8]> = content.split_inclusive(|octet| *octet == b'\n').collect();
             let line = lines[at % lines.len()].to_vec();
@@ -197,9 +197,10 @@ fn apply(files: &mut Files, (file, kind, at, length, octet): Damage) {
     }
 }
 
-/// The lines that are in the file as they were written, in the order in which they are there.
-fn undamaged<'f>(whole: &'f [u8], damaged: &[u8]) -> Vec<&'f [u8]> {
-    let written: BTreeSet<&[u8]> = whole.split(|octet| *octet == b'\n').skip(1).filter(|line| line.len() > 9).collect();
+/// Returns the original lines that are intact in the damaged file, in its order.
+fn undamaged<'f>(original: &'f [u8], damaged: &[u8]) -> Vec<&'f [u8]> {
+    let written: BTreeSet<&[u8]> =
+        original.split(|octet| *octet == b'\n').skip(1).filter(|line| line.len() > 9).collect();
     let line_at = |at: usize| {
         written
             .range::<[u8], _>((Bound::Unbounded, Bound::Included(&damaged[at..])))
@@ -210,7 +211,7 @@ fn undamaged<'f>(whole: &'f [u8], damaged: &[u8]) -> Vec<&'f [u8]> {
     (0..damaged.len()).filter_map(line_at).collect()
 }
 
-/// What a line says behind its checksum.
+/// Parses the JSON after the checksum of a line.
 fn read<'l, T: Deserialize<'l>>(line: &'l [u8]) -> T {
     serde_json::from_slice(&line[9..]).expect("a line that was written")
 }
