@@ -1,4 +1,4 @@
-//! Master files: read from disk, with what they include.
+//! Reads master files and their includes, watches them for changes, and tracks their last good version.
 //!
 //! If a reloaded file has a new error, its zone stays as it was: the complete old zone is better than a new one with
 //! records missing. Errors that this zone had from the start may remain, so that other edits take effect.
@@ -29,12 +29,12 @@ pub(crate) use self::signed::{Signing, ensure_signable};
 /// Time between checks of master files for changes; SIGHUP reloads all of them at once.
 const CHECK_PERIOD: Duration = Duration::from_secs(1);
 
-/// The contents of a master file.
+/// The result of reading a master file.
 #[derive(Debug)]
 pub struct Reading {
     /// `None`, with findings, if there is nothing to serve.
     pub zone: Option<assembly::ZoneContents>,
-    /// What is wrong with the file.
+    /// The problems in the file.
     pub findings: Vec<Finding>,
     /// The apex, if it was taken from the name of the file.
     pub guessed_apex: Option<OwnerName>,
@@ -71,7 +71,7 @@ impl Reading {
 pub(crate) struct Errors(Vec<String>);
 
 impl Errors {
-    /// Those among the findings.
+    /// Extracts the errors from a file's findings.
     pub(crate) fn of(findings: &[Finding]) -> Self {
         let errors = findings.iter().filter(|finding| finding.severity == Severity::Error);
         let mut errors: Vec<String> =
@@ -80,22 +80,22 @@ impl Errors {
         Self(errors)
     }
 
-    /// True if each of them is among the others as well.
-    pub(crate) fn are_among(&self, others: &Self) -> bool {
+    /// Whether `others` contains all these errors.
+    pub(crate) fn is_subset_of(&self, others: &Self) -> bool {
         let mut others = others.0.iter();
         self.0.iter().all(|error| others.any(|other| other == error))
     }
 }
 
-/// What is served from a master file. It is stored as a note in the state directory, beside a copy of the zone.
+/// Describes the served version of a master file. It is stored in the state directory with a copy of the zone.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Served {
+pub(crate) struct ServedVersion {
     pub(crate) apex: OwnerName,
-    /// The errors in spite of which it is served.
+    /// The errors that this version has.
     pub(crate) errors: Errors,
 }
 
-/// What was served before the restart.
+/// The last good versions of master files, from the state directory.
 #[derive(Debug, Default)]
 pub(crate) struct LastGood {
     notes: BTreeMap<String, Value>,
@@ -111,18 +111,18 @@ impl LastGood {
         Self { notes: notes.clone(), state: Some(state.clone()) }
     }
 
-    pub(crate) fn served(&self, key: &str) -> Option<Served> {
+    pub(crate) fn served(&self, key: &str) -> Option<ServedVersion> {
         mcdns_catalog::read_note(&self.notes, key)
     }
 
-    /// A signed copy is of no use for a zone that is signed online.
+    /// Returns the saved copy of a zone, unless that is presigned and the zone is now signed online.
     pub(crate) fn copy(&self, apex: &OwnerName, signing: &Signing) -> Option<Arc<AuthoritativeZone>> {
         let (copy, _) = mcdns_catalog::read_copy(self.state.as_ref()?, apex)?;
         (!copy.is_presigned() || !signing.contains_key(apex)).then_some(copy)
     }
 
     /// Replaces a note, and returns it for the state directory.
-    pub(crate) fn note(&mut self, key: String, served: &Served) -> Note {
+    pub(crate) fn note(&mut self, key: String, served: &ServedVersion) -> Note {
         let value = serde_json::json!(served);
         self.notes.insert(key.clone(), value.clone());
         (key, value)
@@ -147,21 +147,21 @@ pub(crate) type Versions = Vec<(PathBuf, Option<Stamp>)>;
 #[derive(Debug)]
 pub(crate) struct FileWatch {
     files: BTreeMap<PathBuf, WatchedFile>,
-    /// A point in time and not a pause, so that other work does not delay the check.
+    /// A deadline instead of a delay, so that other work does not postpone the check.
     next_check: Instant,
 }
 
 #[derive(Debug)]
 struct WatchedFile {
     read: Versions,
-    /// The stamps at the last look.
+    /// The stamps at the last check.
     seen: Vec<Option<Stamp>>,
     /// When to read it again even if it is unchanged, to report that its signatures have expired.
     expiry: Option<SystemTime>,
 }
 
 impl FileWatch {
-    /// Watches these from now on.
+    /// Starts watching these files.
     pub(crate) fn new(paths: impl IntoIterator<Item = PathBuf>) -> Self {
         let files = paths.into_iter().map(|path| {
             let read = vec![(path.clone(), stamp(&path))];
@@ -170,7 +170,7 @@ impl FileWatch {
         Self { files: files.collect(), next_check: Instant::now() + CHECK_PERIOD }
     }
 
-    /// A file was read, and these versions with it.
+    /// Records the versions of a file and its includes that were just read.
     pub(crate) fn note(&mut self, path: &Path, versions: &Versions, expiry: Option<SystemTime>) {
         if let Some(file) = self.files.get_mut(path) {
             file.read.clone_from(versions);
@@ -189,8 +189,8 @@ impl FileWatch {
         }
     }
 
-    /// The files that have changed and are no longer being written, or all. A deleted file has changed once: its zone
-    /// stays, but with a finding.
+    /// Returns the files that have changed and are no longer being written, or `all` files. A deleted file is returned
+    /// once; its zone stays, with a finding.
     pub(crate) fn changed(&mut self, all: bool) -> Vec<PathBuf> {
         self.next_check = Instant::now() + CHECK_PERIOD;
         let mut changed = Vec::new();
@@ -218,7 +218,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_of_the_beginning_may_stay_and_move_and_no_other_may_come() {
+    fn existing_errors_may_move_but_new_errors_are_detected() {
         let errors = |text: &str| {
             let folder = tempfile::tempdir().expect("a folder");
             let file = folder.path().join("example.com.zone");
@@ -226,17 +226,17 @@ mod tests {
                 .expect("written");
             Errors::of(&read(&file, None).findings)
         };
-        let begun = errors("a 60 A 1.2\nb 60 A 1.2.3\n");
+        let initial = errors("a 60 A 1.2\nb 60 A 1.2.3\n");
         for text in ["", "new 60 A 192.0.2.2\nb 60 A 1.2.3\n", "b 60 A 1.2.3\na 60 A 1.2\n"] {
-            assert!(errors(text).are_among(&begun), "{text}");
+            assert!(errors(text).is_subset_of(&initial), "{text}");
         }
         for text in ["c 60 A 1\n", "a 60 A 1.2\nb 60 A 1.2\n", "b 60 A 1.2.3\na 60 MX 1.2\n"] {
-            assert!(!errors(text).are_among(&begun), "{text}");
+            assert!(!errors(text).is_subset_of(&initial), "{text}");
         }
     }
 
     #[test]
-    fn a_zone_that_nothing_names_is_refused_and_not_the_root() {
+    fn a_file_without_an_origin_is_refused_instead_of_becoming_the_root_zone() {
         let folder = tempfile::tempdir().expect("a folder");
         let apex = |name: &str, text: &str| {
             let file = folder.path().join(name);
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_file_is_read_once_it_has_stood_still_for_one_look() {
+    fn a_changed_file_is_read_once_it_is_stable_for_one_check() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("zone");
         fs::write(&file, "one").expect("written");
@@ -269,7 +269,7 @@ mod tests {
         fs::remove_file(&file).expect("removed");
         assert!(watched.changed(false).is_empty(), "it may be replaced");
         assert_eq!(watched.changed(false), std::slice::from_ref(&file));
-        assert!(watched.changed(false).is_empty(), "it is missed once");
+        assert!(watched.changed(false).is_empty(), "a deletion is reported once");
         fs::write(&file, "three").expect("written");
         assert_eq!(watched.changed(true), [file]);
     }

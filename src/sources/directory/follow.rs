@@ -1,9 +1,8 @@
-//! Follows a directory: turns notifications of the system into batches.
+//! Watches a directory, and turns file system notifications into batches.
 //!
-//! A thread of its own waits for notices, lets a burst of them settle, and looks only at the paths concerned. In
-//! addition it checks all files every half minute: notifications can be lost, and network file systems send none. If
-//! the system provides none at all, files are checked every second, and count once they have not been written to for as
-//! long.
+//! A dedicated thread debounces notifications and scans only the affected paths. It also rescans all files every 30
+//! seconds, because notifications can be lost and network file systems send none. Without notifications it polls every
+//! second, and reads a file once it has been unmodified for a second.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,35 +19,34 @@ use mcdns_model::check::{Diagnostic, Reason, Severity};
 use tokio::sync::mpsc::Sender;
 
 use super::{
-    Directory, FileBatch, Survey,
-    pending::{Pending, Sign},
-    walk::{self, Found, Step, format_of, is_at_or_below, join},
-    watches::{Happening, Notice, Watches},
+    Directory, FileBatch, PathScan,
+    pending::{PathState, Pending},
+    walk::{self, Listing, Step, format_of, is_at_or_below, join},
+    watches::{FileEvent, WatchMessage, Watches},
 };
 
 /// Longest pause within a burst.
 const BURST_PAUSE: Duration = Duration::from_millis(1);
 /// Longest time to wait for a burst to end.
-const BURST: Duration = Duration::from_millis(10);
-/// A writer may have begun a file in a new folder before the folder was watched, so such a file is left alone for this
-/// long.
-const FRESH: Duration = Duration::from_millis(250);
-/// How often a lost directory is looked for, and how often files are checked if there are no notifications.
+const MAX_BURST: Duration = Duration::from_millis(10);
+/// Delay before a new file is read, because a writer may have opened it before its folder was watched.
+const NEW_FILE_DELAY: Duration = Duration::from_millis(250);
+/// Polling interval while the directory is missing or notifications are unavailable.
 const POLL: Duration = Duration::from_secs(1);
 /// Folders can be created inside each other faster than they can be watched; at most this many levels are followed at a
 /// time.
-const ROUNDS: usize = 8;
+const MAX_WATCH_ROUNDS: usize = 8;
 
-/// A directory or file being followed; dropping it ends that.
+/// A handle to the thread that watches a directory or file. Dropping it stops the thread.
 #[derive(Debug)]
 pub struct Follower {
-    stop: mpsc::Sender<Notice>,
+    stop: mpsc::Sender<WatchMessage>,
 }
 
 impl Drop for Follower {
     fn drop(&mut self) {
         // If the thread has already ended, nobody receives this.
-        let _ = self.stop.send(Notice::Stop);
+        let _ = self.stop.send(WatchMessage::Stop);
     }
 }
 
@@ -58,15 +56,15 @@ impl Follower {
         sender: Sender<T>,
         message: fn(FileBatch) -> T,
     ) -> io::Result<Self> {
-        let (stop, notices) = mpsc::channel();
-        let mut engine = Engine::new(directory, &stop);
-        Self::spawn("directory", stop, move || engine.run(&notices, &sender, message))
+        let (stop, notifications) = mpsc::channel();
+        let mut watch_loop = WatchLoop::new(directory, &stop);
+        Self::spawn("directory", stop, move || watch_loop.run(&notifications, &sender, message))
     }
 
-    /// Runs `work` on a thread of its own; it must end at [`Notice::Stop`], which is sent through `stop`.
+    /// Runs `work` on a thread of its own; it must end at [`WatchMessage::Stop`], which is sent through `stop`.
     pub(crate) fn spawn(
         name: &str,
-        stop: mpsc::Sender<Notice>,
+        stop: mpsc::Sender<WatchMessage>,
         work: impl FnOnce() + Send + 'static,
     ) -> io::Result<Self> {
         thread::Builder::new().name(name.to_owned()).spawn(work)?;
@@ -74,74 +72,74 @@ impl Follower {
     }
 }
 
-struct Engine {
+struct WatchLoop {
     directory: Directory,
     pending: Pending,
-    /// Files to leave alone until the given time.
-    fresh: BTreeMap<String, Instant>,
+    /// Paths whose scan is deferred until the given time.
+    deferred: BTreeMap<String, Instant>,
     /// `None` if there are no notifications.
     watches: Option<Watches>,
     /// Folders by path, with their real paths, and the reverse.
     folders: BTreeMap<String, PathBuf>,
     by_real: BTreeMap<PathBuf, BTreeSet<String>>,
-    /// Links by path, with the steps that they lead over, and the reverse.
+    /// The resolution steps of each symlink by its path, and the reverse index.
     links: BTreeMap<String, Vec<Step>>,
     by_step: BTreeMap<Step, BTreeSet<String>>,
-    next_look: Instant,
+    next_rescan: Instant,
 }
 
-impl Engine {
-    fn new(directory: Directory, sender: &mpsc::Sender<Notice>) -> Self {
+impl WatchLoop {
+    fn new(directory: Directory, sender: &mpsc::Sender<WatchMessage>) -> Self {
         let pending = Pending::new(directory.options.quiet);
-        let mut engine = Self {
+        let mut watch_loop = Self {
             directory,
             pending,
-            fresh: BTreeMap::new(),
+            deferred: BTreeMap::new(),
             watches: None,
             folders: BTreeMap::new(),
             by_real: BTreeMap::new(),
             links: BTreeMap::new(),
             by_step: BTreeMap::new(),
-            next_look: Instant::now(),
+            next_rescan: Instant::now(),
         };
-        if Watches::SUPPORTED && engine.directory.options.notifications {
+        if Watches::SUPPORTED && watch_loop.directory.options.notifications {
             match Watches::start(sender.clone()) {
-                Ok(watches) => engine.watches = Some(watches),
-                Err(reason) => engine.go_without(&reason),
+                Ok(watches) => watch_loop.watches = Some(watches),
+                Err(reason) => watch_loop.fall_back_to_polling(&reason),
             }
         }
-        engine
+        watch_loop
     }
 
-    fn run<T>(&mut self, notices: &Receiver<Notice>, sender: &Sender<T>, message: fn(FileBatch) -> T) {
+    fn run<T>(&mut self, notifications: &Receiver<WatchMessage>, sender: &Sender<T>, message: fn(FileBatch) -> T) {
         loop {
             let now = Instant::now();
-            self.look(now);
-            if let Some(batch) = self.directory.first_or_next()
+            self.run_due_scans(now);
+            if let Some(batch) = self.directory.next_batch()
                 && sender.blocking_send(message(batch)).is_err()
             {
                 return;
             }
-            if sender.is_closed() || !self.wait(notices) {
+            if sender.is_closed() || !self.wait(notifications) {
                 return;
             }
         }
     }
 
-    /// Waits for notices or until something is due; false at the end.
-    fn wait(&mut self, notices: &Receiver<Notice>) -> bool {
-        let due = [self.pending.next(), self.fresh.values().min().copied(), Some(self.next_look)];
-        let due = due.into_iter().flatten().min().unwrap_or(self.next_look);
+    /// Waits for notifications or the next deadline. Returns false if the thread should stop.
+    fn wait(&mut self, notifications: &Receiver<WatchMessage>) -> bool {
+        let due = [self.pending.next(), self.deferred.values().min().copied(), Some(self.next_rescan)];
+        let due = due.into_iter().flatten().min().unwrap_or(self.next_rescan);
         let mut timeout = due.saturating_duration_since(Instant::now());
         let mut burst_ends = None;
         loop {
-            match notices.recv_timeout(timeout) {
-                Ok(Notice::Stop) | Err(RecvTimeoutError::Disconnected) => return false,
+            match notifications.recv_timeout(timeout) {
+                Ok(WatchMessage::Stop) | Err(RecvTimeoutError::Disconnected) => return false,
                 Err(RecvTimeoutError::Timeout) => return true,
-                Ok(notice) => {
+                Ok(notification) => {
                     let now = Instant::now();
-                    self.note(notice, now);
-                    if now >= *burst_ends.get_or_insert(now + BURST) {
+                    self.handle(notification, now);
+                    if now >= *burst_ends.get_or_insert(now + MAX_BURST) {
                         return true;
                     }
                     timeout = BURST_PAUSE;
@@ -150,83 +148,86 @@ impl Engine {
         }
     }
 
-    /// Handles one notice.
-    fn note(&mut self, notice: Notice, now: Instant) {
-        let (path, happening) = match notice {
-            Notice::At(path, happening) => (path, happening),
-            Notice::Overflow => {
-                tracing::warn!(directory = self.directory.shown, "notifications were lost; all files are checked");
+    /// Handles one message from the watcher.
+    fn handle(&mut self, notification: WatchMessage, now: Instant) {
+        let (path, file_event) = match notification {
+            WatchMessage::Event(path, file_event) => (path, file_event),
+            WatchMessage::Overflow => {
+                tracing::warn!(
+                    directory = self.directory.display_path,
+                    "notifications were lost; all files are checked"
+                );
                 self.pending.forget_writers();
-                self.next_look = now;
+                self.next_rescan = now;
                 return;
             }
-            Notice::Trouble(reason) => return self.go_without(&reason),
-            Notice::Stop => return,
+            WatchMessage::Error(reason) => return self.fall_back_to_polling(&reason),
+            WatchMessage::Stop => return,
         };
-        let other = matches!(happening, Happening::Gone | Happening::Appeared | Happening::MovedHere);
-        if other
+        let is_replaced = matches!(file_event, FileEvent::Gone | FileEvent::Created | FileEvent::MovedTo);
+        if is_replaced
             && let Some(watches) = &mut self.watches
             && let Err(reason) = watches.renew(&path)
         {
-            self.go_without(&reason);
+            self.fall_back_to_polling(&reason);
         }
         let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return };
-        for path in self.concerned(folder, name) {
+        for path in self.affected_paths(folder, name) {
             let known = format_of(&path).is_some()
                 || self.folders.contains_key(&path)
                 || self.links.contains_key(&path)
                 || self.directory.table.has_note(&path);
-            let is_complete = matches!(happening, Happening::Closed | Happening::MovedHere);
-            if !known && is_complete && fs::symlink_metadata(self.full(&path)).is_ok_and(|file| file.is_file()) {
-                // Its ending may be a mistake, or it is a temporary file that will be gone by then.
-                self.fresh.insert(path, now + self.directory.options.quiet);
+            let is_complete = matches!(file_event, FileEvent::Closed | FileEvent::MovedTo);
+            if !known && is_complete && fs::symlink_metadata(self.full_path(&path)).is_ok_and(|file| file.is_file()) {
+                // The extension may be a mistake. Wait before reporting it, in case this is a temporary file.
+                self.deferred.insert(path, now + self.directory.options.quiet);
                 continue;
             }
-            let sign = match happening {
-                Happening::Closed if known => Some(Sign::Written),
-                Happening::MovedHere => Some(Sign::Written),
-                Happening::Changing if known => Some(Sign::Changing),
-                Happening::Appeared => self.appeared(&path, now),
-                Happening::Gone if known => Some(Sign::Gone),
-                Happening::Permissions if self.directory.table.is_stale(&path) => Some(Sign::Written),
-                Happening::Closed | Happening::Changing | Happening::Gone | Happening::Permissions => None,
+            let state = match file_event {
+                FileEvent::Closed if known => Some(PathState::Written),
+                FileEvent::MovedTo => Some(PathState::Written),
+                FileEvent::Changing if known => Some(PathState::Changing),
+                FileEvent::Created => self.on_created(&path, now),
+                FileEvent::Gone if known => Some(PathState::Gone),
+                FileEvent::Permissions if self.directory.table.is_stale(&path) => Some(PathState::Written),
+                FileEvent::Closed | FileEvent::Changing | FileEvent::Gone | FileEvent::Permissions => None,
             };
-            if other && self.folders.contains_key(&path) {
-                // Whatever is or will be there is another folder, and so is everything below.
-                self.register(&path, &Found::default());
+            if is_replaced && self.folders.contains_key(&path) {
+                // The folder was replaced or removed, so the watches at and below it are obsolete.
+                self.register(&path, &Listing::default());
             }
-            if path.is_empty() && happening != Happening::Gone {
-                self.next_look = now;
+            if path.is_empty() && file_event != FileEvent::Gone {
+                self.next_rescan = now;
             }
-            if let Some(sign) = sign {
-                if sign != Sign::Gone {
-                    self.fresh.remove(&path);
+            if let Some(state) = state {
+                if state != PathState::Gone {
+                    self.deferred.remove(&path);
                 }
-                self.pending.sign(&path, sign, now);
+                self.pending.record(&path, state, now);
             }
         }
     }
 
-    /// What it means that `path` was created.
-    fn appeared(&mut self, path: &str, now: Instant) -> Option<Sign> {
-        let metadata = fs::symlink_metadata(self.full(path)).ok()?;
+    /// Handles the creation of `path`. Returns its state, unless it is deferred or irrelevant.
+    fn on_created(&mut self, path: &str, now: Instant) -> Option<PathState> {
+        let metadata = fs::symlink_metadata(self.full_path(path)).ok()?;
         if metadata.is_dir() {
             // Not at once: its files may be half written, without any notification of that.
-            self.fresh.insert(path.to_owned(), now);
+            self.deferred.insert(path.to_owned(), now);
             return None;
         }
         if metadata.is_symlink() || (metadata.nlink() > 1 && format_of(path).is_some()) {
-            return Some(Sign::Written);
+            return Some(PathState::Written);
         }
         if format_of(path).is_some() {
             // A writer will write to it and close it; or it was written without a name (O_TMPFILE) and then linked.
-            self.fresh.insert(path.to_owned(), now + FRESH);
+            self.deferred.insert(path.to_owned(), now + NEW_FILE_DELAY);
         }
         None
     }
 
     /// The paths in the directory that refer to an entry of a real folder.
-    fn concerned(&self, folder: &Path, name: &OsStr) -> BTreeSet<String> {
+    fn affected_paths(&self, folder: &Path, name: &OsStr) -> BTreeSet<String> {
         let mut paths = BTreeSet::new();
         if let (Some(folders), Some(name)) = (self.by_real.get(folder), name.to_str())
             && !name.starts_with('.')
@@ -239,32 +240,32 @@ impl Engine {
         paths
     }
 
-    /// Does everything that is due.
-    fn look(&mut self, now: Instant) {
-        if now >= self.next_look {
-            self.look_at_everything(now);
+    /// Runs the scans that are due.
+    fn run_due_scans(&mut self, now: Instant) {
+        if now >= self.next_rescan {
+            self.scan_all(now);
         }
         if self.directory.lost.is_some() {
             // Pending changes are found again once the directory is back.
             self.pending.take_due();
             self.pending.take_gone(now);
-            self.fresh.clear();
+            self.deferred.clear();
             return;
         }
         let due = self.pending.take_due();
         for path in due {
             if path.is_empty() {
-                self.look_at_everything(now);
+                self.scan_all(now);
             } else {
-                self.look_at(&path, true, now);
+                self.scan_path(&path, true, now);
             }
         }
-        let (ripe, later) = std::mem::take(&mut self.fresh).into_iter().partition(|(_, at)| *at <= now);
-        self.fresh = later;
-        let ripe: BTreeMap<String, Instant> = ripe;
-        for path in ripe.into_keys() {
+        let (expired, later) = std::mem::take(&mut self.deferred).into_iter().partition(|(_, at)| *at <= now);
+        self.deferred = later;
+        let expired: BTreeMap<String, Instant> = expired;
+        for path in expired.into_keys() {
             if !self.pending.is_being_written(&path) {
-                self.look_at(&path, false, now);
+                self.scan_path(&path, false, now);
             }
         }
         let gone = self.pending.take_gone(now);
@@ -273,68 +274,68 @@ impl Engine {
         }
         for path in gone {
             if path.is_empty() {
-                self.look_at_everything(now);
+                self.scan_all(now);
             } else if !self.pending.is_being_written(&path) {
-                self.directory.settle(&path);
+                self.directory.confirm_removal(&path);
                 self.register(&path, &walk::walk(&self.directory.root, &path));
             }
         }
     }
 
     /// Checks all files, and schedules the next check.
-    fn look_at_everything(&mut self, now: Instant) {
+    fn scan_all(&mut self, now: Instant) {
         self.register_root();
         let found = self.find_root(now);
         let polling = self.watches.is_none() || !found;
-        self.next_look = now + if polling { POLL } else { self.directory.options.rescan };
+        self.next_rescan = now + if polling { POLL } else { self.directory.options.rescan };
         if !found {
             return;
         }
         if let Some(watches) = &mut self.watches
             && let Err(reason) = watches.renew_all()
         {
-            self.go_without(&reason);
+            self.fall_back_to_polling(&reason);
         }
         if self.directory.scanned {
-            self.look_at("", false, now);
+            self.scan_path("", false, now);
         } else {
             // Nothing is known yet, so nothing can disappear either.
             self.watch_new("");
-            let survey = self.directory.survey("");
-            self.directory.accept(&survey, "");
-            self.directory.read_all(&survey.changed);
-            for path in &survey.gone {
-                self.directory.settle(path);
+            let scan = self.directory.scan_metadata("");
+            self.directory.apply_listing(&scan, "");
+            self.directory.read_all(&scan.changed);
+            for path in &scan.gone {
+                self.directory.confirm_removal(path);
             }
         }
     }
 
     /// Checks `path` and everything below. If `complete`, a file at the path itself is read even if its stamp is
     /// unchanged.
-    fn look_at(&mut self, path: &str, complete: bool, now: Instant) {
+    fn scan_path(&mut self, path: &str, complete: bool, now: Instant) {
         self.watch_new(path);
-        let mut survey = self.directory.survey(path);
+        let mut scan = self.directory.scan_metadata(path);
         if complete
-            && let Some(stamp) = survey.found.files.get(path).copied()
+            && let Some(stamp) = scan.found.files.get(path).copied()
             && stamp.size > 0
         {
-            survey.changed = vec![(path.to_owned(), stamp)];
+            scan.changed = vec![(path.to_owned(), stamp)];
         }
         // A missing name may be a rename in progress, and a dangling link one that is being replaced.
-        if complete && survey.found.opaque.contains_key(path) && !self.directory.table.is_stale(path) {
-            self.pending.sign(path, Sign::Gone, now);
+        if complete && scan.found.inaccessible.contains_key(path) && !self.directory.table.is_stale(path) {
+            self.pending.record(path, PathState::Gone, now);
             return;
         }
-        self.directory.accept(&survey, path);
-        let Survey { changed, gone, .. } = survey;
+        self.directory.apply_listing(&scan, path);
+        let PathScan { changed, gone, .. } = scan;
         let mut ready = Vec::new();
         for (file, stamp) in changed {
             let itself = complete && file == path;
             if !itself && self.pending.is_being_written(&file) {
                 continue;
             }
-            if !itself && !complete && self.is_fresh(&file) {
-                self.fresh.insert(file, now + FRESH);
+            if !itself && !complete && self.is_recently_modified(&file) {
+                self.deferred.insert(file, now + NEW_FILE_DELAY);
                 continue;
             }
             ready.push((file, stamp));
@@ -342,14 +343,14 @@ impl Engine {
         self.directory.read_all(&ready);
         for file in gone {
             if !self.pending.is_gone(&file) && !self.pending.is_being_written(&file) {
-                self.pending.sign(&file, Sign::Gone, now);
+                self.pending.record(&file, PathState::Gone, now);
             }
         }
     }
 
     /// Watches folders at and below `path` until no new ones come up.
     fn watch_new(&mut self, path: &str) {
-        for _ in 0..ROUNDS {
+        for _ in 0..MAX_WATCH_ROUNDS {
             let found = walk::walk(&self.directory.root, path);
             if !self.register(path, &found) {
                 break;
@@ -358,10 +359,10 @@ impl Engine {
     }
 
     /// True if, judging by its time, the file may still be being written.
-    fn is_fresh(&self, path: &str) -> bool {
-        let age = if self.watches.is_some() { FRESH } else { POLL };
-        let modified = fs::metadata(self.full(path)).and_then(|metadata| metadata.modified());
-        // A time in the future says nothing.
+    fn is_recently_modified(&self, path: &str) -> bool {
+        let age = if self.watches.is_some() { NEW_FILE_DELAY } else { POLL };
+        let modified = fs::metadata(self.full_path(path)).and_then(|metadata| metadata.modified());
+        // Ignore a modification time in the future.
         modified.is_ok_and(|modified| SystemTime::now().duration_since(modified).is_ok_and(|since| since < age))
     }
 
@@ -370,16 +371,19 @@ impl Engine {
         match self.directory.check_root() {
             Ok(()) => {
                 if self.directory.lost.take().is_some() {
-                    tracing::info!(directory = self.directory.shown, "directory readable again");
-                    self.next_look = now;
+                    tracing::info!(directory = self.directory.display_path, "directory readable again");
+                    self.next_rescan = now;
                 }
                 true
             }
             Err(error) => {
                 let source = std::error::Error::source(&error).map_or_else(String::new, |source| format!(": {source}"));
                 if self.directory.lost.is_none() {
-                    tracing::warn!(directory = self.directory.shown, "directory unreadable; serving last known state");
-                    self.next_look = now + POLL;
+                    tracing::warn!(
+                        directory = self.directory.display_path,
+                        "directory unreadable; serving last known state"
+                    );
+                    self.next_rescan = now + POLL;
                 }
                 self.directory.lost = Some(format!("{error}{source}"));
                 false
@@ -387,23 +391,24 @@ impl Engine {
         }
     }
 
-    /// Continues without notifications.
-    fn go_without(&mut self, reason: &str) {
+    /// Falls back to polling, and reports why.
+    fn fall_back_to_polling(&mut self, reason: &str) {
         self.watches = None;
-        self.next_look = Instant::now() + POLL;
-        tracing::warn!(directory = self.directory.shown, reason, "file change notifications unavailable");
+        self.next_rescan = Instant::now() + POLL;
+        tracing::warn!(directory = self.directory.display_path, reason, "file change notifications unavailable");
         let message = format!("changes are only noticed after a second or two: {reason}");
-        let finding = Diagnostic::new(Reason::NotificationsUnavailable, message).at(&self.directory.shown(""), 0, 0);
+        let finding =
+            Diagnostic::new(Reason::NotificationsUnavailable, message).at(&self.directory.display_path(""), 0, 0);
         let finding = finding.help("raise fs.inotify.max_user_watches and fs.inotify.max_user_instances");
-        self.directory.trouble = Some(finding.with_severity(Severity::Warning));
+        self.directory.watch_finding = Some(finding.with_severity(Severity::Warning));
         self.directory.table.touch();
     }
 
-    /// Watches the path to the directory itself, to notice when it goes and comes back.
+    /// Watches the path to the directory itself, to detect its removal and recreation.
     fn register_root(&mut self) {
         let root = std::path::absolute(&self.directory.root).unwrap_or_else(|_| self.directory.root.clone());
-        let whole = if root.file_name().is_some() { Some(root) } else { fs::canonicalize(&root).ok() };
-        let steps = whole.as_ref().and_then(|root| {
+        let named_root = if root.file_name().is_some() { Some(root) } else { fs::canonicalize(&root).ok() };
+        let steps = named_root.as_ref().and_then(|root| {
             let folder = fs::canonicalize(root.parent()?).ok()?;
             Some(walk::steps(&folder, root.file_name()?))
         });
@@ -414,7 +419,7 @@ impl Engine {
     }
 
     /// Registers the folders and links at and below `path`; true if there are new folders to watch.
-    fn register(&mut self, path: &str, found: &Found) -> bool {
+    fn register(&mut self, path: &str, found: &Listing) -> bool {
         let below = |known: &&String| is_at_or_below(known, path);
         let near = (std::ops::Bound::Included(path.to_owned()), std::ops::Bound::Unbounded);
         let old: Vec<String> = self
@@ -497,7 +502,7 @@ impl Engine {
         if let Some(watches) = &mut self.watches
             && let Err(reason) = watches.add(folder)
         {
-            self.go_without(&reason);
+            self.fall_back_to_polling(&reason);
         }
     }
 
@@ -507,7 +512,7 @@ impl Engine {
         }
     }
 
-    fn full(&self, path: &str) -> PathBuf {
+    fn full_path(&self, path: &str) -> PathBuf {
         if path.is_empty() { self.directory.root.clone() } else { self.directory.root.join(path) }
     }
 }

@@ -34,10 +34,6 @@ pub(crate) mod walk;
 mod watches;
 
 #[cfg(test)]
-mod accounting_tests;
-#[cfg(test)]
-mod follow_tests;
-#[cfg(test)]
 mod tests;
 
 #[allow(deprecated, reason = "the released paths")]
@@ -45,9 +41,9 @@ pub use crate::compat::files::{Batch, unused_hosts_file};
 
 pub(crate) use batch::FileBatch;
 pub use follow::Follower;
-pub(crate) use pending::{Pending, Sign};
+pub(crate) use pending::{PathState, Pending};
 pub(crate) use walk::{reason, steps};
-pub(crate) use watches::{Happening, Notice, Watches};
+pub(crate) use watches::{FileEvent, WatchMessage, Watches};
 
 use std::{
     collections::BTreeMap,
@@ -69,17 +65,17 @@ use thiserror::Error;
 
 use self::{
     table::Table,
-    walk::{Found, Stamp, format_of, join},
+    walk::{Listing, Stamp, format_of, join},
 };
 use crate::objects::{
-    self, Context, DiscoveryResource, FileContent, FileObjects, Refusal, SyntaxError, managed_selector, member_scope,
+    self, Context, DiscoveryResource, FileContent, FileError, FileObjects, SyntaxError, managed_selector, member_scope,
 };
 
 /// How often a file that changes while it is being read is reread.
-const READS: usize = 5;
+const MAX_READS: usize = 5;
 
-/// Stands for all files outside the directory.
-const ELSEWHERE: &str = "(elsewhere)";
+/// The placeholder path for recovered objects whose file is outside the directory.
+const OUTSIDE_PATH: &str = "(elsewhere)";
 /// A file that was changed less than this before it was read may change again without a new modification time: the
 /// system's clock for files advances in steps.
 const CLOCK_STEP: Duration = Duration::from_millis(20);
@@ -141,7 +137,7 @@ pub enum OpenError {
 pub struct Directory {
     root: PathBuf,
     /// The path as the user gave it, without a trailing slash.
-    shown: String,
+    display_path: String,
     options: Options,
     discovery: Vec<DiscoveryResource>,
     annotation_prefix: Option<Arc<str>>,
@@ -151,15 +147,15 @@ pub struct Directory {
     unread: Vec<String>,
     scanned: bool,
     lost: Option<String>,
-    told_lost: bool,
-    /// A finding about the detection of changes.
-    trouble: Option<Diagnostic>,
+    reported_lost: bool,
+    /// The finding that notifications are unavailable.
+    watch_finding: Option<Diagnostic>,
 }
 
-/// The result of checking files, still to be acted on.
+/// The differences between the files on disk and the table.
 #[derive(Debug, Default)]
-struct Survey {
-    found: Found,
+struct PathScan {
+    found: Listing,
     /// Files that need to be read.
     changed: Vec<(String, Stamp)>,
     /// Known files that are now missing or empty.
@@ -170,14 +166,14 @@ impl Directory {
     /// A directory that has not been read yet.
     pub fn new(path: impl Into<PathBuf>, options: Options) -> Self {
         let root = path.into();
-        let shown = root.to_string_lossy();
-        let trimmed = shown.trim_end_matches('/');
-        let shown = if trimmed.is_empty() { shown.to_string() } else { trimmed.to_owned() };
+        let display_path = root.to_string_lossy();
+        let trimmed = display_path.trim_end_matches('/');
+        let display_path = if trimmed.is_empty() { display_path.to_string() } else { trimmed.to_owned() };
         let mut table = Table::default();
         table.ignores_new = true;
         Self {
             root,
-            shown,
+            display_path,
             options,
             discovery: Vec::new(),
             annotation_prefix: None,
@@ -186,8 +182,8 @@ impl Directory {
             unread: Vec::new(),
             scanned: false,
             lost: None,
-            told_lost: false,
-            trouble: None,
+            reported_lost: false,
+            watch_finding: None,
         }
     }
 
@@ -204,14 +200,15 @@ impl Directory {
         Self { annotation_prefix: prefix.map(Into::into), ..self }
     }
 
-    /// Adds what was known before a restart; call it before the first [`Directory::load`]. If a file then cannot be
-    /// read or parsed, its objects stay; what is really gone is reported as gone.
+    /// Adds the objects stored before a restart; call it before the first [`Directory::load`]. Objects of unreadable or
+    /// invalid files are then kept, and those that no longer exist are reported as deleted.
     pub fn recover(&mut self, objects: impl IntoIterator<Item = (ObjectKey, Arc<Object>)>) {
         let mut files: BTreeMap<String, FileObjects> = BTreeMap::new();
         for (key, object) in objects {
             let file = object.origin.as_ref().map_or("", |origin| &origin.file);
-            // Objects from elsewhere are filed under a name that no file has, and so are gone at the first scan.
-            let path = file.strip_prefix(&self.shown).and_then(|path| path.strip_prefix('/')).unwrap_or(ELSEWHERE);
+            // Objects from outside the directory get a placeholder path, so the first scan deletes them.
+            let path =
+                file.strip_prefix(&self.display_path).and_then(|path| path.strip_prefix('/')).unwrap_or(OUTSIDE_PATH);
             let key = self.inventories.recover(key, &object);
             files.entry(path.to_owned()).or_default().objects.push((key, object));
         }
@@ -221,7 +218,7 @@ impl Directory {
             self.table.replace(&path, None, content, Vec::new());
         }
         if !self.scanned {
-            // Nobody has been told of changes yet.
+            // The first batch lists all objects, so these changes are not needed.
             let _ = self.table.take_changes();
         }
     }
@@ -229,13 +226,13 @@ impl Directory {
     /// Checks all files, and reads those that have changed. The first batch lists everything.
     pub fn load(&mut self) -> Result<FileBatch, OpenError> {
         self.check_root()?;
-        let survey = self.survey("");
-        self.accept(&survey, "");
-        self.read_all(&survey.changed);
-        for path in &survey.gone {
-            self.settle(path);
+        let scan = self.scan_metadata("");
+        self.apply_listing(&scan, "");
+        self.read_all(&scan.changed);
+        for path in &scan.gone {
+            self.confirm_removal(path);
         }
-        Ok(self.first_or_next().unwrap_or_else(|| self.batch(Vec::new())))
+        Ok(self.next_batch().unwrap_or_else(|| self.batch(Vec::new())))
     }
 
     /// Follows the directory on a thread of its own until the [`Follower`] or the receiver is dropped. If nothing has
@@ -244,18 +241,18 @@ impl Directory {
         Follower::start(self, sender, std::convert::identity)
     }
 
-    /// The first time a batch of everything, then of what has changed; `None` if nothing has.
-    fn first_or_next(&mut self) -> Option<FileBatch> {
+    /// Returns all objects on the first call and the changes afterwards; `None` if nothing has changed.
+    fn next_batch(&mut self) -> Option<FileBatch> {
         let changes = self.table.take_changes();
-        let was_lost = std::mem::replace(&mut self.told_lost, self.lost.is_some());
+        let was_lost = std::mem::replace(&mut self.reported_lost, self.lost.is_some());
         if self.scanned {
             self.unread.retain(|path| !self.table.stale_paths(path).is_empty());
-            let changed = changes.is_some() || was_lost != self.told_lost;
+            let changed = changes.is_some() || was_lost != self.reported_lost;
             let observations = self.inventories.merge(changes.unwrap_or_default());
             return changed.then(|| self.batch(observations));
         }
         if self.lost.is_some() {
-            return (was_lost != self.told_lost).then(|| self.batch(Vec::new()));
+            return (was_lost != self.reported_lost).then(|| self.batch(Vec::new()));
         }
         (self.scanned, self.table.ignores_new) = (true, false);
         self.unread = self.table.stale_paths("").into_iter().filter(|path| !self.has_objects_at(path)).collect();
@@ -279,11 +276,11 @@ impl Directory {
         if let Some(reason) = &self.lost {
             findings.push(
                 Diagnostic::new(Reason::DirectoryUnreadable, format!("{reason}; the last known state stays"))
-                    .at(&self.shown.as_str().into(), 0, 0)
+                    .at(&self.display_path.as_str().into(), 0, 0)
                     .help("restore the directory with its folders `host` and `members`"),
             );
         }
-        findings.extend(self.trouble.clone());
+        findings.extend(self.watch_finding.clone());
         findings.sort_unstable();
         findings
     }
@@ -295,7 +292,7 @@ impl Directory {
             ignored: self.table.ignored().clone(),
             complete: self.scanned && self.lost.is_none() && self.table.is_complete(),
             lost: self.lost.is_some(),
-            unread: self.unread.iter().map(|path| self.shown(path).to_string()).collect(),
+            unread: self.unread.iter().map(|path| self.display_path(path).to_string()).collect(),
         }
     }
 
@@ -311,44 +308,44 @@ impl Directory {
         if has("host") || has("members") { Ok(()) } else { Err(OpenError::NoFederation { path: path() }) }
     }
 
-    /// Looks at everything at and below `path` without reading files.
-    fn survey(&self, path: &str) -> Survey {
+    /// Compares the metadata of the files at and below `path` with the table.
+    fn scan_metadata(&self, path: &str) -> PathScan {
         let found = walk::walk(&self.root, path);
-        let mut survey = Survey { found, ..Survey::default() };
-        for (file, stamp) in &survey.found.files {
-            if belongs(file).is_none() {
+        let mut scan = PathScan { found, ..PathScan::default() };
+        for (file, stamp) in &scan.found.files {
+            if scope_of(file).is_none() {
                 continue;
             }
             let known = self.table.file(file);
             let was_empty = known.is_none_or(|known| known.stamp.is_none_or(|stamp| stamp.size == 0));
             match known.and_then(|known| known.stamp) {
                 Some(same) if same == *stamp && !self.table.is_stale(file) => {}
-                _ if stamp.size == 0 && known.is_some() && !was_empty => survey.gone.push(file.clone()),
-                _ => survey.changed.push((file.clone(), *stamp)),
+                _ if stamp.size == 0 && known.is_some() && !was_empty => scan.gone.push(file.clone()),
+                _ => scan.changed.push((file.clone(), *stamp)),
             }
         }
         for known in self.table.paths(path) {
-            let opaque = || {
+            let inaccessible = || {
                 let folders = known.match_indices('/').map(|(at, _)| &known[..at]);
-                folders.chain(["", &known]).any(|path| survey.found.opaque.contains_key(path))
+                folders.chain(["", &known]).any(|path| scan.found.inaccessible.contains_key(path))
             };
-            let there = survey.found.files.contains_key(&*known) || survey.found.folders.contains_key(&*known);
-            if !there && !opaque() {
-                survey.gone.push(known.to_string());
+            let exists = scan.found.files.contains_key(&*known) || scan.found.folders.contains_key(&*known);
+            if !exists && !inaccessible() {
+                scan.gone.push(known.to_string());
             }
         }
-        survey
+        scan
     }
 
-    /// Applies what a survey found without reading files: members, and what cannot be accessed.
-    fn accept(&mut self, survey: &Survey, path: &str) {
-        let found = &survey.found;
+    /// Records the member folders, and the inaccessible and skipped paths, that a scan found.
+    fn apply_listing(&mut self, scan: &PathScan, path: &str) {
+        let found = &scan.found;
         for folder in found.folders.keys() {
             if let Some(cluster) = member_of_folder(folder) {
                 let scope = member_scope(cluster);
                 if let Scope::Member(cluster) = &scope {
                     let key = ObjectKey::observed_member(cluster);
-                    let origin = Some(Origin { file: self.shown(folder), line: 0 });
+                    let origin = Some(Origin { file: self.display_path(folder), line: 0 });
                     let object = Object { origin, ..Object::new(Resource::Member) };
                     let content = FileObjects { objects: vec![(key, Arc::new(object))], ..FileObjects::default() };
                     self.table.replace(folder, None, content, Vec::new());
@@ -356,29 +353,29 @@ impl Directory {
             }
         }
         for stale in self.table.stale_paths(path) {
-            // Files are judged when they are read.
-            if !found.opaque.contains_key(&stale) && !found.files.contains_key(&stale) {
+            // The stale mark of a file is updated when the file is read.
+            if !found.inaccessible.contains_key(&stale) && !found.files.contains_key(&stale) {
                 self.table.clear_stale(&stale);
             }
         }
-        for (opaque, reason) in &found.opaque {
-            let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.shown(opaque), 0, 0);
-            self.table.set_stale(opaque, finding.help("make it readable; until then the last known state stays"));
+        for (inaccessible, reason) in &found.inaccessible {
+            let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.display_path(inaccessible), 0, 0);
+            self.table.set_stale(inaccessible, finding.help("make it readable; until then the last known state stays"));
         }
         let mut notes = BTreeMap::new();
-        for (left_out, reason) in &found.left_out {
+        for (skipped, reason) in &found.skipped {
             let finding = Diagnostic::new(Reason::FileSkipped, format!("{reason}, and is left out"));
             let finding = finding.with_severity(Severity::Warning);
-            notes.insert(left_out.clone(), finding.at(&self.shown(left_out), 0, 0));
+            notes.insert(skipped.clone(), finding.at(&self.display_path(skipped), 0, 0));
         }
-        for file in found.files.keys().filter(|file| belongs(file).is_none()) {
+        for file in found.files.keys().filter(|file| scope_of(file).is_none()) {
             let finding = Diagnostic::new(Reason::StrayFile, "is directly in `members`, and is left out");
             let help = "move it into the folder of its cluster, members/<cluster>/";
-            notes.insert(file.clone(), finding.at(&self.shown(file), 0, 0).help(help));
+            notes.insert(file.clone(), finding.at(&self.display_path(file), 0, 0).help(help));
         }
         for other in &found.others {
             if let Some(finding) = strays::finding(&self.root, other) {
-                notes.insert(other.clone(), finding.at(&self.shown(other), 0, 0));
+                notes.insert(other.clone(), finding.at(&self.display_path(other), 0, 0));
             }
         }
         self.table.set_notes(path, notes);
@@ -391,13 +388,13 @@ impl Directory {
         if threads == 1 {
             for (path, _) in files {
                 let read = self.read(path, &interner);
-                self.take(path, read);
+                self.apply_read(path, read);
             }
             return;
         }
         let next = AtomicUsize::new(0);
         let this = &*self;
-        let mut results: Vec<(usize, Read)> = std::thread::scope(|scope| {
+        let mut results: Vec<(usize, ReadOutcome)> = std::thread::scope(|scope| {
             let work = || {
                 let mut results = Vec::new();
                 loop {
@@ -413,21 +410,21 @@ impl Directory {
         results.sort_by_key(|(index, _)| *index);
         for (index, read) in results {
             if let Some((path, _)) = files.get(index) {
-                self.take(path, read);
+                self.apply_read(path, read);
             }
         }
     }
 
     /// Reads and parses one file.
-    fn read(&self, path: &str, interner: &Mutex<Interner>) -> Read {
-        let (Some(scope), Some(format)) = (belongs(path), format_of(path)) else { return Read::Gone };
+    fn read(&self, path: &str, interner: &Mutex<Interner>) -> ReadOutcome {
+        let (Some(scope), Some(format)) = (scope_of(path), format_of(path)) else { return ReadOutcome::Gone };
         let (stamp, text) = match read_file(&self.root.join(path)) {
             Ok(Some(read)) => read,
-            Ok(None) => return Read::Failed("is not a regular file".to_owned()),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Read::Gone,
-            Err(error) => return Read::Failed(walk::reason(&error)),
+            Ok(None) => return ReadOutcome::Failed("is not a regular file".to_owned()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return ReadOutcome::Gone,
+            Err(error) => return ReadOutcome::Failed(walk::reason(&error)),
         };
-        let file = self.shown(path);
+        let file = self.display_path(path);
         let context = Context { file: &file, scope: &scope, selector: &self.options.selector };
         let mut content =
             objects::read_file(&text, format, &context, &self.discovery, self.annotation_prefix.as_deref());
@@ -437,30 +434,31 @@ impl Directory {
                 interner.compact(key, object);
             }
         }
-        Read::Done(stamp, content)
+        ReadOutcome::Done(stamp, content)
     }
 
     /// Applies the result of reading a file.
-    fn take(&mut self, path: &str, read: Read) {
+    fn apply_read(&mut self, path: &str, read: ReadOutcome) {
         match read {
-            Read::Gone => {}
-            Read::Failed(reason) => {
-                let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.shown(path), 0, 0);
+            ReadOutcome::Gone => {}
+            ReadOutcome::Failed(reason) => {
+                let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.display_path(path), 0, 0);
                 self.table.set_stale(path, finding.help("make it readable; until then the last known state stays"));
             }
-            Read::Done(stamp, Ok(FileContent::Blank)) => self.take_empty(path, stamp, "the file is empty"),
-            Read::Done(stamp, Ok(FileContent::NoDocuments)) if self.table.has_objects(path) => {
-                self.take_empty(path, stamp, "the file is empty except for comments");
+            ReadOutcome::Done(stamp, Ok(FileContent::Blank)) => self.apply_empty(path, stamp, "the file is empty"),
+            ReadOutcome::Done(stamp, Ok(FileContent::NoDocuments)) if self.table.has_objects(path) => {
+                self.apply_empty(path, stamp, "the file is empty except for comments");
             }
-            Read::Done(stamp, Ok(FileContent::NoDocuments)) => {
+            ReadOutcome::Done(stamp, Ok(FileContent::NoDocuments)) => {
                 self.replace(path, stamp, FileObjects::default(), Vec::new());
             }
-            Read::Done(stamp, Ok(FileContent::Objects(content, diagnostics))) => {
+            ReadOutcome::Done(stamp, Ok(FileContent::Objects(content, diagnostics))) => {
                 self.replace(path, stamp, content, diagnostics);
             }
-            Read::Done(stamp, Err(Refusal { error: SyntaxError { line, column, message }, help })) => {
+            ReadOutcome::Done(stamp, Err(FileError { error: SyntaxError { line, column, message }, help })) => {
                 self.table.set_stamp(path, stamp);
-                let finding = Diagnostic::new(Reason::InvalidDocument, message).at(&self.shown(path), line, column);
+                let finding =
+                    Diagnostic::new(Reason::InvalidDocument, message).at(&self.display_path(path), line, column);
                 self.table
                     .set_stale(path, finding.help(format!("{help}; until then its last good objects, if any, stay")));
             }
@@ -474,9 +472,9 @@ impl Directory {
 
     /// Handles a file without documents. A command that failed leaves such a file, so its objects stay; an empty List,
     /// or no file at all, says that there are none.
-    fn take_empty(&mut self, path: &str, stamp: Stamp, message: &str) {
+    fn apply_empty(&mut self, path: &str, stamp: Stamp, message: &str) {
         const HELP: &str = "write it again, or delete it if nothing is intended";
-        let finding = Diagnostic::new(Reason::EmptyFile, message).at(&self.shown(path), 0, 0);
+        let finding = Diagnostic::new(Reason::EmptyFile, message).at(&self.display_path(path), 0, 0);
         if self.table.has_objects(path) {
             self.table.set_stamp(path, stamp);
             self.table.set_stale(path, finding.help(format!("{HELP}; until then its last good objects stay")));
@@ -485,39 +483,39 @@ impl Directory {
         }
     }
 
-    /// Handles `path` as gone or empty, if it still is.
-    fn settle(&mut self, path: &str) {
-        let survey = self.survey(path);
-        self.accept(&survey, path);
-        self.read_all(&survey.changed);
-        for gone in &survey.gone {
-            match survey.found.files.get(gone) {
-                Some(stamp) => self.take(gone, Read::Done(*stamp, Ok(FileContent::Blank))),
+    /// Rescans `path`, and applies its deletion or truncation if it is still missing or empty.
+    fn confirm_removal(&mut self, path: &str) {
+        let scan = self.scan_metadata(path);
+        self.apply_listing(&scan, path);
+        self.read_all(&scan.changed);
+        for gone in &scan.gone {
+            match scan.found.files.get(gone) {
+                Some(stamp) => self.apply_read(gone, ReadOutcome::Done(*stamp, Ok(FileContent::Blank))),
                 None => self.table.remove(gone),
             }
         }
     }
 
     /// The path as the user would write it.
-    fn shown(&self, path: &str) -> Arc<str> {
-        if path.is_empty() { self.shown.as_str().into() } else { join(&self.shown, path).into() }
+    fn display_path(&self, path: &str) -> Arc<str> {
+        if path.is_empty() { self.display_path.as_str().into() } else { join(&self.display_path, path).into() }
     }
 }
 
 /// The result of reading a file.
-enum Read {
+enum ReadOutcome {
     /// It has disappeared in the meantime.
     Gone,
     /// It cannot be read.
     Failed(String),
     /// It was read.
-    Done(Stamp, Result<FileContent, Refusal>),
+    Done(Stamp, Result<FileContent, FileError>),
 }
 
 /// The complete file with a matching stamp; `None` if it is not a regular file.
 fn read_file(path: &Path) -> io::Result<Option<(Stamp, Vec<u8>)>> {
     let mut last = None;
-    for _ in 0..READS {
+    for _ in 0..MAX_READS {
         // Checked before opening, because opening a named pipe waits for its writer.
         let metadata = fs::metadata(path)?;
         if !metadata.is_file() {
@@ -526,12 +524,12 @@ fn read_file(path: &Path) -> io::Result<Option<(Stamp, Vec<u8>)>> {
         let text = file::read(path)?;
         let now = fs::metadata(path)?;
         let stamp = Stamp::of(&now);
-        let whole = stamp == Stamp::of(&metadata) && stamp.size == text.len() as u64;
+        let is_consistent = stamp == Stamp::of(&metadata) && stamp.size == text.len() as u64;
         let just_now = now
             .modified()
             .is_ok_and(|modified| SystemTime::now().duration_since(modified).is_ok_and(|since| since < CLOCK_STEP));
         last = Some((if just_now { stamp.uncertain() } else { stamp }, text));
-        if whole {
+        if is_consistent {
             break;
         }
         std::thread::sleep(Duration::from_millis(10));
@@ -540,7 +538,7 @@ fn read_file(path: &Path) -> io::Result<Option<(Stamp, Vec<u8>)>> {
 }
 
 /// The scope of the objects in the file at `path`; `None` if the file is not part of the federation.
-fn belongs(path: &str) -> Option<Scope> {
+fn scope_of(path: &str) -> Option<Scope> {
     match path.split_once('/')? {
         ("host", _) => Some(Scope::Host),
         ("members", rest) => rest.split_once('/').map(|(cluster, _)| member_scope(cluster)),

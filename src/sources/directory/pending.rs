@@ -1,4 +1,4 @@
-//! Decides which paths to look at and when: a state machine over signs of change, with time as an argument.
+//! Debounces file events: a state machine that decides when each path is scanned. Time is an argument.
 //!
 //! ```text
 //!                 Changing                    Written
@@ -10,21 +10,21 @@
 //!                      └────► due ──► (at rest)
 //! ```
 //!
-//! A path that is being written is not looked at, however long that takes, until its writer closes it. The second of
-//! quiet restarts whenever any file disappears, so that a directory that is removed file by file is gone as a whole
-//! before the first of its files counts as gone.
+//! A path that is being written is not scanned, however long that takes, until its writer closes it. The quiet period
+//! restarts whenever any file disappears, so that a directory that is removed file by file is reported as lost before
+//! any of its objects is deleted.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
-/// Limit for how long other disappearing files can delay one, as a multiple of the quiet time.
-const MOST_QUIETS: u32 = 5;
+/// The longest delay of a deletion by further deletions, in quiet periods.
+const MAX_QUIET_PERIODS: u32 = 5;
 
-/// A sign that something is happening at a path.
+/// The state of a path, according to its latest event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Sign {
+pub(crate) enum PathState {
     /// It was closed by a writer, renamed to, or linked, and so is complete.
     Written,
     /// It was created or written to, and is not closed yet.
@@ -50,20 +50,20 @@ impl Pending {
         Self { quiet, due: BTreeSet::new(), writing: BTreeSet::new(), gone: BTreeMap::new(), last_gone: None }
     }
 
-    /// Records a sign.
-    pub(crate) fn sign(&mut self, path: &str, sign: Sign, now: Instant) {
-        match sign {
-            Sign::Written => {
+    /// Records the new state of a path.
+    pub(crate) fn record(&mut self, path: &str, state: PathState, now: Instant) {
+        match state {
+            PathState::Written => {
                 self.writing.remove(path);
                 self.gone.remove(path);
                 self.due.insert(path.to_owned());
             }
-            Sign::Changing => {
+            PathState::Changing => {
                 self.gone.remove(path);
                 self.due.remove(path);
                 self.writing.insert(path.to_owned());
             }
-            Sign::Gone => {
+            PathState::Gone => {
                 self.writing.remove(path);
                 self.due.remove(path);
                 self.gone.entry(path.to_owned()).or_insert(now);
@@ -77,7 +77,7 @@ impl Pending {
         self.writing.contains(path)
     }
 
-    /// True while the path waits for its second of quiet.
+    /// True while the path is missing and its quiet period has not ended.
     pub(crate) fn is_gone(&self, path: &str) -> bool {
         self.gone.contains_key(path)
     }
@@ -94,29 +94,29 @@ impl Pending {
 
     /// Takes the paths that have been gone long enough.
     pub(crate) fn take_gone(&mut self, now: Instant) -> Vec<String> {
-        let all = self.next().is_some_and(|next| next <= now);
-        if !all {
+        let is_due = self.next().is_some_and(|next| next <= now);
+        if !is_due {
             return Vec::new();
         }
-        let calm = self.last_gone.is_none_or(|last| last + self.quiet <= now);
-        let longest = self.quiet * MOST_QUIETS;
-        let ripe: Vec<String> = self
+        let is_quiet = self.last_gone.is_none_or(|last| last + self.quiet <= now);
+        let longest = self.quiet * MAX_QUIET_PERIODS;
+        let expired: Vec<String> = self
             .gone
             .iter()
-            .filter(|(_, since)| calm || **since + longest <= now)
+            .filter(|(_, since)| is_quiet || **since + longest <= now)
             .map(|(path, _)| path.clone())
             .collect();
-        for path in &ripe {
+        for path in &expired {
             self.gone.remove(path);
         }
-        ripe
+        expired
     }
 
     /// When to check again if nothing happens before.
     pub(crate) fn next(&self) -> Option<Instant> {
         let oldest = self.gone.values().min()?;
-        let calm = self.last_gone.map_or(*oldest, |last| last + self.quiet);
-        Some(calm.min(*oldest + self.quiet * MOST_QUIETS))
+        let quiet_end = self.last_gone.map_or(*oldest, |last| last + self.quiet);
+        Some(quiet_end.min(*oldest + self.quiet * MAX_QUIET_PERIODS))
     }
 }
 
@@ -134,29 +134,29 @@ mod tests {
     fn a_file_being_written_is_not_due_before_it_is_closed() {
         let start = Instant::now();
         let mut pending = Pending::new(QUIET);
-        pending.sign("a", Sign::Changing, start);
+        pending.record("a", PathState::Changing, start);
         assert!(pending.is_being_written("a"));
         assert!(due(&mut pending).is_empty());
         assert_eq!(pending.next(), None, "time alone changes nothing");
-        pending.sign("a", Sign::Written, start);
+        pending.record("a", PathState::Written, start);
         assert_eq!(due(&mut pending), ["a"]);
         assert!(due(&mut pending).is_empty());
     }
 
     #[test]
-    fn a_file_that_is_written_to_again_before_it_was_looked_at_waits_for_the_next_closing() {
+    fn a_reopened_file_is_not_due_until_closed_again() {
         let start = Instant::now();
         let mut pending = Pending::new(QUIET);
-        pending.sign("a", Sign::Written, start);
-        pending.sign("a", Sign::Changing, start);
+        pending.record("a", PathState::Written, start);
+        pending.record("a", PathState::Changing, start);
         assert!(due(&mut pending).is_empty());
     }
 
     #[test]
-    fn a_vanished_file_counts_after_a_second_of_quiet() {
+    fn a_deletion_is_due_after_the_quiet_period() {
         let start = Instant::now();
         let mut pending = Pending::new(QUIET);
-        pending.sign("a", Sign::Gone, start);
+        pending.record("a", PathState::Gone, start);
         assert_eq!(pending.next(), Some(start + QUIET));
         assert!(pending.take_gone(start + QUIET / 2).is_empty());
         assert_eq!(pending.take_gone(start + QUIET), ["a"]);
@@ -164,22 +164,22 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_comes_back_was_never_gone() {
+    fn recreating_a_file_cancels_its_deletion() {
         let start = Instant::now();
         let mut pending = Pending::new(QUIET);
-        pending.sign("a", Sign::Gone, start);
-        pending.sign("a", Sign::Changing, start + QUIET / 4);
-        pending.sign("a", Sign::Written, start + QUIET / 2);
+        pending.record("a", PathState::Gone, start);
+        pending.record("a", PathState::Changing, start + QUIET / 4);
+        pending.record("a", PathState::Written, start + QUIET / 2);
         assert_eq!(due(&mut pending), ["a"]);
         assert!(pending.take_gone(start + QUIET * 2).is_empty());
     }
 
     #[test]
-    fn whatever_else_goes_puts_the_quiet_off_but_not_for_ever() {
+    fn further_deletions_extend_the_quiet_period_up_to_a_limit() {
         let start = Instant::now();
         let mut pending = Pending::new(QUIET);
         for step in 0..20 {
-            pending.sign(&format!("a{step}"), Sign::Gone, start + QUIET / 2 * step);
+            pending.record(&format!("a{step}"), PathState::Gone, start + QUIET / 2 * step);
             let gone = pending.take_gone(start + QUIET / 2 * step);
             assert_eq!(gone.is_empty(), step < 10, "step {step}");
         }

@@ -12,21 +12,21 @@ use crate::objects::{RESOURCES, is_typo};
 
 /// How much of a file is searched for objects, in octets.
 const SEARCHED_OCTETS: u64 = 1 << 20;
-/// How many files and folders are searched in a folder beside `host` and `members`.
+/// How many entries are searched in a top-level folder other than `host` and `members`.
 const SEARCHED_ENTRIES: usize = 100;
-/// Endings of documentation, backups and files that are being written or were disabled.
+/// Suffixes of documentation, backups, temporary files and disabled files.
 const IRRELEVANT: [&str; 9] = [".md", "~", ".bak", ".orig", ".old", ".new", ".tmp", ".swp", ".disabled"];
 
-/// The finding, without a place, about an entry at `path` that is not read; `None` if it is irrelevant.
+/// Returns a finding, without a location, about an entry that is not read; `None` if the entry is irrelevant.
 pub(super) fn finding(root: &Path, path: &str) -> Option<Diagnostic> {
-    let full = root.join(path);
+    let full_path = root.join(path);
     let misplaced = |message: &str, help: &str| Some(Diagnostic::new(Reason::StrayFile, message).help(help));
     let is_top_level = !path.contains('/');
-    let meant = ["host", "members"].into_iter().find(|folder| is_typo(path, folder));
-    if let Some(meant) = meant.filter(|_| is_top_level && full.is_dir()) {
-        return misplaced("is not a folder that is read", &format!("did you mean `{meant}`?"));
+    let suggestion = ["host", "members"].into_iter().find(|folder| is_typo(path, folder));
+    if let Some(suggestion) = suggestion.filter(|_| is_top_level && full_path.is_dir()) {
+        return misplaced("is not a folder that is read", &format!("did you mean `{suggestion}`?"));
     }
-    if !holds_objects(&full, &mut { SEARCHED_ENTRIES }) {
+    if !holds_objects(&full_path, &mut { SEARCHED_ENTRIES }) {
         return None;
     }
     if is_top_level {
@@ -35,10 +35,10 @@ pub(super) fn finding(root: &Path, path: &str) -> Option<Diagnostic> {
     }
     let name = path.rsplit('/').next().unwrap_or(path);
     let stem = name.rsplit_once('.').map_or(name, |(stem, _)| stem);
-    let meant = if format_of(stem).is_some() { stem.to_owned() } else { format!("{stem}.yaml") };
+    let suggestion = if format_of(stem).is_some() { stem.to_owned() } else { format!("{stem}.yaml") };
     misplaced(
         "holds objects but does not end with .yaml, .yml or .json, and is left out",
-        &format!("rename it to {meant}"),
+        &format!("rename it to {suggestion}"),
     )
 }
 
@@ -57,7 +57,7 @@ fn holds_objects(path: &Path, entries: &mut usize) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
     let is_irrelevant = name.starts_with('.')
         || name.starts_with("kustomization")
-        || IRRELEVANT.iter().any(|ending| name.ends_with(ending));
+        || IRRELEVANT.iter().any(|suffix| name.ends_with(suffix));
     *entries = entries.saturating_sub(1);
     if is_irrelevant {
         return false;

@@ -1,8 +1,8 @@
-//! Which objects are in which files, and which of them take effect.
+//! An index of the objects in each file, which resolves duplicates and tracks changes.
 //!
-//! If an object is in several files, the first path, bytewise, takes precedence; when it goes, the next one takes over.
-//! The cost of a change is proportional to the file that changed: files hold their objects, and an index holds the
-//! files of each object.
+//! If an object is in several files, the first path, bytewise, takes precedence; when it is removed, the next one takes
+//! over. The cost of a change is proportional to the file that changed: files hold their objects, and an index holds
+//! the files of each object.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,7 +34,7 @@ pub(super) struct File {
 pub(super) struct Table {
     files: BTreeMap<Arc<str>, File>,
     /// For each object that is in one file: the hash of its key, and that file. Only the file has the key, so a lookup
-    /// asks each file with that hash.
+    /// checks each file with that hash.
     unique: HashTable<(u64, Arc<str>)>,
     hasher: RandomState,
     /// The files of each object that is in more than one.
@@ -60,7 +60,7 @@ impl Table {
         self.files.get(path)
     }
 
-    /// True if objects stand in the file at `path`, as it was last good.
+    /// True if the last valid version of the file has objects.
     pub(super) fn has_objects(&self, path: &str) -> bool {
         self.files.get(path).is_some_and(|file| !file.objects.is_empty())
     }
@@ -68,7 +68,7 @@ impl Table {
     /// Known paths at and below `path`.
     pub(super) fn paths(&self, path: &str) -> Vec<Arc<str>> {
         let from = self.files.range::<str, _>((std::ops::Bound::Included(path), std::ops::Bound::Unbounded));
-        // What is below stands behind the path itself, with names such as `path-x` and `path.x` between them.
+        // Descendants sort after the path itself, but siblings such as `path-x` and `path.x` come between them.
         let near = from.map(|(known, _)| known).take_while(|known| known.starts_with(path));
         near.filter(|known| is_at_or_below(known, path)).cloned().collect()
     }
@@ -96,7 +96,7 @@ impl Table {
             match kept.remove_entry(&key) {
                 // An unchanged value keeps its allocation, so that later comparisons are cheap.
                 Some(same) if same.1 == object => objects.push(same),
-                Some((key, old)) if content.wrong.contains(&key) => {
+                Some((key, old)) if content.invalid.contains(&key) => {
                     frozen.insert(key.clone());
                     objects.push((key, old));
                 }
@@ -108,23 +108,23 @@ impl Table {
                     if !self.ignores_new {
                         self.remember(&key);
                     }
-                    self.hold(&key, &path);
+                    self.add_to_index(&key, &path);
                     objects.push((key, object));
                 }
             }
         }
-        let (stay, gone): (Vec<_>, Vec<_>) =
-            kept.into_iter().partition(|(key, _)| content.has_nameless || content.wrong.contains(key));
+        let (retained, gone): (Vec<_>, Vec<_>) =
+            kept.into_iter().partition(|(key, _)| content.has_nameless || content.invalid.contains(key));
         for (key, _) in gone {
             self.remember(&key);
-            self.release(&key, &path);
+            self.remove_from_index(&key, &path);
         }
         for diagnostic in diagnostics.iter_mut().filter(|one| one.key().is_some_and(|key| frozen.contains(key))) {
             diagnostic.note_retained(Retained::Object);
         }
-        if !stay.is_empty() {
-            tell_staying(&stay, &content.wrong, &mut diagnostics);
-            objects.extend(stay);
+        if !retained.is_empty() {
+            note_retained_objects(&retained, &content.invalid, &mut diagnostics);
+            objects.extend(retained);
             objects.sort_by(|one, other| one.0.cmp(&other.0));
         }
         self.count(&ignored, &content.ignored);
@@ -236,7 +236,7 @@ impl Table {
             findings.extend(objects.filter_map(|loser| duplicate(key, loser, winner?)));
         }
         findings.sort_unstable();
-        // Several rows may read one object, and find the same in it.
+        // Several resource types may read one object and report the same finding.
         findings.dedup_by(|one, other| one.finding == other.finding);
         findings
     }
@@ -269,7 +269,7 @@ impl Table {
     }
 
     /// Indexes an object that the file at `path` is about to get.
-    fn hold(&mut self, key: &ObjectKey, path: &Arc<str>) {
+    fn add_to_index(&mut self, key: &ObjectKey, path: &Arc<str>) {
         let Some(first) = self.winner(key).map(|(first, _)| first.clone()) else { return self.add_unique(key, path) };
         if !self.repeated.contains_key(key) {
             self.remove_unique(key, &first);
@@ -278,7 +278,7 @@ impl Table {
         self.touched = true;
     }
 
-    fn release(&mut self, key: &ObjectKey, path: &Arc<str>) {
+    fn remove_from_index(&mut self, key: &ObjectKey, path: &Arc<str>) {
         let Some(paths) = self.repeated.get_mut(key) else { return self.remove_unique(key, path) };
         paths.remove(path);
         self.touched = true;
@@ -319,14 +319,18 @@ impl Table {
     }
 }
 
-/// Says beside what is wrong that objects stay for it.
-fn tell_staying(stay: &[(ObjectKey, Arc<Object>)], wrong: &BTreeSet<ObjectKey>, findings: &mut [Diagnostic]) {
-    let has_others = stay.iter().any(|(key, _)| !wrong.contains(key));
-    let wrong: BTreeMap<&ObjectKey, bool> =
-        wrong.iter().map(|key| (key, stay.binary_search_by(|(stays, _)| stays.cmp(key)).is_ok())).collect();
+/// Adds a note to each error that causes previous objects to be retained.
+fn note_retained_objects(
+    retained: &[(ObjectKey, Arc<Object>)],
+    invalid: &BTreeSet<ObjectKey>,
+    findings: &mut [Diagnostic],
+) {
+    let has_others = retained.iter().any(|(key, _)| !invalid.contains(key));
+    let invalid: BTreeMap<&ObjectKey, bool> =
+        invalid.iter().map(|key| (key, retained.binary_search_by(|(stays, _)| stays.cmp(key)).is_ok())).collect();
     let errors = findings.iter_mut().filter(|finding| finding.severity == Severity::Error);
     for diagnostic in errors {
-        match diagnostic.key().and_then(|key| wrong.get(key)) {
+        match diagnostic.key().and_then(|key| invalid.get(key)) {
             Some(true) => diagnostic.note_retained(Retained::Object),
             None if has_others && diagnostic.code == FindingCode::WrongObject => {
                 diagnostic.note_retained(Retained::MissingObjects);
@@ -348,7 +352,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_changes_lead_to_each_object_of_its_first_file(
+        fn changes_track_each_object_in_its_first_file(
             batches in vec(vec((0..4_u8, btree_map(0..5_u8, 0..2_u32, 0..4)), 1..4), 1..10),
         ) {
             let (mut table, mut files, mut known) = (Table::default(), BTreeMap::new(), BTreeMap::new());

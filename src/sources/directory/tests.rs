@@ -1,4 +1,7 @@
-//! Tests of scanning a directory; changes are tested in `follow_tests.rs`.
+//! Tests of scanning a directory, and the fixture that the submodules share.
+
+mod follow;
+mod mutations;
 
 use std::os::unix::fs::symlink;
 
@@ -8,27 +11,27 @@ use tempfile::TempDir;
 use super::*;
 
 /// A federation directory in a temporary folder.
-pub(super) struct Tree {
+struct Tree {
     folder: TempDir,
 }
 
 impl Tree {
-    pub(super) fn new() -> Self {
+    fn new() -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         fs::create_dir_all(folder.path().join("fed/host")).expect("a folder");
         fs::create_dir_all(folder.path().join("fed/members")).expect("a folder");
         Self { folder }
     }
 
-    pub(super) fn root(&self) -> PathBuf {
+    fn root(&self) -> PathBuf {
         self.folder.path().join("fed")
     }
 
-    pub(super) fn path(&self, path: &str) -> PathBuf {
+    fn path(&self, path: &str) -> PathBuf {
         self.root().join(path)
     }
 
-    pub(super) fn write(&self, path: &str, text: &str) {
+    fn write(&self, path: &str, text: &str) {
         let path = self.path(path);
         fs::create_dir_all(path.parent().expect("a parent")).expect("a folder");
         fs::write(path, text).expect("a file");
@@ -39,14 +42,14 @@ impl Tree {
     }
 }
 
-pub(super) fn domain(name: &str, zone: &str) -> String {
+fn domain(name: &str, zone: &str) -> String {
     format!(
         "apiVersion: multiclusterdns.kubefed.io/v1alpha1\nkind: Domain\nmetadata: {{name: {name}, namespace: fed}}\n\
          domain: {zone}\n"
     )
 }
 
-pub(super) fn service(name: &str, ip: &str) -> String {
+fn service(name: &str, ip: &str) -> String {
     format!(
         "apiVersion: v1\nkind: Service\nmetadata:\n  name: {name}\n  namespace: shop\n  labels: \
          {{kubefed.io/managed: \"true\"}}\nstatus: {{loadBalancer: {{ingress: [{{ip: {ip}}}]}}}}\n"
@@ -54,13 +57,13 @@ pub(super) fn service(name: &str, ip: &str) -> String {
 }
 
 /// Observations as text: `+` for present, `-` for gone.
-pub(super) fn told(batch: &Batch) -> Vec<String> {
+fn changes(batch: &Batch) -> Vec<String> {
     let sign = |observation: &Observation| if observation.object.is_some() { '+' } else { '-' };
     batch.observations.iter().map(|observation| format!("{}{}", sign(observation), observation.key)).collect()
 }
 
 /// Findings as text, without the folder that changes with every run.
-pub(super) fn complaints(batch: &Batch, tree: &Tree) -> Vec<String> {
+fn finding_texts(batch: &Batch, tree: &Tree) -> Vec<String> {
     let prefix = format!("{}/", tree.root().display());
     batch.findings.iter().map(|finding| finding.to_string().replace(&prefix, "")).collect()
 }
@@ -83,21 +86,21 @@ fn the_first_batch_lists_everything_and_the_next_only_what_changed() {
     tree.write("members/c1/notes.txt", "apiVersion: [");
     fs::create_dir(tree.path("members/c2")).expect("a folder");
     let (mut directory, batch) = tree.open();
-    assert_eq!(told(&batch), ["+Domain fed/galactic", "+member c1", "+Service shop/web in c1", "+member c2"]);
+    assert_eq!(changes(&batch), ["+Domain fed/galactic", "+member c1", "+Service shop/web in c1", "+member c2"]);
     assert!(batch.findings.is_empty() && batch.complete && !batch.lost, "{batch:?}");
 
-    assert_eq!(told(&directory.scan().expect("a scan")), Vec::<String>::new());
+    assert_eq!(changes(&directory.scan().expect("a scan")), Vec::<String>::new());
     tree.write("members/c1/deep/er/web.yaml", &service("web", "192.0.2.2"));
     tree.write("members/c3/WEB.YML", &service("web", "192.0.2.3"));
     fs::remove_file(tree.path("host/domains.yaml")).expect("a file");
     assert_eq!(
-        told(&directory.scan().expect("a scan")),
+        changes(&directory.scan().expect("a scan")),
         ["-Domain fed/galactic", "+Service shop/web in c1", "+member c3", "+Service shop/web in c3"]
     );
 }
 
 #[test]
-fn what_is_no_federation_directory_cannot_be_opened() {
+fn only_a_federation_directory_can_be_opened() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let open = |path: &Path| Directory::open(path, Options::default()).map(|_| ()).map_err(|error| error.to_string());
     let missing = folder.path().join("missing");
@@ -124,7 +127,7 @@ fn the_first_path_wins_and_the_second_takes_over() {
     let (mut directory, batch) = tree.open();
     assert_eq!(zone_of(&batch, "galactic").as_deref(), Some("a-x.example"));
     assert_eq!(
-        complaints(&batch, &tree),
+        finding_texts(&batch, &tree),
         [
             "host/a/x.yaml:1: warning[duplicate-object]: Domain fed/galactic: is also in host/a-x.yaml:1, which \
              takes precedence\n  help: keep one of them",
@@ -145,15 +148,15 @@ fn the_first_path_wins_and_the_second_takes_over() {
 }
 
 #[test]
-fn a_broken_file_and_a_wrong_object_stay_as_they_were() {
+fn invalid_files_and_objects_keep_their_last_valid_version() {
     let tree = Tree::new();
     let good = format!("{}---\n{}", domain("one", "one.example"), domain("two", "two.example"));
     tree.write("host/a.yaml", &good);
     tree.write("host/broken.json", "{\n  \"kind\": oops}");
     let (mut directory, batch) = tree.open();
-    assert_eq!(told(&batch), ["+Domain fed/one", "+Domain fed/two"]);
+    assert_eq!(changes(&batch), ["+Domain fed/one", "+Domain fed/two"]);
     assert_eq!(
-        complaints(&batch, &tree),
+        finding_texts(&batch, &tree),
         ["host/broken.json:2:11: error[syntax]: expected value\n  help: fix the file; until then its last good \
           objects, if any, stay"]
     );
@@ -161,13 +164,13 @@ fn a_broken_file_and_a_wrong_object_stay_as_they_were() {
 
     tree.write("host/a.yaml", "kind: [\n");
     let batch = directory.scan().expect("a scan");
-    assert_eq!((told(&batch), batch.findings.len()), (Vec::new(), 2));
+    assert_eq!((changes(&batch), batch.findings.len()), (Vec::new(), 2));
     tree.write("host/a.yaml", &good.replace("domain: two.example", "domain: 2"));
     tree.write("host/broken.json", "null");
     let batch = directory.scan().expect("a scan");
-    assert_eq!(told(&batch), Vec::<String>::new());
+    assert_eq!(changes(&batch), Vec::<String>::new());
     assert_eq!(
-        complaints(&batch, &tree),
+        finding_texts(&batch, &tree),
         [
             "host/a.yaml:6: error[wrong-object]: Domain fed/two: domain: must be a string, not integer `2`; the object stays \
           as it was\n  help: put it in quotes"
@@ -175,11 +178,11 @@ fn a_broken_file_and_a_wrong_object_stay_as_they_were() {
     );
     tree.write("host/a.yaml", &good);
     let batch = directory.scan().expect("a scan");
-    assert_eq!((told(&batch), batch.findings.len(), batch.complete), (Vec::new(), 0, true));
+    assert_eq!((changes(&batch), batch.findings.len(), batch.complete), (Vec::new(), 0, true));
 }
 
 #[test]
-fn nothing_goes_from_a_file_while_nobody_knows_which_object_is_wrong() {
+fn an_unidentifiable_object_blocks_deletions_from_its_file() {
     let tree = Tree::new();
     let good = format!("{}---\n{}", domain("one", "one.example"), domain("two", "two.example"));
     tree.write("host/a.yaml", &good);
@@ -189,25 +192,25 @@ fn nothing_goes_from_a_file_while_nobody_knows_which_object_is_wrong() {
     {
         tree.write("host/a.yaml", &good.replacen(right, wrong, 1));
         let batch = directory.scan().expect("a scan");
-        assert_eq!(told(&batch), Vec::<String>::new());
-        let complaints = complaints(&batch, &tree);
+        assert_eq!(changes(&batch), Vec::<String>::new());
+        let finding_texts = finding_texts(&batch, &tree);
         assert!(
-            complaints[0].contains("; what the file does not hold any more stays until this is right"),
-            "{complaints:?}"
+            finding_texts[0].contains("; what the file does not hold any more stays until this is right"),
+            "{finding_texts:?}"
         );
     }
     tree.write("host/a.yaml", &domain("two", "two.example"));
-    assert!(told(&directory.scan().expect("a scan")).contains(&"-Domain fed/one".to_owned()));
+    assert!(changes(&directory.scan().expect("a scan")).contains(&"-Domain fed/one".to_owned()));
 }
 
 #[test]
-fn a_moved_line_is_told_and_equal_content_is_not() {
+fn a_moved_object_is_reported_and_unchanged_content_is_not() {
     let tree = Tree::new();
     tree.write("host/a.yaml", &domain("one", "one.example"));
     let (mut directory, _) = tree.open();
     tree.write("host/a.yaml", &format!("# again\n{}", domain("one", "one.example")));
     let batch = directory.scan().expect("a scan");
-    assert_eq!(told(&batch), ["+Domain fed/one"]);
+    assert_eq!(changes(&batch), ["+Domain fed/one"]);
     let line = batch.observations[0].object.as_ref().and_then(|object| object.origin.as_ref()).map(|at| at.line);
     assert_eq!(line, Some(2));
     tree.write("host/a.yaml", &format!("#  else\n{}# end\n", domain("one", "one.example")));
@@ -215,7 +218,7 @@ fn a_moved_line_is_told_and_equal_content_is_not() {
 }
 
 #[test]
-fn links_are_followed_and_loops_of_them_end() {
+fn symlinks_are_followed_and_loops_are_reported() {
     let tree = Tree::new();
     tree.write("host/..2024/web.yaml", &domain("one", "one.example"));
     symlink("..2024", tree.path("host/..data")).expect("a link");
@@ -224,16 +227,19 @@ fn links_are_followed_and_loops_of_them_end() {
     symlink("self.yaml", tree.path("host/self.yaml")).expect("a link");
     symlink("nothing.yaml", tree.path("host/dangling.yaml")).expect("a link");
     let (_, batch) = tree.open();
-    assert_eq!(told(&batch), ["+Domain fed/one"]);
-    let complaints = complaints(&batch, &tree);
-    assert_eq!(complaints.len(), 3, "{complaints:#?}");
-    assert!(complaints[0].starts_with("host/dangling.yaml: error[unreadable]: is a dangling link"), "{complaints:?}");
-    assert_eq!(complaints[1], "host/loop: warning[unreadable]: leads back to the directory itself, and is left out");
-    assert!(complaints[2].starts_with("host/self.yaml: error[unreadable]: cannot be read: "), "{complaints:?}");
+    assert_eq!(changes(&batch), ["+Domain fed/one"]);
+    let finding_texts = finding_texts(&batch, &tree);
+    assert_eq!(finding_texts.len(), 3, "{finding_texts:#?}");
+    assert!(
+        finding_texts[0].starts_with("host/dangling.yaml: error[unreadable]: is a dangling link"),
+        "{finding_texts:?}"
+    );
+    assert_eq!(finding_texts[1], "host/loop: warning[unreadable]: leads back to the directory itself, and is left out");
+    assert!(finding_texts[2].starts_with("host/self.yaml: error[unreadable]: cannot be read: "), "{finding_texts:?}");
 }
 
 #[test]
-fn what_cannot_be_read_keeps_its_objects() {
+fn unreadable_paths_keep_their_objects() {
     let tree = Tree::new();
     tree.write("host/a.yaml", &domain("one", "one.example"));
     tree.write("members/c1/web.yaml", &service("web", "192.0.2.1"));
@@ -243,22 +249,22 @@ fn what_cannot_be_read_keeps_its_objects() {
     fs::rename(tree.path("members/c1"), tree.path("members/.c1")).expect("a folder");
     symlink("c1", tree.path("members/c1")).expect("a link to itself");
     let batch = directory.scan().expect("a scan");
-    assert_eq!((told(&batch), batch.complete, batch.findings.len()), (Vec::new(), false, 2));
+    assert_eq!((changes(&batch), batch.complete, batch.findings.len()), (Vec::new(), false, 2));
     fs::remove_file(tree.path("members/c1")).expect("a link");
     fs::rename(tree.path("members/.c1"), tree.path("members/c1")).expect("a folder");
     fs::remove_file(tree.path("host/a.yaml")).expect("a link");
     let batch = directory.scan().expect("a scan");
-    assert_eq!((told(&batch), batch.complete), (vec!["-Domain fed/one".to_owned()], true));
+    assert_eq!((changes(&batch), batch.complete), (vec!["-Domain fed/one".to_owned()], true));
 }
 
 #[test]
-fn a_named_pipe_is_left_out_and_a_file_beside_the_members_is_misplaced() {
+fn named_pipes_and_files_directly_in_members_are_skipped() {
     let tree = Tree::new();
     nix::unistd::mkfifo(&tree.path("host/pipe.yaml"), nix::sys::stat::Mode::S_IRWXU).expect("a named pipe");
     tree.write("members/c1.yaml", &service("web", "192.0.2.1"));
     let (_, batch) = tree.open();
     assert_eq!(
-        complaints(&batch, &tree),
+        finding_texts(&batch, &tree),
         [
             "host/pipe.yaml: warning[unreadable]: is not a regular file, and is left out",
             "members/c1.yaml: warning[misplaced]: is directly in `members`, and is left out\n  help: move it into \
@@ -268,7 +274,7 @@ fn a_named_pipe_is_left_out_and_a_file_beside_the_members_is_misplaced() {
 }
 
 #[test]
-fn after_a_restart_what_is_known_stays_for_broken_files_and_goes_where_it_is_gone() {
+fn recovered_objects_are_kept_for_invalid_files_and_deleted_for_missing_files() {
     let tree = Tree::new();
     tree.write("host/a.yaml", &domain("one", "one.example"));
     tree.write("host/b.yaml", &domain("two", "two.example"));
@@ -290,7 +296,7 @@ fn after_a_restart_what_is_known_stays_for_broken_files_and_goes_where_it_is_gon
     directory.adopt(known);
     let batch = directory.scan().expect("a scan");
     assert_eq!(
-        told(&batch),
+        changes(&batch),
         [
             "-Domain fed/elsewhere",
             "+Domain fed/one",
@@ -314,7 +320,7 @@ fn paths_are_printed_as_given() {
 }
 
 #[test]
-fn kinds_that_nobody_reads_are_counted_over_all_files() {
+fn unsupported_kinds_are_counted_across_files() {
     let tree = Tree::new();
     tree.write("host/a.yaml", "apiVersion: v1\nkind: Secret\n---\napiVersion: v1\nkind: Secret\n");
     tree.write("members/c1/a.yaml", "apiVersion: v1\nkind: Secret\n---\napiVersion: apps/v1\nkind: Deployment\n");
@@ -352,12 +358,12 @@ fn an_empty_file_is_reported_and_deletes_nothing() {
         let (mut directory, batch) = tree.open();
         let expected = "host/a.yaml: error[syntax]: the file is empty\n  help: write it again, or delete it if nothing \
                         is intended";
-        assert_eq!(complaints(&batch, &tree), is_blank.then_some(expected).as_slice());
+        assert_eq!(finding_texts(&batch, &tree), is_blank.then_some(expected).as_slice());
         tree.write("host/a.yaml", &domain("one", "one.example"));
         assert_eq!(directory.scan().expect("a scan").findings, []);
         tree.write("host/a.yaml", text);
         let batch = directory.scan().expect("a scan");
-        assert_eq!((told(&batch), batch.findings.len(), batch.complete), (Vec::new(), 1, false));
+        assert_eq!((changes(&batch), batch.findings.len(), batch.complete), (Vec::new(), 1, false));
     }
 }
 
@@ -367,7 +373,7 @@ fn appended_exports_get_the_advice_to_separate_them() {
     tree.write("host/a.yaml", &"apiVersion: v1\nitems: []\nkind: List\n".repeat(2));
     let expected = "host/a.yaml:4:1: error[syntax]: the key `apiVersion` appears twice\n  help: put a line with `---` \
                     between two objects";
-    assert!(complaints(&tree.open().1, &tree)[0].starts_with(expected));
+    assert!(finding_texts(&tree.open().1, &tree)[0].starts_with(expected));
 }
 
 #[test]
@@ -380,9 +386,9 @@ fn a_misspelt_field_deletes_no_records() {
     for (right, wrong) in [("endpoints", "endpoint"), ("targets", "target")] {
         tree.write("host/a.yaml", &good.replace(right, wrong));
         let batch = directory.scan().expect("a scan");
-        assert_eq!(told(&batch), Vec::<String>::new());
+        assert_eq!(changes(&batch), Vec::<String>::new());
         let expected = format!("has no effect; the object stays as it was\n  help: did you mean `{right}`?");
-        assert!(complaints(&batch, &tree)[0].ends_with(&expected), "{:?}", batch.findings);
+        assert!(finding_texts(&batch, &tree)[0].ends_with(&expected), "{:?}", batch.findings);
     }
 }
 
@@ -400,7 +406,7 @@ fn objects_under_paths_that_are_not_read_are_reported() {
     let (mut directory, batch) = tree.open();
     let ending = "warning[misplaced]: holds objects but does not end with .yaml, .yml or .json, and is left out";
     assert_eq!(
-        complaints(&batch, &tree),
+        finding_texts(&batch, &tree),
         [
             &format!("host/a.yaml.txt: {ending}\n  help: rename it to a.yaml"),
             "member: warning[misplaced]: is not a folder that is read\n  help: did you mean `members`?",
@@ -411,7 +417,7 @@ fn objects_under_paths_that_are_not_read_are_reported() {
     );
     fs::rename(tree.path("records.yaml"), tree.path("host/records.yaml")).expect("a file");
     let batch = directory.scan().expect("a scan");
-    assert_eq!((told(&batch), batch.findings.len()), (vec!["+Domain fed/one".to_owned()], 3));
+    assert_eq!((changes(&batch), batch.findings.len()), (vec!["+Domain fed/one".to_owned()], 3));
 }
 
 #[test]
@@ -434,9 +440,11 @@ fn links_that_multiply_paths_stop_only_their_own_cluster() {
     fs::remove_file(tree.path("members/c1/web.yaml")).expect("a file");
     tree.write("host/a.yaml", &domain("one", "one.example"));
     let batch = directory.scan().expect("a scan");
-    assert_eq!(told(&batch), ["+Domain fed/one"]);
-    let complaints = complaints(&batch, &tree);
-    assert!(matches!(&complaints[..], [only] if only.starts_with("members/c1: error[unreadable]: is not read: links")));
+    assert_eq!(changes(&batch), ["+Domain fed/one"]);
+    let finding_texts = finding_texts(&batch, &tree);
+    assert!(
+        matches!(&finding_texts[..], [only] if only.starts_with("members/c1: error[unreadable]: is not read: links"))
+    );
 }
 
 #[test]

@@ -1,9 +1,8 @@
-//! Lists the directory without reading files: folders, files with their stamps, and links with the steps they lead
-//! over.
+//! Lists the folders, files and symlinks of a directory, without reading the files.
 //!
 //! Paths here are relative to the directory, with `/`, and always UTF-8, so that they sort bytewise and print as the
 //! user would write them. Dot entries are skipped and links followed; a link back to a folder that contains it is
-//! reported and not followed. What cannot be accessed is *opaque*: its last known content stays.
+//! reported and not followed. An inaccessible path keeps its last known content.
 
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
@@ -51,34 +50,34 @@ impl Stamp {
     }
 }
 
-/// A name in a folder that something depends on: when it changes, what it leads to may have changed.
+/// One step in resolving a symlink: a folder and a name in it. If that entry changes, the link's target may change.
 pub(crate) type Step = (PathBuf, OsString);
 
-/// A folder, by all of its names.
+/// A folder that a walk has entered.
 #[derive(Debug, Default)]
 pub(super) struct Folder {
     /// The path without links.
     pub(super) real: PathBuf,
 }
 
-/// What a walk found at and below one path.
+/// The entries at and below one path.
 #[derive(Debug, Default)]
-pub(crate) struct Found {
-    /// Files with a known ending.
+pub(crate) struct Listing {
+    /// Files with a supported extension.
     pub(crate) files: BTreeMap<String, Stamp>,
     /// Folders, including the starting one.
     pub(super) folders: BTreeMap<String, Folder>,
-    /// Links by path, with the steps that they lead over.
+    /// The resolution steps of each symlink, by its path.
     pub(super) links: BTreeMap<String, Vec<Step>>,
     /// Paths that could not be accessed, with the reason.
-    pub(crate) opaque: BTreeMap<String, String>,
+    pub(crate) inaccessible: BTreeMap<String, String>,
     /// Paths that are left out permanently, with the reason.
-    pub(super) left_out: BTreeMap<String, String>,
-    /// Files with other endings, and everything beside `host` and `members`.
+    pub(super) skipped: BTreeMap<String, String>,
+    /// Files with other extensions, and top-level entries other than `host` and `members`.
     pub(super) others: Vec<String>,
 }
 
-/// The format of a file by its name; `None` for files that are not ours.
+/// Returns the format of a file by its extension; `None` if that is not supported.
 pub(super) fn format_of(path: &str) -> Option<Format> {
     match Path::new(path).extension().and_then(OsStr::to_str).map(str::to_ascii_lowercase).as_deref() {
         Some("yaml" | "yml") => Some(Format::Yaml),
@@ -88,51 +87,57 @@ pub(super) fn format_of(path: &str) -> Option<Format> {
 }
 
 /// Lists `path` (empty: the directory itself) and everything below.
-pub(crate) fn walk(root: &Path, path: &str) -> Found {
-    let mut walk =
-        Walk { root, found: Found::default(), above: Vec::new(), entries: 0, visits: HashMap::new(), excess: None };
+pub(crate) fn walk(root: &Path, path: &str) -> Listing {
+    let mut walk = Walk {
+        root,
+        found: Listing::default(),
+        above: Vec::new(),
+        entries: 0,
+        visits: HashMap::new(),
+        exceeded_limit: None,
+    };
     // Folders above the path are included even if the walk starts further down.
     let mut parents = Vec::new();
     for (at, _) in path.match_indices('/') {
         parents.push(&path[..at]);
     }
     for parent in std::iter::once("").chain(parents).filter(|parent| *parent != path) {
-        if let Ok(metadata) = fs::metadata(walk.full(parent)) {
+        if let Ok(metadata) = fs::metadata(walk.full_path(parent)) {
             walk.above.push((metadata.dev(), metadata.ino(), parent.to_owned()));
         }
     }
-    walk.limited(path);
+    walk.walk_with_limits(path);
     walk.found
 }
 
-/// The steps that `path` leads over, from a folder without links: every link, and the last name.
+/// Resolves `name` in a canonical `folder`. Returns a step for each symlink and for the final entry.
 pub(crate) fn steps(folder: &Path, name: &OsStr) -> Vec<Step> {
     let mut steps = Vec::new();
-    let mut here = folder.to_owned();
-    let mut ahead: VecDeque<OsString> = [name.to_owned()].into();
+    let mut current = folder.to_owned();
+    let mut remaining: VecDeque<OsString> = [name.to_owned()].into();
     let mut links = 0;
-    while let Some(part) = ahead.pop_front() {
+    while let Some(part) = remaining.pop_front() {
         if part == ".." {
-            here.pop();
+            current.pop();
             continue;
         }
-        let there = here.join(&part);
-        let metadata = fs::symlink_metadata(&there);
-        if metadata.as_ref().is_ok_and(fs::Metadata::is_dir) && !ahead.is_empty() {
-            here = there;
+        let candidate = current.join(&part);
+        let metadata = fs::symlink_metadata(&candidate);
+        if metadata.as_ref().is_ok_and(fs::Metadata::is_dir) && !remaining.is_empty() {
+            current = candidate;
             continue;
         }
-        steps.push((here.clone(), part));
+        steps.push((current.clone(), part));
         if !metadata.is_ok_and(|metadata| metadata.is_symlink()) || links == MAX_LINKS {
             break;
         }
         links += 1;
-        let Ok(target) = fs::read_link(&there) else { break };
+        let Ok(target) = fs::read_link(&candidate) else { break };
         for part in target.components().rev() {
             match part {
-                Component::Normal(part) => ahead.push_front(part.to_owned()),
-                Component::ParentDir => ahead.push_front("..".into()),
-                Component::RootDir => here = "/".into(),
+                Component::Normal(part) => remaining.push_front(part.to_owned()),
+                Component::ParentDir => remaining.push_front("..".into()),
+                Component::RootDir => current = "/".into(),
                 Component::CurDir | Component::Prefix(_) => {}
             }
         }
@@ -142,99 +147,100 @@ pub(crate) fn steps(folder: &Path, name: &OsStr) -> Vec<Step> {
 
 struct Walk<'a> {
     root: &'a Path,
-    found: Found,
+    found: Listing,
     /// The folders that the walk is in, by device and inode.
     above: Vec<(u64, u64, String)>,
     /// Names listed so far.
     entries: usize,
-    /// How often each folder was entered within the current call of [`Walk::limited`].
+    /// How often each folder was entered within the current call of [`Walk::walk_with_limits`].
     visits: HashMap<(u64, u64), usize>,
     /// The limit that this call has exceeded.
-    excess: Option<String>,
+    exceeded_limit: Option<String>,
 }
 
 impl Walk<'_> {
-    fn full(&self, path: &str) -> PathBuf {
+    fn full_path(&self, path: &str) -> PathBuf {
         if path.is_empty() { self.root.to_owned() } else { self.root.join(path) }
     }
 
-    /// Lists `path` completely or, past a limit, marks all of it as opaque.
-    fn limited(&mut self, path: &str) {
+    /// Lists `path` completely or, if a limit is exceeded, marks all of it as inaccessible.
+    fn walk_with_limits(&mut self, path: &str) {
         let (outer, visits) = (std::mem::take(&mut self.found), std::mem::take(&mut self.visits));
         self.entry(path);
         let inner = std::mem::replace(&mut self.found, outer);
         self.visits = visits;
-        if let Some(excess) = self.excess.take() {
-            self.found.opaque.insert(path.to_owned(), excess);
+        if let Some(exceeded_limit) = self.exceeded_limit.take() {
+            self.found.inaccessible.insert(path.to_owned(), exceeded_limit);
             return;
         }
         self.found.files.extend(inner.files);
         self.found.folders.extend(inner.folders);
         self.found.links.extend(inner.links);
-        self.found.opaque.extend(inner.opaque);
-        self.found.left_out.extend(inner.left_out);
+        self.found.inaccessible.extend(inner.inaccessible);
+        self.found.skipped.extend(inner.skipped);
         self.found.others.extend(inner.others);
     }
 
     fn entry(&mut self, path: &str) {
-        let full = self.full(path);
+        let full_path = self.full_path(path);
         let is_main_folder = matches!(path, "host" | "members");
         if !is_main_folder && !path.is_empty() && !path.contains('/') {
             return self.found.others.push(path.to_owned());
         }
-        let is_link = fs::symlink_metadata(&full).is_ok_and(|metadata| metadata.is_symlink());
+        let is_link = fs::symlink_metadata(&full_path).is_ok_and(|metadata| metadata.is_symlink());
         if is_link {
-            let folder = full.parent().and_then(|parent| fs::canonicalize(parent).ok());
-            if let (Some(folder), Some(name)) = (folder, full.file_name()) {
+            let folder = full_path.parent().and_then(|parent| fs::canonicalize(parent).ok());
+            if let (Some(folder), Some(name)) = (folder, full_path.file_name()) {
                 self.found.links.insert(path.to_owned(), steps(&folder, name));
             }
         }
-        match fs::metadata(&full) {
-            Ok(metadata) if metadata.is_dir() => self.folder(path, &full, &metadata),
+        match fs::metadata(&full_path) {
+            Ok(metadata) if metadata.is_dir() => self.folder(path, &full_path, &metadata),
             Ok(metadata) if format_of(path).is_some() => {
                 if metadata.is_file() {
                     self.found.files.insert(path.to_owned(), Stamp::of(&metadata));
                 } else {
-                    self.found.left_out.insert(path.to_owned(), "is not a regular file".to_owned());
+                    self.found.skipped.insert(path.to_owned(), "is not a regular file".to_owned());
                 }
             }
             Ok(_) if is_main_folder => {
-                self.found.opaque.insert(path.to_owned(), "is not a folder".to_owned());
+                self.found.inaccessible.insert(path.to_owned(), "is not a folder".to_owned());
             }
             Ok(_) => self.found.others.push(path.to_owned()),
             Err(error) if error.kind() == io::ErrorKind::NotFound && !is_link => {}
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                self.found.opaque.insert(path.to_owned(), "is a dangling link".to_owned());
+                self.found.inaccessible.insert(path.to_owned(), "is a dangling link".to_owned());
             }
             Err(error) => {
-                self.found.opaque.insert(path.to_owned(), reason(&error));
+                self.found.inaccessible.insert(path.to_owned(), reason(&error));
             }
         }
     }
 
-    fn folder(&mut self, path: &str, full: &Path, metadata: &fs::Metadata) {
+    fn folder(&mut self, path: &str, full_path: &Path, metadata: &fs::Metadata) {
         let identity = (metadata.dev(), metadata.ino());
         if let Some((_, _, above)) = self.above.iter().find(|above| (above.0, above.1) == identity) {
             let above = if above.is_empty() { "the directory itself" } else { above };
-            self.found.left_out.insert(path.to_owned(), format!("leads back to {above}"));
+            self.found.skipped.insert(path.to_owned(), format!("leads back to {above}"));
             return;
         }
         if self.above.len() > MAX_DEPTH {
-            self.found.left_out.insert(path.to_owned(), format!("is more than {MAX_DEPTH} folders deep"));
+            self.found.skipped.insert(path.to_owned(), format!("is more than {MAX_DEPTH} folders deep"));
             return;
         }
         let visits = self.visits.entry(identity).or_default();
         *visits += 1;
         if *visits > MAX_PATHS {
-            self.excess = Some(format!("is not read: links give the folder {path} more than {MAX_PATHS} paths"));
+            self.exceeded_limit =
+                Some(format!("is not read: links give the folder {path} more than {MAX_PATHS} paths"));
             return;
         }
-        let (entries, real) = match (fs::read_dir(full), fs::canonicalize(full)) {
+        let (entries, real) = match (fs::read_dir(full_path), fs::canonicalize(full_path)) {
             (Ok(entries), Ok(real)) => (entries, real),
             // Removed since it was listed.
             (Err(error), _) | (_, Err(error)) if error.kind() == io::ErrorKind::NotFound => return,
             (Err(error), _) | (_, Err(error)) => {
-                self.found.opaque.insert(path.to_owned(), reason(&error));
+                self.found.inaccessible.insert(path.to_owned(), reason(&error));
                 return;
             }
         };
@@ -243,13 +249,14 @@ impl Walk<'_> {
         for entry in entries {
             self.entries += 1;
             if self.entries > MAX_ENTRIES {
-                self.excess = Some(format!("is not read: the directory has more than {MAX_ENTRIES} files and folders"));
+                self.exceeded_limit =
+                    Some(format!("is not read: the directory has more than {MAX_ENTRIES} files and folders"));
                 return;
             }
             match entry {
                 Ok(entry) => names.push(entry.file_name()),
                 Err(error) => {
-                    self.found.opaque.insert(path.to_owned(), reason(&error));
+                    self.found.inaccessible.insert(path.to_owned(), reason(&error));
                     return;
                 }
             }
@@ -258,15 +265,15 @@ impl Walk<'_> {
         self.above.push((identity.0, identity.1, path.to_owned()));
         for name in names {
             match name.to_str() {
-                _ if self.excess.is_some() => break,
+                _ if self.exceeded_limit.is_some() => break,
                 Some(name) if name.starts_with('.') => {}
                 // The limits of one cluster's folder do not affect the others.
-                Some(name) if matches!(path, "" | "members") => self.limited(&join(path, name)),
+                Some(name) if matches!(path, "" | "members") => self.walk_with_limits(&join(path, name)),
                 Some(name) => self.entry(&join(path, name)),
                 None if path.is_empty() => {}
                 None => {
-                    let shown = join(path, &name.to_string_lossy());
-                    self.found.left_out.insert(shown, "has a name that is not UTF-8".to_owned());
+                    let display_path = join(path, &name.to_string_lossy());
+                    self.found.skipped.insert(display_path, "has a name that is not UTF-8".to_owned());
                 }
             }
         }
@@ -284,7 +291,7 @@ pub(super) fn is_at_or_below(path: &str, folder: &str) -> bool {
     folder.is_empty() || path.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-/// An error of the file system, worded for people.
+/// Describes a file system error for a finding.
 pub(crate) fn reason(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::PermissionDenied => "may not be read: permission denied".to_owned(),

@@ -61,10 +61,10 @@ pub fn read_with(path: &Path, apex: Option<&OwnerName>, signing: &Signing) -> Re
     // The text is as large as the parsed records, and no longer needed.
     drop(text);
     drop(octets);
-    let Includes { mut versions, excess, .. } = includes;
+    let Includes { mut versions, size_error, .. } = includes;
     versions.sort();
     versions.dedup_by(|later, earlier| later.0 == earlier.0);
-    if let Some(finding) = excess {
+    if let Some(finding) = size_error {
         return refused(finding, versions);
     }
     let missing = match apex.cloned().or_else(|| assembly::apex_of(&records)) {
@@ -96,10 +96,10 @@ struct Includes<'a> {
     main: &'a Path,
     /// The first name under which each file was read, so that the reader recognises it under any other.
     names: BTreeMap<PathBuf, Arc<str>>,
-    /// Of all files so far.
+    /// The total size of the files read so far.
     octets: u64,
     /// Set once the files together are too large.
-    excess: Option<Finding>,
+    size_error: Option<Finding>,
     /// Every path that was tried, including missing ones.
     versions: Versions,
 }
@@ -107,13 +107,13 @@ struct Includes<'a> {
 impl<'a> Includes<'a> {
     fn new(main: &'a Path, octets: usize, versions: Versions) -> Self {
         let names = [(identity(main), main.display().to_string().into())].into();
-        Self { main, names, octets: octets as u64, excess: None, versions }
+        Self { main, names, octets: octets as u64, size_error: None, versions }
     }
 
-    /// Looks beside the including file, beside the main file, and like BIND in the working directory.
+    /// Searches the folder of the including file, that of the main file and, like BIND, the working directory.
     fn load(&mut self, name: &str, from: &Arc<str>) -> Result<master::Included, String> {
-        let beside = |file: &Path| file.parent().unwrap_or(Path::new("")).join(name);
-        let paths = [beside(Path::new(&**from)), beside(self.main), name.into()];
+        let sibling_of = |file: &Path| file.parent().unwrap_or(Path::new("")).join(name);
+        let paths = [sibling_of(Path::new(&**from)), sibling_of(self.main), name.into()];
         let found = paths.iter().find_map(|path| {
             let stamp = stamp(path);
             self.versions.push((path.clone(), stamp));
@@ -124,7 +124,7 @@ impl<'a> Includes<'a> {
         if self.octets > MAX_FILE {
             let message = format!("the zone's files have more than {} MiB together; it is not loaded", MAX_FILE >> 20);
             let finding = || Finding::new(FindingCode::Unreadable, &message).at(from, 0, 0).help("split the zone");
-            self.excess.get_or_insert_with(finding);
+            self.size_error.get_or_insert_with(finding);
             return Err(message);
         }
         let octets = file::read(path).map_err(|error| format!("{} cannot be read: {error}", path.display()))?;
@@ -134,14 +134,13 @@ impl<'a> Includes<'a> {
     }
 }
 
-/// The path with its real folder. A link to a file stays, since its own folder decides what it includes.
+/// Canonicalises the folder of a path. A symlink to a file is not resolved, because includes are relative to the link.
 fn identity(path: &Path) -> PathBuf {
     let folder = path.parent().and_then(|folder| fs::canonicalize(Path::new(".").join(folder)).ok());
     folder.zip(path.file_name()).map_or_else(|| path.to_owned(), |(folder, name)| folder.join(name))
 }
 
-/// The text of a master file. Octets that are not UTF-8 are written as `\DDD` (RFC 1035 section 5.1), which stands for
-/// the octet itself.
+/// Decodes a master file. Octets that are not UTF-8 are escaped as `\DDD` (RFC 1035 section 5.1).
 fn text(octets: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
     let octets = transcode(octets)?;
     if let Cow::Borrowed(octets) = octets
@@ -153,7 +152,7 @@ fn text(octets: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
     for chunk in octets.utf8_chunks() {
         text.push_str(chunk.valid());
         for octet in chunk.invalid() {
-            // A backslash before the octet already escapes it, and must not escape ours.
+            // Drop a backslash that already escapes the octet, or it would escape the backslash added here.
             let backslashes = text.bytes().rev().take_while(|&before| before == b'\\').count();
             if backslashes % 2 == 1 {
                 text.pop();
@@ -185,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn octets_that_are_no_utf_8_stand_for_themselves() {
+    fn non_utf_8_octets_are_escaped() {
         let text = |octets: &[u8]| text(octets).expect("8-bit text").into_owned();
         assert_eq!(text("caf\u{e9} \\".as_bytes()), "caf\u{e9} \\");
         assert_eq!(text(b"caf\xe9 \xff\xfe"), r"caf\233 \255\254");
@@ -193,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn utf_16_is_read_or_named() {
+    fn utf_16_is_decoded_or_reported_as_invalid() {
         let folder = tempfile::tempdir().expect("a folder");
         let wide = |text: &str| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
         let (main, more) = (wide(&format!("{HEAD}$INCLUDE more\r\n")), wide("www A 192.0.2.1\r\n"));
@@ -225,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn an_include_is_also_found_beside_the_main_file() {
+    fn an_include_is_also_found_relative_to_the_main_file() {
         let folder = tempfile::tempdir().expect("a folder");
         let main = format!("{HEAD}$INCLUDE parts/a\n");
         let files = [("example.com", main.as_bytes()), ("parts/a", b"$INCLUDE parts/b"), ("parts/b", b"b TXT x")];

@@ -1,4 +1,4 @@
-//! What can be wrong with a completely signed master file: its age, and online signing of the same zone.
+//! Checks a presigned master file for expired signatures, and for a conflict with online signing.
 
 use std::{
     collections::BTreeMap,

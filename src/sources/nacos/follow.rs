@@ -59,10 +59,10 @@ pub(crate) struct Follower {
     reports: mpsc::Sender<Report>,
     /// By name in Nacos.
     services: BTreeMap<String, Service>,
-    /// What is wrong with the last login, and with the last list of services.
+    /// The findings about the last login and the last list of services.
     login_finding: Option<Diagnostic>,
     list_finding: Option<Diagnostic>,
-    /// How long servers have been read in all. Grace periods use this clock.
+    /// The total time connected to a server. Grace periods use this clock.
     read_time: Duration,
     /// When `read_time` was last advanced on this connection.
     last_read: Option<Instant>,
@@ -309,8 +309,8 @@ impl Follower {
         request
     }
 
-    /// Reports what has changed, and returns the services that are forgotten. A service that is gone keeps its last fact
-    /// for the grace period, so that the deletion guard sees which names its deletion would remove.
+    /// Reports what has changed, and returns the services that are forgotten. A service that is gone keeps its last
+    /// fact for the grace period, so that the deletion guard sees which names its deletion would remove.
     async fn apply(
         &mut self,
         results: Vec<(String, Result<ServiceInfo, Error>)>,

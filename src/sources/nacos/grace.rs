@@ -1,7 +1,7 @@
-//! Keeps instances while they register again.
+//! A grace period for instances that must register again after Nacos restarts.
 //!
-//! A server that has restarted learns its instances one by one, so what it omits after a reconnection is unknown. What it
-//! has reported on this connection and then omits was deregistered or disabled.
+//! A restarted server learns its instances gradually, so an instance that is missing after a reconnection may still
+//! exist. An instance that was reported on this connection and is then missing was deregistered or disabled.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,7 +30,7 @@ impl Unconfirmed {
         self.0.values().any(|since| now.saturating_sub(*since) >= grace)
     }
 
-    /// Takes a response, and returns those of the last instances that stay in use beside it.
+    /// Confirms the `reported` instances, and returns those of `last` that are still in their grace period.
     pub(super) fn keep(
         &mut self,
         last: &[NacosInstance],

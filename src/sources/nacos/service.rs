@@ -1,4 +1,4 @@
-//! Converts the instances of a service.
+//! Parses and validates the instances of a Nacos service.
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
@@ -16,7 +16,7 @@ const MAX_WEIGHT: f64 = 10_000.0;
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ServiceInfo {
-    /// Parsed one by one, so that an invalid instance costs only itself.
+    /// Parsed individually, so that an invalid instance does not affect the others.
     hosts: Vec<Value>,
     #[serde(default)]
     reach_protection_threshold: bool,
@@ -34,7 +34,7 @@ struct Instance {
 }
 
 impl ServiceInfo {
-    /// Returns the valid instances, and what is wrong.
+    /// Returns the valid instances and the findings.
     pub(super) fn instances(&self) -> (Vec<NacosInstance>, Vec<Diagnostic>) {
         let (mut instances, mut findings) = (Vec::new(), Vec::new());
         for host in &self.hosts {
@@ -101,8 +101,9 @@ mod tests {
         let (instances, findings) = info.instances();
         assert_eq!(instances.iter().map(|instance| instance.weight).collect::<Vec<_>>(), [30, 1, 0, 0, 0]);
         let [first, second] = [0, 1].map(|index| &instances[index]);
-        let places = [&first.cluster, &first.region, &first.availability_zone, &second.cluster].map(Option::as_deref);
-        assert_eq!(places, [Some("ohio"), Some("us"), Some("us1"), None]);
+        let locations =
+            [&first.cluster, &first.region, &first.availability_zone, &second.cluster].map(Option::as_deref);
+        assert_eq!(locations, [Some("ohio"), Some("us"), Some("us1"), None]);
         let count = |code| findings.iter().filter(|finding| finding.code == code).count();
         assert_eq!((count(FindingCode::TargetLeftOut), count(FindingCode::AllDown)), (3, 1));
         assert!(ServiceInfo::deserialize(json!({"hosts": null})).is_err(), "no list is not an empty list");

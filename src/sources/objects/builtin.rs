@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use mcdns_model::{Endpoint, EndpointsFact, Resource};
 
 use super::{
-    facts::{Input, Parsed, load_balancer},
     field::FieldError,
+    parser::{Input, Parsed, load_balancer},
     wire,
 };
 use crate::topology;
@@ -16,7 +16,7 @@ const SERVICE_NAME: &str = "kubernetes.io/service-name";
 
 /// Parses the load balancer of a Service or an Ingress.
 pub(super) fn load_balanced(input: &mut Input<'_>) -> Parsed {
-    let object: wire::Balanced<'_> = input.body.read_fast("")?;
+    let object: wire::LoadBalanced<'_> = input.body.read_fast("")?;
     Ok(Some(Resource::LoadBalancer(load_balancer(object.status))))
 }
 
@@ -61,7 +61,7 @@ pub(super) fn endpoint_slice(input: &mut Input<'_>) -> Parsed {
     Ok(Some(Resource::Endpoints(EndpointsFact { service: service.into(), endpoints: endpoints.into_boxed_slice() })))
 }
 
-/// The address of an endpoint. Whether it is ready can be known without it.
+/// Returns the IP address of an endpoint, or warns if it has none. Its readiness is used in either case.
 fn address_of(
     address: wire::EndpointAddress,
     field: impl FnOnce() -> String,
@@ -70,7 +70,7 @@ fn address_of(
     match address {
         wire::EndpointAddress::Ip(address) => Some(address),
         wire::EndpointAddress::Other => {
-            let error = FieldError::about(field(), "is not an IP address; the endpoint counts all the same");
+            let error = FieldError::invalid(field(), "is not an IP address; the endpoint counts all the same");
             warnings.push(error.help("write an IP address, or a slice with `addressType: FQDN` for host names"));
             None
         }

@@ -1,7 +1,7 @@
 //! Parses `namespaceRules` and `reserveServiceNames` of a Domain.
 //!
-//! The parser never fails, because a Domain without this companion admits every name. A mistake becomes part of the
-//! fact, and what cannot be understood admits nothing.
+//! The parser never fails, because a Domain without this auxiliary object admits every name. Errors are stored in the
+//! result, and an invalid rule admits no name.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use serde::{Deserialize, de::IgnoredAny};
 use serde_json::value::RawValue;
 
 use super::{
-    companion::ParsedCompanion,
+    auxiliary::ParsedAuxiliary,
     field::{FieldError, Node},
     names::check_namespace,
     unknown::is_typo,
@@ -31,12 +31,12 @@ struct Rule {
     names: Vec<String>,
 }
 
-pub(super) fn parse(body: Node<'_>) -> ParsedCompanion {
+pub(super) fn parse(body: Node<'_>) -> ParsedAuxiliary {
     let (mut rules, mut errors) = (DomainRules::default(), Vec::new());
     for (field, value) in body.read::<Fields<'_>>("")?.iter().filter(|(_, value)| value.get() != "null") {
-        let misspelt = |meant| {
+        let misspelt = |intended| {
             FieldError::new(Reason::UnknownField, field, "is not a known field")
-                .help(format!("did you mean `{meant}`?"))
+                .help(format!("did you mean `{intended}`?"))
         };
         if field == RULES {
             rules.namespace_rules = Some(namespace_rules(Node(value.get()), &mut errors));
@@ -69,8 +69,11 @@ fn namespace_rules(list: Node<'_>, errors: &mut Vec<FieldError>) -> Vec<Namespac
         let (valid, invalid): (Vec<_>, Vec<_>) =
             names.into_iter().enumerate().partition(|(_, name)| NamespaceRule::expand(name, "a").is_some());
         errors.extend(invalid.into_iter().map(|(index, name)| {
-            FieldError::about(format!("{field}.names[{index}]"), format!("`{}` is not a name pattern", shorten(&name)))
-                .help("write a name such as shop.example.com, with `*.` only at the start; it may contain {namespace}")
+            FieldError::invalid(
+                format!("{field}.names[{index}]"),
+                format!("`{}` is not a name pattern", shorten(&name)),
+            )
+            .help("write a name such as shop.example.com, with `*.` only at the start; it may contain {namespace}")
         }));
         rules.push(NamespaceRule {
             namespace: namespace.into(),
@@ -80,7 +83,8 @@ fn namespace_rules(list: Node<'_>, errors: &mut Vec<FieldError>) -> Vec<Namespac
     rules
 }
 
-/// Finds the fields that `kubectl apply` has sent and the Domain lacks. An API server drops what its CRD does not declare.
+/// Finds the fields that `kubectl apply` has sent and the Domain lacks. An API server drops what its CRD does not
+/// declare.
 pub(super) fn pruned(body: Node<'_>) -> Vec<FieldError> {
     #[derive(Deserialize)]
     struct Object {

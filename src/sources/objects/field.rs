@@ -1,4 +1,4 @@
-//! Errors about fields, worded for the person who wrote them.
+//! Deserializes parts of an object, with user-facing errors that name the field.
 
 use mcdns_model::check::{Diagnostic, Reason, shorten};
 use serde::Deserialize;
@@ -12,7 +12,7 @@ pub(crate) struct FieldError {
     pub(super) field: String,
     /// One sentence without a full stop.
     pub(super) message: String,
-    /// What would be right.
+    /// How to fix the field.
     pub(super) help: Option<String>,
 }
 
@@ -40,7 +40,7 @@ impl FieldError {
     }
 
     /// A field with the wrong type or an invalid value.
-    pub(super) fn about(field: impl Into<String>, message: impl Into<String>) -> Self {
+    pub(super) fn invalid(field: impl Into<String>, message: impl Into<String>) -> Self {
         Self::new(Reason::InvalidField, field, message)
     }
 
@@ -51,7 +51,7 @@ impl FieldError {
         Self { reason: Reason::MissingField, field, message: "is missing".to_owned(), help }
     }
 
-    /// Adds what would be right.
+    /// Adds advice on how to fix the field.
     pub(super) fn help(mut self, help: impl Into<String>) -> Self {
         self.help = Some(help.into());
         self
@@ -68,20 +68,20 @@ impl FieldError {
         }
         if let Some(name) = text.strip_prefix("duplicate field `").and_then(|rest| rest.strip_suffix('`')) {
             push_segment(&mut field, name);
-            return Self::about(field, "appears twice").help("keep one of them");
+            return Self::invalid(field, "appears twice").help("keep one of them");
         }
         if text.starts_with("invalid length ") && text.contains("expected struct ") {
-            return Self::about(field, "must be a map of fields, not a list");
+            return Self::invalid(field, "must be a map of fields, not a list");
         }
         for start in ["invalid type: ", "invalid value: "] {
             let parts = text.strip_prefix(start).and_then(|rest| rest.rsplit_once(", expected "));
             if let Some((found, wanted)) = parts {
-                let wanted = in_words(wanted);
+                let wanted = describe_type(wanted);
                 let message = format!("must be {wanted}, not {}", shorten(found));
-                return Self { help: correction(found, wanted), ..Self::about(field, message) };
+                return Self { help: correction(found, wanted), ..Self::invalid(field, message) };
             }
         }
-        Self::about(field, shorten(text))
+        Self::invalid(field, shorten(text))
     }
 }
 
@@ -122,8 +122,8 @@ pub(super) fn push_segment(field: &mut String, key: &str) {
     field.push_str(key);
 }
 
-/// Translates serde's terms for people.
-fn in_words(wanted: &str) -> &str {
+/// Translates serde's type names into plain English.
+fn describe_type(wanted: &str) -> &str {
     match wanted {
         "i64" | "u64" | "i32" | "u32" => "a whole number",
         "a sequence" => "a list",
@@ -135,7 +135,7 @@ fn in_words(wanted: &str) -> &str {
 /// How to correct the value, if that can be guessed.
 fn correction(found: &str, wanted: &str) -> Option<String> {
     match wanted {
-        // Not with the value: what was written as `no` or `010` has become `false` and `8`.
+        // The help omits the value, because YAML has already turned `no` into `false` and `010` into `8`.
         "a string" if found.contains('`') => Some("put it in quotes".to_owned()),
         "a string" if !found.starts_with("map") && !found.starts_with("sequence") => Some("write a string".to_owned()),
         "a whole number" | "a boolean" if found.starts_with("string ") => {

@@ -65,7 +65,7 @@ struct Service {
 }
 
 impl Backend {
-    /// Returns what it forwards to; `None` if it leaves the requests to other rules.
+    /// Returns the Services that it forwards to; `None` if it leaves the requests to other rules.
     fn resolve(self, actions: &BTreeMap<&str, Option<HostBackends>>) -> Option<HostBackends> {
         let Service { name, port } =
             self.service.unwrap_or(Service { name: self.service_name, port: self.service_port });

@@ -1,7 +1,7 @@
-//! JSON files as slices of their text, each with its line.
+//! Splits a JSON file into objects, and finds their line numbers.
 //!
-//! Nothing is built here: the text is cut into objects, which are then parsed directly into slim types. This makes it
-//! possible to read 150 MB in seconds.
+//! No tree is built: the text is cut into objects, which are then parsed directly into the types of `wire.rs`. This
+//! makes it possible to read 150 MB in seconds.
 
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::value::RawValue;
@@ -25,10 +25,11 @@ fn syntax_error(text: &str, error: &serde_json::Error) -> SyntaxError {
     } else {
         message.rsplit_once(" at line ").map_or(&*message, |(message, _)| message)
     };
-    SyntaxError { line: small(error.line()), column: small(error.column()), message: message.to_owned() }
+    SyntaxError { line: saturate(error.line()), column: saturate(error.column()), message: message.to_owned() }
 }
 
-/// The items of a file that is one flawless List, as kubectl writes it. This takes one pass over the text instead of four.
+/// The items of a file that is one flawless List, as kubectl writes it. This takes one pass over the text instead of
+/// four.
 pub(super) fn plain_list(text: &str) -> Option<Vec<&str>> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -81,8 +82,7 @@ impl<'a> Lines<'a> {
         Self { text, at: 0, line: 1, converted }
     }
 
-    /// The line, from 1, on which `part` starts; `part` must be a slice of the text and come after those asked for
-    /// before.
+    /// Returns the line, from 1, on which `part` starts. Parts must be slices of the text, passed in order.
     pub(super) fn line_of(&mut self, part: &str) -> u32 {
         let offset = (part.as_ptr() as usize).wrapping_sub(self.text.as_ptr() as usize);
         if let Some((_, line)) = self.converted[..self.converted.partition_point(|(at, _)| *at <= offset)].last() {
@@ -90,7 +90,7 @@ impl<'a> Lines<'a> {
         }
         if let Some(between) = self.text.as_bytes().get(self.at..offset) {
             let newlines = super::newlines(between);
-            self.line = self.line.saturating_add(small(newlines));
+            self.line = self.line.saturating_add(saturate(newlines));
             self.at = offset;
         }
         self.line
@@ -98,7 +98,7 @@ impl<'a> Lines<'a> {
 }
 
 /// A line or column number, capped at `u32::MAX`.
-fn small(number: usize) -> u32 {
+fn saturate(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 

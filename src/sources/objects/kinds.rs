@@ -10,11 +10,11 @@ use mcdns_model::{
 };
 
 use super::{
+    auxiliary::{self, Auxiliary},
     builtin,
-    companion::{self, Companion},
-    facts::{Input, Parsed},
     field::{FieldError, Node},
     kubefed,
+    parser::{Input, Parsed},
     shapes::{self, Shape},
     traffic,
     unknown::is_typo,
@@ -39,7 +39,7 @@ pub static RESOURCES: &[ResourceType] = &[
         listing: Listing::SystemNamespace,
         written: Some(StandingKind::DomainAnnotations),
         install_help: INSTALL,
-        companion: Some(companion::DOMAIN_RULES),
+        auxiliary: Some(auxiliary::DOMAIN_RULES),
         ..row(ResourceKind::Domain, "domains", DNS_VERSIONS, kubefed::domain, shapes::DOMAIN)
     },
     ResourceType {
@@ -54,7 +54,7 @@ pub static RESOURCES: &[ResourceType] = &[
         role: Role::RequiredNames,
         written: Some(StandingKind::ServiceRecordStatus),
         install_help: INSTALL,
-        companion: Some(companion::SERVICE_POOLS),
+        auxiliary: Some(auxiliary::SERVICE_POOLS),
         ..row(
             ResourceKind::ServiceRecord,
             "servicednsrecords",
@@ -67,7 +67,7 @@ pub static RESOURCES: &[ResourceType] = &[
         role: Role::OptionalNames,
         written: Some(StandingKind::IngressRecordStatus),
         install_help: INSTALL,
-        companion: Some(companion::INGRESS_POOLS),
+        auxiliary: Some(auxiliary::INGRESS_POOLS),
         ..row(
             ResourceKind::IngressRecord,
             "ingressdnsrecords",
@@ -124,7 +124,7 @@ pub static RESOURCES: &[ResourceType] = &[
             shapes::FEDERATED,
         )
     },
-    // Readers of the host alone use the record's own status instead.
+    // Without access to members, the record's own status is used instead.
     ResourceType {
         watch: Watch::UnlessHostOnly,
         listing: Listing::Never,
@@ -137,18 +137,18 @@ pub static RESOURCES: &[ResourceType] = &[
         )
     },
     ResourceType {
-        companion: Some(companion::POLICY_STATUS),
+        auxiliary: Some(auxiliary::POLICY_STATUS),
         ..traffic_row(ResourceKind::TrafficPolicy, "trafficpolicies", traffic::policy, shapes::TRAFFIC_POLICY)
     },
     ResourceType {
         listing: Listing::SystemNamespace,
-        companion: Some(companion::DRAIN_STATUS),
+        auxiliary: Some(auxiliary::DRAIN_STATUS),
         ..traffic_row(ResourceKind::Drain, "drains", traffic::drain, shapes::DRAIN)
     },
     ResourceType {
         location: Location::Member,
         role: Role::RequiredTargets,
-        ..row(ResourceKind::Service, "services", &["v1"], builtin::load_balanced, shapes::BALANCED)
+        ..row(ResourceKind::Service, "services", &["v1"], builtin::load_balanced, shapes::LOAD_BALANCED)
     },
     ResourceType {
         location: Location::Member,
@@ -167,12 +167,12 @@ pub static RESOURCES: &[ResourceType] = &[
     },
     ResourceType {
         location: Location::Member,
-        companion: Some(companion::INGRESS_BACKENDS),
-        ..row(ResourceKind::Ingress, "ingresses", INGRESS_VERSIONS, builtin::load_balanced, shapes::BALANCED)
+        auxiliary: Some(auxiliary::INGRESS_BACKENDS),
+        ..row(ResourceKind::Ingress, "ingresses", INGRESS_VERSIONS, builtin::load_balanced, shapes::LOAD_BALANCED)
     },
     ResourceType {
         location: Location::MemberClusterScoped,
-        companion: Some(companion::NODE_NETWORKS),
+        auxiliary: Some(auxiliary::NODE_NETWORKS),
         ..row(ResourceKind::Node, "nodes", &["v1"], builtin::node, shapes::NODE)
     },
 ];
@@ -184,19 +184,19 @@ pub struct ResourceType {
     #[cfg_attr(clippy, deprecated = "the program uses `resource_kind`")]
     #[allow(deprecated, reason = "a released field")]
     pub kind: crate::compat::Kind,
-    /// The kind of the resources that its parser returns. It is no interface.
+    /// The kind of the resources that its parser returns. Not a stable API.
     #[doc(hidden)]
     pub resource_kind: ResourceKind,
     /// Supported values of `apiVersion`, preferred one first. Never empty.
     pub api_versions: &'static [&'static str],
     pub(super) plural: &'static str,
     pub(super) parser: fn(&mut Input<'_>) -> Parsed,
-    /// Set in the rows of discovery.
+    /// Set only for the resource types of discovery.
     pub(super) selection: Option<Selection>,
     /// Names the watch of a discovery row in reports and metrics; empty in other rows.
     pub(crate) watch_name: &'static str,
-    /// A second fact that its objects give.
-    pub(crate) companion: Option<Companion>,
+    /// The auxiliary object that is also parsed from each object.
+    pub(crate) auxiliary: Option<Auxiliary>,
     pub(crate) location: Location,
     pub(crate) role: Role,
     pub(super) watch: Watch,
@@ -276,7 +276,7 @@ const fn row(
         parser,
         selection: None,
         watch_name: "",
-        companion: None,
+        auxiliary: None,
         location: Location::Host,
         role: Role::OptionalTargets,
         watch: Watch::Always,
@@ -342,7 +342,7 @@ impl ResourceType {
 
     /// The names that its CRD in the host can have. The kinds of Argo CD and Karmada have none there.
     pub(crate) fn host_crds(&self) -> BTreeSet<String> {
-        let has_crd = self.is_in_host() && (!self.is_discovery() || self.gives(ResourceKind::FlomeshCluster));
+        let has_crd = self.is_in_host() && (!self.is_discovery() || self.produces(ResourceKind::FlomeshCluster));
         let versions = self.api_versions.iter().filter(|_| has_crd);
         versions.map(|version| format!("{}.{}", self.plural, group_of(version))).collect()
     }
@@ -352,9 +352,9 @@ impl ResourceType {
         ObjectKey { scope: scope.clone(), kind: self.resource_kind, namespace, name: name.into() }
     }
 
-    /// Whether its objects give resources of this kind.
-    pub(crate) fn gives(&self, kind: ResourceKind) -> bool {
-        self.resource_kind == kind || self.companion.as_ref().is_some_and(|companion| companion.kind == kind)
+    /// Whether parsing its objects produces resources of this kind.
+    pub(crate) fn produces(&self, kind: ResourceKind) -> bool {
+        self.resource_kind == kind || self.auxiliary.as_ref().is_some_and(|auxiliary| auxiliary.kind == kind)
     }
 
     /// Returns the path at which one-off commands list the preferred version in the host; `None` if they do not.
@@ -424,14 +424,14 @@ pub(super) enum Recognised {
     Known(&'static ResourceType),
     /// A supported kind in an unsupported version; the text lists the supported ones.
     OtherVersion(&'static ResourceType, String),
-    /// A misspelt kind, or no kind of a group that is ours; the text says what was probably meant.
+    /// A misspelt kind, or an unknown kind in an API group of mcdns, with a suggestion.
     Misspelt(String),
     /// An unsupported kind.
     Unknown,
 }
 
 /// Kinds that no other group has.
-const OURS_ALONE: [&str; 3] = ["ServiceDNSRecord", "IngressDNSRecord", "KubeFedCluster"];
+const UNIQUE_KINDS: [&str; 3] = ["ServiceDNSRecord", "IngressDNSRecord", "KubeFedCluster"];
 
 /// Finds the row for an object by group and kind.
 pub(super) fn recognise(api_version: &str, kind: &str) -> Recognised {
@@ -442,17 +442,17 @@ pub(super) fn recognise(api_version: &str, kind: &str) -> Recognised {
     if let Some(row) = rows().find(|row| row.api_versions.contains(&api_version)) {
         return Recognised::Known(row);
     }
-    // Other projects have kinds of the same names, but not in a group that is ours or nearly so.
-    let is_near = |row: &ResourceType| {
+    // Other projects use the same kind names, so only supported groups and their misspellings match.
+    let is_similar_group = |row: &ResourceType| {
         ["", "core", "apps"].contains(&group)
             || RESOURCES.iter().any(|other| other.is_in_group(group))
             || row.api_versions.iter().any(|version| is_typo(group, group_of(version)))
     };
-    if let Some(row) = rows().find(|row| is_near(row) || OURS_ALONE.contains(&kind)) {
+    if let Some(row) = rows().find(|row| is_similar_group(row) || UNIQUE_KINDS.contains(&kind)) {
         let supported: Vec<&str> = rows().flat_map(|row| row.api_versions).copied().collect();
         return Recognised::OtherVersion(row, supported.join(", "));
     }
-    if let Some(row) = RESOURCES.iter().find(|row| is_typo(kind, row.kind_name()) && is_near(row)) {
+    if let Some(row) = RESOURCES.iter().find(|row| is_typo(kind, row.kind_name()) && is_similar_group(row)) {
         return Recognised::Misspelt(format!("did you mean `{}`?", row.kind_name()));
     }
     // A dump of the host has reports, which are never input.
@@ -496,31 +496,35 @@ mod tests {
     }
 
     #[test]
-    fn misspelt_kinds_and_groups_are_told_from_those_of_others() {
+    fn misspellings_are_distinguished_from_kinds_of_other_projects() {
         let text = |api_version: &str, kind: &str| match recognise(api_version, kind) {
             Recognised::Known(known) => format!("{:?}", known.resource_kind),
             Recognised::OtherVersion(_, readable) => format!("write {readable}"),
-            Recognised::Misspelt(meant) => meant,
+            Recognised::Misspelt(intended) => intended,
             Recognised::Unknown => "unknown".to_owned(),
         };
-        let ours = "multiclusterdns.kubefed.io/v1alpha1";
-        assert_eq!(text(ours, "ServiceDNSRecord"), "ServiceRecord");
-        assert_eq!(text(ours, "ServiceDNSRecrd"), "did you mean `ServiceDNSRecord`?");
-        assert_eq!(text(ours, "Zone"), "known kinds: Domain, ServiceDNSRecord, IngressDNSRecord, DNSEndpoint");
-        assert_eq!(text("multiclusterdns.kubefd.io/v1alpha1", "ServiceDNSRecord"), format!("write {ours}"));
-        assert_eq!(text("v1alpha1", "IngressDNSRecord"), format!("write {ours}"));
-        for (api_version, kind, meant) in [
+        let dns_version = "multiclusterdns.kubefed.io/v1alpha1";
+        assert_eq!(text(dns_version, "ServiceDNSRecord"), "ServiceRecord");
+        assert_eq!(text(dns_version, "ServiceDNSRecrd"), "did you mean `ServiceDNSRecord`?");
+        assert_eq!(text(dns_version, "Zone"), "known kinds: Domain, ServiceDNSRecord, IngressDNSRecord, DNSEndpoint");
+        assert_eq!(text("multiclusterdns.kubefd.io/v1alpha1", "ServiceDNSRecord"), format!("write {dns_version}"));
+        assert_eq!(text("v1alpha1", "IngressDNSRecord"), format!("write {dns_version}"));
+        for (api_version, kind, intended) in [
             ("externaldns.k8s.io/v1alpha1", "DnsEndpoints", "did you mean `DNSEndpoint`?"),
             ("core.kubefed.io/v1beta1", "KubefedCluster", "did you mean `KubeFedCluster`?"),
             ("mcdns.io/v1alpha1", "TraficPolicy", "did you mean `TrafficPolicy`?"),
             ("mcdns.io/v1alpha1", "HealthCheck", "known kinds: TrafficPolicy, Drain"),
-            (ours, "TrafficPolicy", "write mcdns.io/v1alpha1"),
+            (dns_version, "TrafficPolicy", "write mcdns.io/v1alpha1"),
             ("v1", "service", "did you mean `Service`?"),
             ("core/v1", "Service", "write v1"),
-            ("core.kubefed.io/v1beta1", "Domain", &format!("write {ours}")),
-            ("external-dns.k8s.io/v1alpha1", "DNSEndpoint", &format!("write {ours}, externaldns.k8s.io/v1alpha1")),
+            ("core.kubefed.io/v1beta1", "Domain", &format!("write {dns_version}")),
+            (
+                "external-dns.k8s.io/v1alpha1",
+                "DNSEndpoint",
+                &format!("write {dns_version}, externaldns.k8s.io/v1alpha1"),
+            ),
         ] {
-            assert_eq!(text(api_version, kind), meant);
+            assert_eq!(text(api_version, kind), intended);
         }
         for (group, kind) in [
             ("example.com/v1", "Domain"),

@@ -14,9 +14,9 @@ use mcdns_model::{
 
 use super::{
     domain_rules,
-    facts::{Input, Parsed, load_balancer, shared, time},
     field::FieldError,
     names::check_namespace,
+    parser::{Input, Parsed, load_balancer, optional_text, time},
     unknown::is_typo,
     wire,
 };
@@ -52,13 +52,13 @@ pub(super) fn cluster(input: &mut Input<'_>) -> Parsed {
         for (field, text, known) in
             [("type", condition.kind.as_str(), ["Ready", "Offline"]), ("status", status, ["True", "False"])]
         {
-            if let Some(meant) = known.into_iter().find(|known| is_typo(text, known)) {
+            if let Some(intended) = known.into_iter().find(|known| is_typo(text, known)) {
                 let error = FieldError::new(
                     Reason::IneffectiveField,
                     format!("status.conditions[{index}].{field}"),
                     format!("`{text}` has no effect"),
                 );
-                input.warnings.push(error.help(format!("did you mean `{meant}`?")));
+                input.warnings.push(error.help(format!("did you mean `{intended}`?")));
             }
         }
     }
@@ -72,31 +72,31 @@ pub(super) fn cluster(input: &mut Input<'_>) -> Parsed {
                 _ => ConditionStatus::Unknown,
             },
             since: time(since, &format!("status.conditions[{index}].lastTransitionTime"), input.warnings),
-            reason: found.reason.as_ref().and_then(shared),
+            reason: found.reason.as_ref().and_then(optional_text),
         })
     };
     let unreadable = Unreadable::BY_KIND.iter().filter_map(|&(kind, condition)| {
-        let told = |one: &&wire::Condition<'_>| {
+        let is_true = |one: &&wire::Condition<'_>| {
             one.kind.as_str() == condition && one.status.as_ref().is_some_and(|status| status.as_str() == "True")
         };
-        let text = |text: &Option<wire::Text<'_>>| text.as_ref().and_then(shared).unwrap_or_default();
-        let found = conditions.iter().find(told)?;
+        let text = |text: &Option<wire::Text<'_>>| text.as_ref().and_then(optional_text).unwrap_or_default();
+        let found = conditions.iter().find(is_true)?;
         Some((kind, Unreadable { reason: text(&found.reason), message: text(&found.message) }))
     });
     let unreadable = unreadable.collect();
     Ok(Some(Resource::Cluster(Box::new(ClusterFact {
         ready: condition("Ready"),
         offline: condition("Offline"),
-        region: status.region.as_ref().and_then(shared),
+        region: status.region.as_ref().and_then(optional_text),
         availability_zones: status.zones.unwrap_or_default().iter().map(|zone| zone.as_str().into()).collect(),
         unreadable,
         ..cluster_metadata(input)
     }))))
 }
 
-/// Returns a cluster with what the labels and annotations of its inventory entry say.
+/// Returns a cluster with the fields that come from labels and annotations.
 pub(super) fn cluster_metadata(input: &Input<'_>) -> ClusterFact {
-    // Any reason that a person writes there, except for the word that means the opposite.
+    // Any value except `false` cordons the cluster, so the value can state a reason.
     let cordon = input.meta.annotations.as_ref().and_then(|annotations| annotations.cordon.as_deref());
     ClusterFact {
         cordoned: cordon.is_some_and(|value| value != "false"),
@@ -173,7 +173,7 @@ pub(super) fn dns_endpoint(input: &mut Input<'_>) -> Parsed {
                 Entry::Occupied(entry) => {
                     let field = format!("spec.endpoints[{index}].providerSpecific[{position}]");
                     let message = format!("`{}` is set twice; the first value is used", shorten(entry.key()));
-                    input.warnings.push(FieldError::about(field, message).help("keep one of them"));
+                    input.warnings.push(FieldError::invalid(field, message).help("keep one of them"));
                 }
             }
         }
@@ -204,7 +204,7 @@ pub(super) fn selector(path: &str, selector: wire::Selector<'_>) -> Result<Label
             other => {
                 let message = format!("\"{}\" is not a valid operator", shorten(other));
                 return Err(
-                    FieldError::about(field("operator"), message).help("write In, NotIn, Exists or DoesNotExist")
+                    FieldError::invalid(field("operator"), message).help("write In, NotIn, Exists or DoesNotExist")
                 );
             }
         };
@@ -212,11 +212,11 @@ pub(super) fn selector(path: &str, selector: wire::Selector<'_>) -> Result<Label
         let wants_values = matches!(operator, LabelOperator::In | LabelOperator::NotIn);
         if wants_values && values.is_empty() {
             let message = format!("{} needs at least one value", requirement.operator.as_str());
-            return Err(FieldError::about(field("values"), message).help("add the values, or use Exists"));
+            return Err(FieldError::invalid(field("values"), message).help("add the values, or use Exists"));
         }
         if !wants_values && !values.is_empty() {
             let message = format!("{} takes no values", requirement.operator.as_str());
-            return Err(FieldError::about(field("values"), message).help("leave `values` out, or use In or NotIn"));
+            return Err(FieldError::invalid(field("values"), message).help("leave `values` out, or use In or NotIn"));
         }
         requirements.push(LabelRequirement { key: requirement.key, operator, values });
     }

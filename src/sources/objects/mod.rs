@@ -1,31 +1,31 @@
-//! Kubernetes objects in files, as facts.
+//! Parses Kubernetes objects, from files or API servers, into the resources of the model.
 //!
 //! ```text
-//!   text ──► documents ──► objects of Lists ──► what is it? ──► metadata ──► slim type ──► Resource
+//!   text ──► documents ──► objects of Lists ──► kind lookup ──► metadata ──► wire type ──► Resource
 //!            (syntax:       (each with its       (unknown:       (label,
 //!             whole file)    line)                counted)        deleted)
 //! ```
 //!
-//! A text that is not valid YAML or JSON is refused as a whole ([`SyntaxError`]): nobody knows what its objects would
-//! have been. Every other error concerns a single object, which is left out with a finding that names file, line,
-//! object, field and what would be right; its key is reported, so that a caller can keep the last good state. Unknown
-//! fields are reported as warnings, except in a TrafficPolicy or a Drain, which they make invalid.
+//! A text that is not valid YAML or JSON is refused as a whole ([`SyntaxError`]): its objects cannot be identified.
+//! Every other error concerns a single object, which is left out with a finding that names file, line, object, field
+//! and the fix; its key is reported, so that a caller can keep the last good state. Unknown fields are reported as
+//! warnings, except in a TrafficPolicy or a Drain, which they make invalid.
 
 mod advice;
+pub(crate) mod api_object;
+mod auxiliary;
 mod builtin;
-mod companion;
 mod discovery;
 mod domain_rules;
-mod facts;
 mod field;
 mod ingress;
 mod json;
 mod kinds;
 mod kubefed;
 mod names;
-pub(crate) mod one;
+mod parser;
+mod rbac;
 mod reader;
-mod rights;
 mod shapes;
 mod stamp;
 pub(crate) mod traffic;
@@ -46,8 +46,8 @@ pub use discovery::{DiscoveryResource, discovery_resources};
 pub(crate) use kinds::{Location, Role};
 pub use kinds::{RESOURCES, ResourceType};
 
-pub(crate) use one::{One, read_one, reported_pools};
-pub use rights::{Rights, enabled_sources, source_names};
+pub(crate) use api_object::{ParsedObject, parse_object, reported_pools};
+pub use rbac::{Rights, enabled_sources, source_names};
 
 pub(crate) use unknown::is_typo;
 
@@ -90,25 +90,25 @@ pub struct SyntaxError {
 
 /// A [`SyntaxError`] and how to fix it.
 #[derive(Debug)]
-pub(crate) struct Refusal {
+pub(crate) struct FileError {
     pub(crate) error: SyntaxError,
     pub(crate) help: &'static str,
 }
 
-impl From<SyntaxError> for Refusal {
+impl From<SyntaxError> for FileError {
     fn from(error: SyntaxError) -> Self {
         Self { error, help: "fix the file" }
     }
 }
 
-impl From<DecodeError> for Refusal {
+impl From<DecodeError> for FileError {
     fn from(error: DecodeError) -> Self {
         let error = SyntaxError { line: error.line, column: 0, message: error.to_string() };
         Self { error, help: "save the file as UTF-8" }
     }
 }
 
-/// What a file holds.
+/// The parsed content of a file.
 pub(crate) enum FileContent {
     /// Nothing but white space.
     Blank,
@@ -136,8 +136,8 @@ pub(crate) struct FileObjects {
 
     /// Objects whose previous version, if any, should stay: invalid ones, which are left out, and those that lack
     /// records because a field is misspelt.
-    pub(crate) wrong: BTreeSet<ObjectKey>,
-    /// True if something is so wrong that nobody knows which object it is.
+    pub(crate) invalid: BTreeSet<ObjectKey>,
+    /// True if an invalid object could not be identified.
     pub(crate) has_nameless: bool,
     /// Objects of unsupported kinds, counted by `apiVersion/kind`.
     pub(crate) ignored: BTreeMap<String, u64>,
@@ -161,7 +161,7 @@ pub(crate) fn read_file(
     context: &Context<'_>,
     discovery: &[DiscoveryResource],
     annotation_prefix: Option<&str>,
-) -> Result<FileContent, Refusal> {
+) -> Result<FileContent, FileError> {
     let (text, undecodable) = match decode(octets) {
         Ok(text) => (text, None),
         Err(error) => (Cow::Owned(String::from_utf8_lossy(&transcode(octets)?).into_owned()), Some(error)),
@@ -179,11 +179,11 @@ pub(crate) fn read_file(
         _ => yaml::convert(&text),
     };
     // Invalid octets do no harm in comments.
-    let is_harmed = || converted.as_ref().map_or(true, |yaml| yaml.json.contains(char::REPLACEMENT_CHARACTER));
-    if let Some(error) = undecodable.filter(|_| is_harmed()) {
+    let is_corrupted = || converted.as_ref().map_or(true, |yaml| yaml.json.contains(char::REPLACEMENT_CHARACTER));
+    if let Some(error) = undecodable.filter(|_| is_corrupted()) {
         return Err(error.into());
     }
-    let converted = converted.map_err(|refusal| Refusal {
+    let converted = converted.map_err(|refusal| FileError {
         help: advice::advice(&text, &refusal.error).unwrap_or(refusal.help),
         ..refusal
     })?;
@@ -239,7 +239,7 @@ fn selects<'a>(selector: &LabelSelector, label: impl Fn(&str) -> Option<&'a str>
 }
 
 /// True for an object that is ignored because it is being deleted.
-fn is_leaving(resource: &ResourceType, meta: &wire::Meta<'_>) -> bool {
+fn is_terminating(resource: &ResourceType, meta: &wire::Meta<'_>) -> bool {
     meta.deletion_timestamp.is_some() && !resource.read_while_terminating
 }
 

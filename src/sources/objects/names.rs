@@ -42,5 +42,5 @@ fn check(field: &str, text: &str, what: &str, dots: bool) -> Result<(), FieldErr
         let others = if dots { "digits, dots" } else { "digits" };
         format!("write at most {longest} lower-case letters, {others} and inner hyphens")
     };
-    Err(FieldError::about(field, format!("`{}` cannot be {what}", shorten(text))).help(help))
+    Err(FieldError::invalid(field, format!("`{}` cannot be {what}", shorten(text))).help(help))
 }

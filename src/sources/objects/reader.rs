@@ -13,13 +13,13 @@ use serde_json::value::RawValue;
 
 use super::{
     Context, DiscoveryResource, FileContent, FileObjects, Location, ResourceType,
-    companion::Reading,
-    duplicate, facts,
+    auxiliary::ReadFrom,
+    duplicate,
     field::{FieldError, Node},
-    is_leaving, json,
+    is_terminating, json,
     kinds::{Recognised, recognise},
     names::check_key,
-    part, selects,
+    parser, part, selects,
     shapes::{self, Shape},
     unknown::{is_typo, unknown_fields},
     wire,
@@ -86,11 +86,11 @@ impl Reader<'_> {
             return;
         }
         if !text.starts_with('{') {
-            return self.wrong("object", line, no_object());
+            return self.report_unidentified("object", line, not_an_object());
         }
         let raw: json::Parts<'_> = match Node(text).read_fast("") {
             Ok(parts) => parts,
-            Err(error) => return self.wrong("object", line, error),
+            Err(error) => return self.report_unidentified("object", line, error),
         };
         let parts = Parts { api_version: part(raw.api_version), kind: part(raw.kind), metadata: part(raw.metadata) };
         let Some((api_version, kind)) = self.identity(&parts, inherited, line) else { return };
@@ -106,14 +106,14 @@ impl Reader<'_> {
                 if raw.items.is_some() {
                     self.diagnostics.push(self.warning(line, error).about(shorten(&kind)));
                 } else {
-                    self.wrong(&shorten(&kind), line, error);
+                    self.report_unidentified(&shorten(&kind), line, error);
                 }
             }
             let element = kind.strip_suffix("List").unwrap_or_default();
             let items = raw.items.map_or("[]", RawValue::get);
             let elements = if items == "null" { Some(Vec::new()) } else { json::elements(items) };
             let Some(elements) = elements.filter(|_| depth < MAX_LISTS) else {
-                return self.wrong(&kind, line, not_a_list(depth));
+                return self.report_unidentified(&kind, line, not_a_list(depth));
             };
             let inherited = (!element.is_empty()).then_some(Inherited { api_version: &api_version, kind: element });
             for element in elements {
@@ -124,7 +124,7 @@ impl Reader<'_> {
         self.object(&api_version, &kind, parts.metadata, Node(text), line);
     }
 
-    /// `apiVersion` and `kind`; `None` after a finding.
+    /// Returns `apiVersion` and `kind`, or reports a finding and returns `None`.
     fn identity(&mut self, parts: &Parts<'_>, inherited: Option<Inherited<'_>>, line: u32) -> Option<(String, String)> {
         let part = |node: Option<Node<'_>>, field: &str, inherited: Option<&str>| match node {
             Some(node) => node.read_fast::<wire::Text<'_>>(field).map(|text| text.as_str().to_owned()),
@@ -136,12 +136,16 @@ impl Reader<'_> {
             (Ok(api_version), Ok(kind)) => Some((api_version, kind)),
             (Err(_), Ok(kind)) if kind == "List" && parts.api_version.is_none() => Some((String::new(), kind)),
             (Err(error), Ok(kind)) => {
-                self.wrong(&shorten(&kind), line, error);
+                self.report_unidentified(&shorten(&kind), line, error);
                 None
             }
             (_, Err(error)) => {
                 let help = "every object needs apiVersion and kind; files without objects do not belong here";
-                self.wrong("object", line, if error.reason == Reason::MissingField { error.help(help) } else { error });
+                self.report_unidentified(
+                    "object",
+                    line,
+                    if error.reason == Reason::MissingField { error.help(help) } else { error },
+                );
                 None
             }
         }
@@ -152,11 +156,11 @@ impl Reader<'_> {
         let recognised = recognise(api_version, kind);
         let is_discovered = self.discovered(api_version, kind, &recognised, metadata, body, line);
         let known = match recognised {
-            Recognised::Known(known) if is_discovered && !self.belongs(known) => return,
+            Recognised::Known(known) if is_discovered && !self.is_in_scope(known) => return,
             Recognised::Unknown if is_discovered => return,
             Recognised::Known(known) => known,
             Recognised::OtherVersion(known, readable) => {
-                return self.unsupported(
+                return self.report_version(
                     known,
                     self.context.selector,
                     api_version,
@@ -165,8 +169,8 @@ impl Reader<'_> {
                     line,
                 );
             }
-            Recognised::Misspelt(meant) => {
-                return self.misspelt(api_version, kind, meant, &readable_meta(metadata), line);
+            Recognised::Misspelt(hint) => {
+                return self.misspelt(api_version, kind, hint, &readable_meta(metadata), line);
             }
             Recognised::Unknown => {
                 let name = format!("{}/{}", shorten(api_version), shorten(kind));
@@ -174,11 +178,11 @@ impl Reader<'_> {
                 return;
             }
         };
-        self.supported(known, self.context.selector, known.shape, metadata, body, line);
+        self.read_supported(known, self.context.selector, known.shape, metadata, body, line);
     }
 
-    /// Reports an object in a version that cannot be read, if it would count. `readable` lists the versions that can.
-    fn unsupported(
+    /// Reports a selected object whose API version is unsupported. `readable` lists the supported versions.
+    fn report_version(
         &mut self,
         known: &ResourceType,
         selector: &LabelSelector,
@@ -187,7 +191,7 @@ impl Reader<'_> {
         meta: &wire::Meta<'_>,
         line: u32,
     ) {
-        if !counts(known, selector, meta) {
+        if !is_selected(known, selector, meta) {
             return;
         }
         let key = self.key(known, meta);
@@ -198,16 +202,16 @@ impl Reader<'_> {
             .help(format!("write one of: {readable}"))
             .with_subject(&key);
         self.diagnostics.push(finding);
-        self.content.wrong.insert(key);
+        self.content.invalid.insert(key);
     }
 
-    /// Reports an object whose kind does not exist. `meant` says what was probably meant.
-    fn misspelt(&mut self, api_version: &str, kind: &str, meant: String, meta: &wire::Meta<'_>, line: u32) {
+    /// Reports an object whose kind does not exist, with `hint` as the help.
+    fn misspelt(&mut self, api_version: &str, kind: &str, hint: String, meta: &wire::Meta<'_>, line: u32) {
         let name = [&meta.namespace, &meta.name].map(|part| part.as_ref().map(wire::Text::as_str));
         let name: Vec<&str> = name.into_iter().flatten().collect();
         let error =
             FieldError::new(Reason::UnknownKind, "kind", format!("there is no such kind in {}", shorten(api_version)));
-        let finding = self.finding(line, error.help(meant));
+        let finding = self.finding(line, error.help(hint));
         self.diagnostics.push(match name[..] {
             [namespace, name] => finding.with_subject(ObjectRef::UnknownKind {
                 kind: shorten(kind).into(),
@@ -218,8 +222,8 @@ impl Reader<'_> {
         self.content.has_nameless = true;
     }
 
-    /// Reads an object through one row, and checks its fields against `shape`.
-    fn supported(
+    /// Parses an object as one resource type, and checks its fields against `shape`.
+    fn read_supported(
         &mut self,
         known: &ResourceType,
         selector: &LabelSelector,
@@ -231,19 +235,19 @@ impl Reader<'_> {
         let kind = known.kind_name();
         let meta: wire::Meta<'_> = match metadata.map(|node| node.read_fast("metadata")).transpose() {
             Ok(meta) => meta.unwrap_or_default(),
-            Err(error) => return self.wrong(kind, line, error),
+            Err(error) => return self.report_unidentified(kind, line, error),
         };
         let key = self.key(known, &meta);
-        // Checked first, because a misspelt label can be why the object does not count.
-        let mut minor = metadata.map(|node| unknown_fields(shapes::METADATA, node, "metadata")).unwrap_or_default();
-        if !counts(known, selector, &meta) {
-            minor.extend(miscased_label(known, selector, &meta));
+        // Checked first, because a misspelt label can be why the object is not selected.
+        let mut warnings = metadata.map(|node| unknown_fields(shapes::METADATA, node, "metadata")).unwrap_or_default();
+        if !is_selected(known, selector, &meta) {
+            warnings.extend(miscased_label(known, selector, &meta));
             if meta.labels.is_none() {
-                minor.extend(unknown_fields(shape, body, ""));
+                warnings.extend(unknown_fields(shape, body, ""));
             }
-            return self.warn(&key, line, minor);
+            return self.warn(&key, line, warnings);
         }
-        if !self.belongs(known) {
+        if !self.is_in_scope(known) {
             return self.misplaced(known, key, line);
         }
         let mut unknown = unknown_fields(shape, body, "").into_iter();
@@ -251,27 +255,27 @@ impl Reader<'_> {
         // Without its misspelt field, a policy could send traffic to a standby, and a Drain could move every record.
         let misspelt = known.is_traffic().then(|| unknown.next()).flatten();
         let misspelt = misspelt.map(|error| FieldError { message: "is not a known field".to_owned(), ..error });
-        minor.extend(unknown);
-        let companion = known.companion.as_ref().filter(|companion| companion.reading == Reading::Everywhere);
+        warnings.extend(unknown);
+        let auxiliary = known.auxiliary.as_ref().filter(|auxiliary| auxiliary.read_from == ReadFrom::Everywhere);
         let name = meta.name.as_ref().map_or("", wire::Text::as_str);
         if name.is_empty() {
-            self.wrong(kind, line, FieldError::missing("metadata.name"));
+            self.report_unidentified(kind, line, FieldError::missing("metadata.name"));
         } else if let Err(error) = check_key(&key, name) {
             self.diagnostics.push(self.finding(line, error).with_subject(&key));
             // Its previous version has another key.
             self.content.has_nameless = true;
         } else {
-            let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
-            match misspelt.map_or_else(|| known.parse(&key, &meta, body, self.annotation_prefix, &mut minor), Err) {
+            let created = parser::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut warnings);
+            match misspelt.map_or_else(|| known.parse(&key, &meta, body, self.annotation_prefix, &mut warnings), Err) {
                 Err(error) => {
                     self.diagnostics.push(self.finding(line, error).with_subject(&key));
-                    self.content.wrong.insert(key.clone());
-                    self.content.wrong.extend(companion.map(|companion| companion.key(&key)));
+                    self.content.invalid.insert(key.clone());
+                    self.content.invalid.extend(auxiliary.map(|auxiliary| auxiliary.key(&key)));
                 }
                 Ok(None) => {}
                 Ok(Some(resource)) => {
                     if has_unknown && !known.is_discovery() && lacks_records(&resource) {
-                        self.content.wrong.insert(key.clone());
+                        self.content.invalid.insert(key.clone());
                     }
                     let object = Object {
                         resource,
@@ -279,26 +283,26 @@ impl Reader<'_> {
                         object_generation: meta.generation,
                         uid: meta.uid.as_ref().map(|uid| uid.as_str().into()),
                         origin: Some(Origin { file: self.context.file.clone(), line }),
-                        ttl: super::ttl::annotated(key.kind, &meta, &mut minor),
+                        ttl: super::ttl::annotated(key.kind, &meta, &mut warnings),
                         allows_unready: meta.allows_unready(key.kind),
-                        views: super::views::annotated(key.kind, &meta, &mut minor),
+                        views: super::views::annotated(key.kind, &meta, &mut warnings),
                         sharing: None,
                     };
                     // Files need not have a valid spec for an Ingress or a Node.
-                    if let Some(companion) = companion
-                        && let Ok(Some(resource)) = (companion.parser)(body)
+                    if let Some(auxiliary) = auxiliary
+                        && let Ok(Some(resource)) = (auxiliary.parser)(body)
                     {
                         let second = Object { origin: object.origin.clone(), ..Object::new(resource) };
-                        self.content.objects.push((companion.key(&key), Arc::new(second)));
+                        self.content.objects.push((auxiliary.key(&key), Arc::new(second)));
                     }
                     self.content.objects.push((key.clone(), Arc::new(object)));
                 }
             }
         }
-        self.warn(&key, line, minor);
+        self.warn(&key, line, warnings);
     }
 
-    /// Tells what is wrong about an object and costs no more than itself.
+    /// Reports field errors that do not invalidate the object.
     fn warn(&mut self, key: &ObjectKey, line: u32, errors: Vec<FieldError>) {
         for error in errors {
             self.diagnostics.push(self.warning(line, error).with_subject(key));
@@ -328,7 +332,7 @@ impl Reader<'_> {
         FileContent::Objects(self.content, self.diagnostics.finish())
     }
 
-    fn belongs(&self, known: &ResourceType) -> bool {
+    fn is_in_scope(&self, known: &ResourceType) -> bool {
         known.is_in_host() == matches!(self.context.scope, Scope::Host)
     }
 
@@ -356,8 +360,8 @@ impl Reader<'_> {
         known.key(self.context.scope, shared, name)
     }
 
-    /// Notes what is so wrong that it has no key.
-    fn wrong(&mut self, object: &str, line: u32, error: FieldError) {
+    /// Reports an invalid object whose key cannot be determined.
+    fn report_unidentified(&mut self, object: &str, line: u32, error: FieldError) {
         let finding = self.finding(line, error).about(object);
         self.diagnostics.push(finding);
         self.content.has_nameless = true;
@@ -368,29 +372,29 @@ impl Reader<'_> {
     }
 }
 
-/// The metadata of an object that is left out anyway, of which the name is enough.
+/// Parses metadata on a best-effort basis, to name a skipped object in a finding.
 fn readable_meta(metadata: Option<Node<'_>>) -> wire::Meta<'_> {
     metadata.and_then(|node| node.read_fast("metadata").ok()).unwrap_or_default()
 }
 
 /// True for an object that takes effect: not being deleted, and selected if its kind requires that.
-fn counts(known: &ResourceType, selector: &LabelSelector, meta: &wire::Meta<'_>) -> bool {
+fn is_selected(known: &ResourceType, selector: &LabelSelector, meta: &wire::Meta<'_>) -> bool {
     let label = |key: &str| meta.labels.as_ref()?.value(key);
     let needs_label = known.location == Location::Member || known.selection.is_some();
-    !is_leaving(known, meta) && (!needs_label || selects(selector, label))
+    !is_terminating(known, meta) && (!needs_label || selects(selector, label))
 }
 
 /// Finds a label that the selector rejects only for the case of its value, such as `"True"`.
 fn miscased_label(known: &ResourceType, selector: &LabelSelector, meta: &wire::Meta<'_>) -> Option<FieldError> {
-    let whose = if known.is_discovery() { "discovery" } else { "member" };
+    let selector_name = if known.is_discovery() { "discovery" } else { "member" };
     // That label has checks of its own.
     let requirements = selector.requirements.iter().filter(|one| !known.is_discovery() || one.key != PUBLISH_LABEL);
     requirements.filter(|requirement| requirement.operator == LabelOperator::In).find_map(|requirement| {
         let value = meta.labels.as_ref()?.value(&requirement.key)?;
-        let meant = requirement.values.iter().find(|meant| *meant != value && meant.eq_ignore_ascii_case(value))?;
-        let message = format!("`{value}` does not match the {whose} selector, so the object is ignored");
+        let hint = requirement.values.iter().find(|hint| *hint != value && hint.eq_ignore_ascii_case(value))?;
+        let message = format!("`{value}` does not match the {selector_name} selector, so the object is ignored");
         let error = FieldError::new(Reason::IneffectiveField, format!("metadata.labels[{}]", requirement.key), message);
-        Some(error.help(format!("did you mean `{meant}`?")))
+        Some(error.help(format!("did you mean `{hint}`?")))
     })
 }
 
@@ -407,15 +411,15 @@ fn lacks_records(resource: &Resource) -> bool {
     }
 }
 
-fn no_object() -> FieldError {
+fn not_an_object() -> FieldError {
     FieldError::new(Reason::NotAnObject, "", "is not a Kubernetes object")
         .help("write a map with apiVersion, kind and metadata")
 }
 
 fn not_a_list(depth: usize) -> FieldError {
     if depth >= MAX_LISTS {
-        FieldError::about("items", format!("Lists are nested more than {MAX_LISTS} deep"))
+        FieldError::invalid("items", format!("Lists are nested more than {MAX_LISTS} deep"))
     } else {
-        FieldError::about("items", "must be a list").help("write a list of objects")
+        FieldError::invalid("items", "must be a list").help("write a list of objects")
     }
 }

@@ -31,7 +31,7 @@ impl Shape {
     }
 }
 
-/// An object with these fields beside the common ones. [`METADATA`] is checked separately.
+/// An object with these fields and the common fields. [`METADATA`] is checked separately.
 macro_rules! object {
     ($($field:expr),*) => { Only(&[("apiVersion", Any), ("kind", Any), ("metadata", Any), $($field),*]) };
 }
@@ -121,7 +121,7 @@ const SELECTOR: Shape =
     Only(&[("matchLabels", Any), ("matchExpressions", Only(&[("key", Any), ("operator", Any), ("values", Any)]))]);
 
 pub(super) const SERVICE_STATUS: Shape =
-    object![("clusterStatus", Only(&[("clusterName", Any), ("status", BALANCED_STATUS)]))];
+    object![("clusterStatus", Only(&[("clusterName", Any), ("status", LOAD_BALANCED_STATUS)]))];
 
 pub(super) const TRAFFIC_POLICY: Shape = object![("spec", TRAFFIC_POLICY_SPEC), ("status", Any)];
 const TRAFFIC_POLICY_SPEC: Shape = Only(&[
@@ -162,8 +162,8 @@ const DRAIN_SPEC: Shape =
     Only(&[("cluster", Any), ("to", Any), ("namespaces", Any), ("records", Any), ("over", Any), ("ttl", Any)]);
 
 /// A Service or an Ingress.
-pub(super) const BALANCED: Shape = object![("spec", Any), ("status", BALANCED_STATUS)];
-const BALANCED_STATUS: Shape =
+pub(super) const LOAD_BALANCED: Shape = object![("spec", Any), ("status", LOAD_BALANCED_STATUS)];
+const LOAD_BALANCED_STATUS: Shape =
     Including(&[("loadBalancer", Including(&[("ingress", Including(&[("ip", Any), ("hostname", Any)]))]))]);
 
 pub(super) const ENDPOINTS: Shape =

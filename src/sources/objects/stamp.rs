@@ -13,7 +13,7 @@ use super::{field::Node, wire};
 /// Returns the stamp of an object. An invalid one counts as missing, and the leader of a linked site replaces it.
 pub(super) fn annotated(meta: &wire::Meta<'_>, metadata: Node<'_>) -> Option<Arc<Sharing>> {
     let stamp: Stamp = serde_json::from_str(meta.annotations.as_ref()?.stamp.as_ref()?).ok()?;
-    // No edit could beat a version at the end of the range.
+    // Reject a version at the end of the range, which no later edit could exceed.
     (stamp.next_version() < i64::MAX)
         .then(|| Arc::new(Sharing { stamp: Some(stamp), edited: last_edit(metadata), ..Sharing::default() }))
 }

@@ -1,4 +1,4 @@
-//! Tables of objects: the facts of valid ones, and the findings about invalid ones.
+//! Table-driven tests of parsing valid and invalid objects.
 
 use mcdns_core::model::{Fact, Routing, Scope, unpack_endpoints};
 use serde_json::{Value, json};
@@ -29,7 +29,7 @@ fn fact(content: &Content) -> String {
     format!("{:?}", content.objects[0].1.fact)
 }
 
-pub(super) fn complaints(content: &Content) -> Vec<String> {
+pub(super) fn finding_texts(content: &Content) -> Vec<String> {
     content.findings.iter().map(ToString::to_string).collect()
 }
 
@@ -46,7 +46,7 @@ pub(super) const META: &str = "metadata: {name: web, namespace: shop}\n";
 const MANAGED: &str = "metadata: {name: web, namespace: shop, labels: {kubefed.io/managed: \"true\"}}\n";
 
 #[test]
-fn a_list_reads_the_same_alone_and_beside_another_document() {
+fn a_list_parses_the_same_with_and_without_another_document() {
     let domain = yaml_value(&format!("{DNS}kind: Domain\n{META}domain: example.com\n"));
     let list = |items: Value| json!({"apiVersion": "v1", "kind": "List", "metadata": {}, "items": items});
     for value in [
@@ -58,15 +58,15 @@ fn a_list_reads_the_same_alone_and_beside_another_document() {
         json!({"apiVersion": "v1", "kind": "List", "items": [domain], "item": []}),
         json!(["v1", "List", {}, [domain]]),
     ] {
-        let [alone, beside] = ["", " null"].map(|more| {
+        let [alone, with_another] = ["", " null"].map(|more| {
             format!("{:?}", context_read(&format!("{value:#}{more}"), Format::Json, &Scope::Host).expect("good syntax"))
         });
-        assert_eq!(alone, beside);
+        assert_eq!(alone, with_another);
     }
 }
 
 #[test]
-fn every_host_kind_becomes_its_fact() {
+fn every_host_kind_is_parsed() {
     for (text, expected) in [
         (
             format!(
@@ -165,11 +165,11 @@ fn routing_properties_of_an_endpoint_are_kept() {
     assert_eq!(routing, [Routing::default(), blue]);
     let expected = "f:1: warning[wrong-object]: DNSEndpoint shop/web: spec.endpoints[1].providerSpecific[1]: `aws/weight` \
                     is set twice; the first value is used\n  help: keep one of them";
-    assert_eq!(complaints(&content), [expected]);
+    assert_eq!(finding_texts(&content), [expected]);
 }
 
 #[test]
-fn every_member_kind_becomes_its_fact() {
+fn every_member_kind_is_parsed() {
     let balanced = "LoadBalancer([LoadBalancerItem { ip: Some(\"192.0.2.1\"), hostname: None }, LoadBalancerItem { ip: \
                     None, hostname: Some(\"a.elb\") }])";
     let status = "status: {loadBalancer: {ingress: [{ip: 192.0.2.1, ipMode: VIP}, {hostname: a.elb, ports: []}]}}\n";
@@ -225,7 +225,7 @@ fn every_member_kind_becomes_its_fact() {
 }
 
 #[test]
-fn objects_that_do_not_exist_for_us_are_passed_over() {
+fn unselected_terminating_and_empty_input_is_skipped() {
     for text in [
         "apiVersion: v1\nkind: Service\nmetadata: {name: web}\nstatus: 5\n",
         "apiVersion: v1\nkind: Service\nmetadata: {name: web, labels: {kubefed.io/managed: 'false'}}\n",
@@ -243,9 +243,9 @@ fn objects_that_do_not_exist_for_us_are_passed_over() {
     }
 }
 
-// Case S7 of the table of statuses; the others are in the tests of core, which never sees such a Service.
+// This status case is tested here because the engine never sees such a Service.
 #[test]
-fn s7_a_service_without_the_managed_label_is_not_seen() {
+fn a_service_without_the_managed_label_is_ignored() {
     let status = "status: {loadBalancer: {ingress: [{ip: 10.20.30.1}]}}\n";
     let labelled = member(&format!("apiVersion: v1\nkind: Service\n{MANAGED}{status}"));
     let unlabelled = member(&format!("apiVersion: v1\nkind: Service\n{META}{status}"));
@@ -275,7 +275,7 @@ fn any_selector_may_be_set() {
 }
 
 #[test]
-fn bad_objects_are_left_out_with_file_line_object_field_and_what_would_be_right() {
+fn findings_name_file_line_object_field_and_fix() {
     let record = |spec: &str| format!("{DNS}kind: ServiceDNSRecord\n{META}spec: {spec}\n");
     let quote_true = "help: put it in quotes";
     for (text, expected) in [
@@ -384,12 +384,12 @@ fn bad_objects_are_left_out_with_file_line_object_field_and_what_would_be_right(
             ),
         ),
     ] {
-        assert_eq!(complaints(&host(&text)), [expected], "{text}");
+        assert_eq!(finding_texts(&host(&text)), [expected], "{text}");
     }
 }
 
 #[test]
-fn bad_objects_of_members_are_told_too() {
+fn invalid_member_objects_are_reported() {
     let labels = "{kubefed.io/managed: \"true\", kubernetes.io/service-name: web}";
     for (text, expected) in [
         (
@@ -427,7 +427,7 @@ fn bad_objects_of_members_are_told_too() {
              move it to a file under host/",
         ),
     ] {
-        assert_eq!(complaints(&member(&text)), [expected], "{text}");
+        assert_eq!(finding_texts(&member(&text)), [expected], "{text}");
     }
 }
 
@@ -447,30 +447,30 @@ fn lists_and_documents_keep_the_line_of_each_object() {
 }
 
 #[test]
-fn json_and_yaml_say_the_same_about_the_same_mistake() {
+fn json_and_yaml_give_the_same_finding() {
     let text = "{\"apiVersion\": \"multiclusterdns.kubefed.io/v1alpha1\", \"kind\": \"ServiceDNSRecord\", \"metadata\": \
                 {\"name\": \"web\", \"labels\": null}, \"spec\": {\"domainRef\": \"galactic\", \"recordTTL\": true}}";
     let json = context_read(text, Format::Json, &Scope::Host).expect("good syntax");
     assert_eq!(
-        complaints(&json),
+        finding_texts(&json),
         [
             "f:1: error[wrong-object]: ServiceDNSRecord default/web: spec.recordTTL: must be a whole number, not boolean \
           `true`\n  help: write a whole number"
         ]
     );
-    assert_eq!(complaints(&host(text)), complaints(&json));
+    assert_eq!(finding_texts(&host(text)), finding_texts(&json));
 }
 
 #[test]
-fn a_json_value_that_is_no_object_is_told_and_null_is_passed_over() {
+fn non_object_json_is_reported_and_null_is_skipped() {
     let content = context_read("[1, 2, 3, 4]\nnull\n\"a\"", Format::Json, &Scope::Host).expect("good syntax");
-    let complaint = |line| {
+    let finding = |line| {
         format!(
             "f:{line}: error[wrong-object]: object: is not a Kubernetes object\n  help: write a map with apiVersion, kind \
              and metadata"
         )
     };
-    assert_eq!(complaints(&content), [complaint(1), complaint(3)]);
+    assert_eq!(finding_texts(&content), [finding(1), finding(3)]);
 }
 
 #[test]
@@ -480,7 +480,7 @@ fn the_same_object_twice_in_a_file_counts_once() {
     assert_eq!(keys(&content), ["1: Domain shop/web"]);
     assert!(format!("{:?}", content.objects[0].1.fact).contains("first.example"));
     assert_eq!(
-        complaints(&content),
+        finding_texts(&content),
         [
             "f:6: warning[duplicate-object]: Domain shop/web: is also in f:1, which takes precedence\n  help: keep one of them"
         ]
@@ -499,7 +499,7 @@ fn unknown_kinds_are_counted() {
 }
 
 #[test]
-fn what_is_no_yaml_or_json_is_refused_with_its_place() {
+fn syntax_errors_have_line_and_column() {
     let error = |text: &str, format| {
         let error = context_read(text, format, &Scope::Host).expect_err("bad syntax");
         format!("{}:{}: {}", error.line, error.column, error.message)
@@ -511,9 +511,9 @@ fn what_is_no_yaml_or_json_is_refused_with_its_place() {
         ("a: \"open\n", "2:1: "),
         ("a: *nobody\n", "1:4: "),
     ] {
-        let said = error(text, Format::Yaml);
-        assert!(said.starts_with(expected) && said.len() > expected.len() + 10, "{text:?}: {said}");
-        assert!(!said.contains('\n') && !said.contains(" at line "), "{said}");
+        let message = error(text, Format::Yaml);
+        assert!(message.starts_with(expected) && message.len() > expected.len() + 10, "{text:?}: {message}");
+        assert!(!message.contains('\n') && !message.contains(" at line "), "{message}");
     }
     assert_eq!(error("{\"kind\": }", Format::Json), "1:10: expected value");
     assert_eq!(error("{}\n{\"kind\": \"a\"", Format::Json), "2:12: EOF while parsing an object");
@@ -521,12 +521,12 @@ fn what_is_no_yaml_or_json_is_refused_with_its_place() {
     let context = Context { file: &file, scope: &Scope::Host, selector: &managed_selector() };
     let not_utf8 = read(b"a: b\nc: \xff\xfe", Format::Yaml, &context).expect_err("bad text");
     assert_eq!((not_utf8.line, not_utf8.column, &*not_utf8.message), (2, 0, "the text is not valid UTF-8"));
-    assert!(read(b"\xef\xbb\xbfa: b\n", Format::Yaml, &context).is_ok(), "a byte order mark is no error");
+    assert!(read(b"\xef\xbb\xbfa: b\n", Format::Yaml, &context).is_ok(), "a byte order mark is accepted");
 }
 
 /// Go's library decides what `kubectl get` prints without quotes and what `kubectl apply` takes for a string.
 #[test]
-fn plain_scalars_are_what_kubernetes_takes_them_for() {
+fn plain_scalars_resolve_as_in_kubernetes() {
     let read = |scalar: &str| yaml_value(&format!("a: {scalar}"))["a"].take();
     for text in [
         "1234e567",
@@ -579,7 +579,7 @@ fn plain_scalars_are_what_kubernetes_takes_them_for() {
 }
 
 #[test]
-fn merge_keys_add_what_is_not_there() {
+fn merge_keys_add_only_missing_keys() {
     let text = "base: &base {a: 1, b: 1}\nmore: &more {b: 2, c: 2}\nall: {<<: [*base, *more], a: 3}\n'<<': text\n";
     let value = yaml_value(text);
     assert_eq!(value["all"], json!({"a": 3, "b": 1, "c": 2}));
@@ -589,7 +589,7 @@ fn merge_keys_add_what_is_not_there() {
 }
 
 #[test]
-fn bombs_of_aliases_are_refused_and_honest_aliases_are_read() {
+fn alias_bombs_are_rejected_and_ordinary_aliases_are_read() {
     let mut bomb = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
     for level in 1..9 {
         let alias = format!("*a{}", level - 1);
@@ -607,11 +607,11 @@ fn bombs_of_aliases_are_refused_and_honest_aliases_are_read() {
     let content = context_read(&deep, Format::Json, &Scope::Host);
     assert!(content.is_err() || content.is_ok_and(|content| content.objects.is_empty()));
 
-    let honest = format!(
+    let ordinary = format!(
         "{DNS}kind: IngressDNSRecord\nmetadata: &m {{name: a}}\nspec: &s {{hosts: [a.example]}}\n---\n{DNS}kind: \
          IngressDNSRecord\nmetadata: &l {{name: b}}\nextra: *l\nspec: {{<<: {{recordTTL: 60}}, hosts: [b.example]}}\n"
     );
-    let content = host(&honest);
+    let content = host(&ordinary);
     assert_eq!(keys(&content), ["1: IngressDNSRecord default/a", "6: IngressDNSRecord default/b"]);
     assert!(format!("{:?}", content.objects[1].1.fact).contains("ttl: 60"), "{content:#?}");
 }
@@ -634,7 +634,7 @@ fn large_yaml_files_are_read() {
 
 /// kubectl reads one Node from each of these.
 #[test]
-fn what_kubectl_accepts_is_read_whatever_the_file_is_called() {
+fn input_that_kubectl_accepts_is_read_with_either_extension() {
     let json = r#"{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}}"#;
     let yaml = "apiVersion: v1\nkind: Node\nmetadata:\n  name: a\n";
     let texts: [Vec<u8>; 7] = [
@@ -650,7 +650,7 @@ fn what_kubectl_accepts_is_read_whatever_the_file_is_called() {
     let context = Context { file: &file, scope: &scope, selector: &managed_selector() };
     for (text, format) in texts.iter().flat_map(|text| [(text, Format::Yaml), (text, Format::Json)]) {
         let content = read(text, format, &context).expect("good syntax");
-        assert_eq!((content.objects.len(), complaints(&content)), (1, Vec::new()), "{}", text.escape_ascii());
+        assert_eq!((content.objects.len(), finding_texts(&content)), (1, Vec::new()), "{}", text.escape_ascii());
     }
 }
 
@@ -667,7 +667,7 @@ fn a_name_that_kubernetes_refuses_is_refused_with_its_correction() {
             format!("apiVersion: v1\nkind: {kind}\nmetadata: {{{metadata}, labels: {{kubefed.io/managed: 'true'}}}}");
         let content = member(&text);
         assert!(content.objects.is_empty() && content.has_nameless);
-        assert!(matches!(&complaints(&content)[..], [only] if only.contains(expected)), "{content:#?}");
+        assert!(matches!(&finding_texts(&content)[..], [only] if only.contains(expected)), "{content:#?}");
     }
 }
 

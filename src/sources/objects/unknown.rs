@@ -27,8 +27,8 @@ pub(super) fn unknown_fields(shape: Shape, node: Node<'_>, path: &str) -> Vec<Fi
     found
 }
 
-/// True if `word` differs from `known` only in case and in a letter or two. Unlike [`suggestion`], this is strict enough
-/// to conclude that a word which could be valid is not.
+/// True if `word` differs from `known` only in case and in a letter or two. Unlike [`suggestion`], this is strict
+/// enough to conclude that a word which could be valid is not.
 pub(crate) fn is_typo(word: &str, known: &str) -> bool {
     let edits = if known.len() < 8 { 1 } else { 2 };
     // Each letter that `known` lacks takes an edit. That rules out the valid fields of every endpoint cheaply.
@@ -74,7 +74,7 @@ impl Walk<'_> {
         let is_closed = matches!(self.shape, Shape::Only(_));
         let names = || self.shape.fields().iter().map(|(name, _)| *name);
         if key.starts_with("x-") {
-            // By convention, a place for anchors.
+            // By convention, `x-` keys hold YAML anchors.
             None
         } else if let Some((name, _)) = self.shape.fields().iter().find(|(_, inner)| inner.field(key).is_some()) {
             Some(format!("move it under `{name}`"))
@@ -152,12 +152,12 @@ mod tests {
     use super::*;
     use crate::objects::{
         ResourceType,
-        tests::{DNS, META, complaints, host},
+        tests::{DNS, META, finding_texts, host},
         yaml,
     };
 
     #[test]
-    fn what_is_missing_may_be_there_under_another_name() {
+    fn a_misnamed_required_field_is_reported_as_missing_and_unknown() {
         let missing = "f:1: error[wrong-object]: Domain shop/web: domain: is missing\n  help: add the zone's name, for \
                        example `domain: example.com` (there is no spec)";
         for (written, unknown) in [
@@ -169,8 +169,8 @@ mod tests {
             ),
         ] {
             let unknown = format!("f:1: warning[wrong-object]: Domain shop/web: {unknown}");
-            let told = complaints(&host(&format!("{DNS}kind: Domain\n{META}{written}\n")));
-            assert_eq!(told, [missing, &unknown]);
+            let findings = finding_texts(&host(&format!("{DNS}kind: Domain\n{META}{written}\n")));
+            assert_eq!(findings, [missing, &unknown]);
         }
     }
 

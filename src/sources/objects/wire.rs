@@ -1,7 +1,7 @@
-//! Slim types for the parts of each kind that are used; everything else is skipped during parsing and never stored.
+//! Serde types for the fields that mcdns uses; everything else is skipped during parsing and never stored.
 //!
 //! Strings are borrowed from the text of the file if they have no escapes. Kubernetes does not distinguish `null` from
-//! absent, so every field is an [`Option`]; required fields are checked when the fact is made.
+//! absent, so every field is an [`Option`]; required fields are checked by the parsers.
 
 use std::{borrow::Cow, fmt, net::IpAddr};
 
@@ -65,8 +65,8 @@ fn whole_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i64
     }
 }
 
-/// An address of an endpoint. It is a host name in slices of type FQDN, and old objects have addresses in forms that are
-/// refused today, such as `010.0.0.1`.
+/// An address of an endpoint. It is a host name in slices of type FQDN, and old objects have addresses in forms that
+/// are refused today, such as `010.0.0.1`.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum EndpointAddress {
     /// An IP address.
@@ -395,20 +395,20 @@ pub(super) struct ClusterServiceStatus<'a> {
     #[serde(borrow)]
     pub(super) cluster_name: Text<'a>,
     #[serde(borrow)]
-    pub(super) status: Option<BalancedStatus<'a>>,
+    pub(super) status: Option<LoadBalancedStatus<'a>>,
 }
 
 /// A Service or an Ingress.
 #[derive(Debug, Deserialize)]
-pub(super) struct Balanced<'a> {
+pub(super) struct LoadBalanced<'a> {
     #[serde(borrow)]
-    pub(super) status: Option<BalancedStatus<'a>>,
+    pub(super) status: Option<LoadBalancedStatus<'a>>,
 }
 
 /// `status` with a load balancer.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct BalancedStatus<'a> {
+pub(super) struct LoadBalancedStatus<'a> {
     #[serde(borrow)]
     pub(super) load_balancer: Option<LoadBalancer<'a>>,
 }

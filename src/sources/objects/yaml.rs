@@ -2,9 +2,9 @@
 //!
 //! Kubernetes converts YAML to JSON without knowing any types, and only then reads fields: an unquoted `true` is a
 //! boolean even if a string belongs there, and the API server refuses it. The same is done here, so that exactly what
-//! `kubectl apply` accepts is accepted. What a plain scalar means is therefore decided as its library does (`resolve` in
-//! sigs.k8s.io/yaml/goyaml.v2): `no` is a boolean and `010` is 8, but `1234e567`, which no number can hold, is a string,
-//! and `kubectl get` prints it without quotes.
+//! `kubectl apply` accepts is accepted. What a plain scalar means is therefore decided as its library does (`resolve`
+//! in sigs.k8s.io/yaml/goyaml.v2): `no` is a boolean and `010` is 8, but `1234e567`, which no number can hold, is a
+//! string, and `kubectl get` prints it without quotes.
 //!
 //! No tree is built, so the memory needed is about the size of the text plus what anchors and aliases copy.
 
@@ -19,7 +19,7 @@ use granit_parser::{Event, Marker, Options, Parser, ScalarStyle, Span, StrInput,
 use mcdns_model::check::shorten;
 use serde_json::{Value, value::RawValue};
 
-use super::{Refusal, SyntaxError};
+use super::{FileError, SyntaxError};
 
 /// Deepest nesting of lists and maps; the schemas in Kubernetes' own definitions need about 30.
 const MAX_DEPTH: usize = 100;
@@ -39,7 +39,7 @@ pub(super) struct Converted {
 }
 
 /// Converts all documents of a file.
-pub(super) fn convert(text: &str) -> Result<Converted, Refusal> {
+pub(super) fn convert(text: &str) -> Result<Converted, FileError> {
     let mut options = Options::default();
     options.set_emit_comments(false);
     let mut converter = Converter {
@@ -74,24 +74,25 @@ struct Converter<'t> {
 }
 
 impl<'t> Converter<'t> {
-    fn next(&mut self) -> Result<(Event<'t>, Span), Refusal> {
+    fn next(&mut self) -> Result<(Event<'t>, Span), FileError> {
         match self.parser.next_event() {
             Some(Ok(next)) => Ok(next),
-            Some(Err(error)) => Err(refuse(error.marker(), error.info())),
-            // Only after the end, where nobody reads on.
+            Some(Err(error)) => Err(error_at(error.marker(), error.info())),
+            // The parser returns `None` only after the end of the stream.
             None => Ok((Event::StreamEnd, Span::default())),
         }
     }
 
     /// Writes the value that begins with this event. `is_items`: it holds the objects of a List.
-    fn value(&mut self, event: Event<'t>, start: &Marker, depth: usize, is_items: bool) -> Result<(), Refusal> {
+    fn value(&mut self, event: Event<'t>, start: &Marker, depth: usize, is_items: bool) -> Result<(), FileError> {
         if depth > MAX_DEPTH {
-            return Err(refuse(start, format!("lists and maps are nested more than {MAX_DEPTH} deep")));
+            return Err(error_at(start, format!("lists and maps are nested more than {MAX_DEPTH} deep")));
         }
         let from = self.out.json.len();
         let anchor = match event {
             Event::Alias(anchor) => {
-                let json = self.anchors.get(&anchor).ok_or_else(|| refuse(start, "an alias within its own anchor"))?;
+                let json =
+                    self.anchors.get(&anchor).ok_or_else(|| error_at(start, "an alias within its own anchor"))?;
                 self.out.json.push_str(json);
                 return self.count_copy(from, start);
             }
@@ -101,7 +102,7 @@ impl<'t> Converter<'t> {
             }
             Event::SequenceStart(_, anchor, _) => self.list(depth, is_items).map(|()| anchor)?,
             Event::MappingStart(_, anchor, _) => self.map(depth).map(|()| anchor)?,
-            _ => return Err(refuse(start, "a value is missing")),
+            _ => return Err(error_at(start, "a value is missing")),
         };
         if anchor != 0 {
             self.count_copy(from, start)?;
@@ -111,7 +112,7 @@ impl<'t> Converter<'t> {
     }
 
     /// Writes the rest of a list.
-    fn list(&mut self, depth: usize, is_items: bool) -> Result<(), Refusal> {
+    fn list(&mut self, depth: usize, is_items: bool) -> Result<(), FileError> {
         self.out.json.push('[');
         loop {
             let (event, span) = self.next()?;
@@ -128,7 +129,7 @@ impl<'t> Converter<'t> {
     }
 
     /// Writes the rest of a map.
-    fn map(&mut self, depth: usize) -> Result<(), Refusal> {
+    fn map(&mut self, depth: usize) -> Result<(), FileError> {
         self.out.json.push('{');
         let (mut values, mut merged) = (BTreeMap::<String, Range<usize>>::new(), Vec::new());
         loop {
@@ -140,7 +141,7 @@ impl<'t> Converter<'t> {
                 event => match serde_json::from_str(&self.detached(event, &key_start, depth)?) {
                     Ok(Value::String(key)) => key,
                     Ok(key @ (Value::Number(_) | Value::Bool(_))) => key.to_string(),
-                    _ => return Err(refuse(&key_start, "a key must be text")),
+                    _ => return Err(error_at(&key_start, "a key must be text")),
                 },
             };
             let (event, Span { start, .. }) = self.next()?;
@@ -158,14 +159,14 @@ impl<'t> Converter<'t> {
                 self.out.json.push(',');
             }
         }
-        // What the map says itself comes first, then the earlier of what it merges.
+        // The map's own keys take precedence, then those of earlier merged maps.
         for (start, json) in merged {
             let maps: Result<Vec<BTreeMap<String, &RawValue>>, _> = if json.starts_with('[') {
                 serde_json::from_str(&json)
             } else {
                 serde_json::from_str(&json).map(|map| vec![map])
             };
-            for (key, value) in maps.map_err(|_| refuse(&start, "`<<` can only merge maps"))?.into_iter().flatten() {
+            for (key, value) in maps.map_err(|_| error_at(&start, "`<<` can only merge maps"))?.into_iter().flatten() {
                 values.entry(key).or_insert_with_key(|key| {
                     let from = self.key(key);
                     self.out.json.extend([value.get(), ","]);
@@ -178,7 +179,7 @@ impl<'t> Converter<'t> {
     }
 
     /// Returns the JSON of a value inside a map at `depth`, without writing it.
-    fn detached(&mut self, event: Event<'t>, start: &Marker, depth: usize) -> Result<String, Refusal> {
+    fn detached(&mut self, event: Event<'t>, start: &Marker, depth: usize) -> Result<String, FileError> {
         let from = self.out.json.len();
         self.value(event, start, depth + 1, false)?;
         Ok(self.out.json.split_off(from))
@@ -208,14 +209,14 @@ impl<'t> Converter<'t> {
     }
 
     /// Counts what was written since the offset `from` as a copy.
-    fn count_copy(&mut self, from: usize, start: &Marker) -> Result<(), Refusal> {
+    fn count_copy(&mut self, from: usize, start: &Marker) -> Result<(), FileError> {
         self.copies += self.out.json.len() - from;
         if self.copies <= self.max_copies {
             return Ok(());
         }
         let message =
             format!("anchors and aliases copy more than the {} octets allowed for this file", self.max_copies);
-        Err(Refusal { help: "use fewer aliases", ..refuse(start, message) })
+        Err(FileError { help: "use fewer aliases", ..error_at(start, message) })
     }
 }
 
@@ -233,24 +234,24 @@ fn scalar(text: Cow<'_, str>, style: ScalarStyle, tag: Option<&Tag>) -> Value {
     }
 }
 
-/// The number that a plain scalar is, if it is one that JSON can hold.
+/// Parses a plain scalar as a number, if JSON can represent it.
 fn number(text: &str) -> Option<Value> {
     if !text.starts_with(|first: char| first.is_ascii_digit() || matches!(first, '+' | '-' | '.')) {
         return None;
     }
     let has_separators = text.contains('_') && !text.starts_with('.');
     let text: Cow<'_, str> = if has_separators { text.replace('_', "").into() } else { text.into() };
-    if let Some(whole) = whole(&text) {
-        return Some(whole);
+    if let Some(integer) = integer(&text) {
+        return Some(integer);
     }
     let is_decimal = text.bytes().all(|octet| octet.is_ascii_digit() || b"+-.eE".contains(&octet));
-    // Words such as `inf` are numbers for this parser alone.
+    // Rust parses words such as `inf` as numbers, but Kubernetes does not.
     let number = text.parse::<f64>().ok().filter(|number| is_decimal && number.is_finite())?;
     Some(number.into())
 }
 
-/// A whole number as Go writes it: `42`, `0x2a`, `0o52`, `052`, `0b101010`.
-fn whole(text: &str) -> Option<Value> {
+/// Parses an integer in Go's syntax: `42`, `0x2a`, `0o52`, `052`, `0b101010`.
+fn integer(text: &str) -> Option<Value> {
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     let (radix, digits) = match digits.as_bytes() {
         [b'0', b'x' | b'X', ..] => (16, &digits[2..]),
@@ -259,7 +260,7 @@ fn whole(text: &str) -> Option<Value> {
         [b'0', _, ..] => (8, digits.strip_prefix('0')?),
         _ => (10, digits),
     };
-    // Another sign would be taken too.
+    // `from_str_radix` would accept a second sign.
     if digits.starts_with('+') {
         return None;
     }
@@ -271,21 +272,21 @@ fn whole(text: &str) -> Option<Value> {
     }
 }
 
-fn duplicate(place: &Marker, key: &str, depth: usize) -> Refusal {
+fn duplicate(marker: &Marker, key: &str, depth: usize) -> FileError {
     let help = if depth == 0 {
         "put a line with `---` between two objects, or keep only one of the keys"
     } else {
         "keep one of them, or start the next list item with `-`"
     };
-    Refusal { help, ..refuse(place, format!("the key `{key}` appears twice")) }
+    FileError { help, ..error_at(marker, format!("the key `{key}` appears twice")) }
 }
 
-fn refuse(place: &Marker, message: impl AsRef<str>) -> Refusal {
-    let column = u32::try_from(place.col() + 1).unwrap_or(u32::MAX);
-    SyntaxError { line: line(place), column, message: shorten(message.as_ref()) }.into()
+fn error_at(marker: &Marker, message: impl AsRef<str>) -> FileError {
+    let column = u32::try_from(marker.col() + 1).unwrap_or(u32::MAX);
+    SyntaxError { line: line(marker), column, message: shorten(message.as_ref()) }.into()
 }
 
-/// The line of a place, from 1 and at most `u32::MAX`.
-fn line(place: &Marker) -> u32 {
-    u32::try_from(place.line()).unwrap_or(u32::MAX)
+/// Returns the line of a marker, from 1 and at most `u32::MAX`.
+fn line(marker: &Marker) -> u32 {
+    u32::try_from(marker.line()).unwrap_or(u32::MAX)
 }

@@ -8,21 +8,21 @@ use mcdns_model::redact;
 use super::{OpenError, Options, Password, Tls};
 
 /// Time limit for connecting, and for answering a request; the same as in CoreDNS and external-dns.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Rejects options that can never work.
 pub(super) fn check(options: &Options) -> Result<(), OpenError> {
     let mut secure = None;
     for endpoint in &options.endpoints {
-        let wrong = || OpenError::Endpoint(redact::urls(endpoint));
-        let uri: http::Uri = endpoint.parse().map_err(|_| wrong())?;
+        let invalid = || OpenError::Endpoint(redact::urls(endpoint));
+        let uri: http::Uri = endpoint.parse().map_err(|_| invalid())?;
         let is_secure = match uri.scheme_str() {
             Some("http") => false,
             Some("https") => true,
-            _ => return Err(wrong()),
+            _ => return Err(invalid()),
         };
         if uri.host().is_none_or(str::is_empty) || uri.path_and_query().is_some_and(|path| path != "/") {
-            return Err(wrong());
+            return Err(invalid());
         }
         if secure.is_some_and(|secure| secure != is_secure) {
             return Err(OpenError::Mixed);
@@ -48,7 +48,7 @@ pub(super) fn cluster(options: Options) -> Cluster {
         ca: options.tls.ca,
         identity: options.tls.identity,
         server_name: None,
-        timeout: PATIENCE,
+        timeout: TIMEOUT,
         probe_key: options.prefix.range(),
     })
 }

@@ -1,4 +1,4 @@
-//! Lists and watches keys, and starts again when that ends.
+//! Lists and watches the SkyDNS keys in etcd, and retries after failures.
 
 use std::{
     collections::BTreeSet,
@@ -18,40 +18,40 @@ use tokio::{
 };
 
 use super::{
-    Released, Standing, State, Wish,
-    leases::{self, Ends},
+    ReleaseRequest, Released, Standing, State,
+    leases::{self, Expiries},
     mirror::{Change, Mirror},
 };
 
 /// Keys per page of a list: few enough for one message, although etcd allows 1.5 MiB for each value.
-const PAGE: i64 = 1_000;
+const PAGE_SIZE: i64 = 1_000;
 /// No limit on the length of messages.
-const MESSAGE: usize = usize::MAX;
+const MAX_MESSAGE: usize = usize::MAX;
 /// Most changes that are processed at once if many are waiting.
-const AT_ONCE: usize = 4_096;
+const MAX_BATCH: usize = 4_096;
 /// Delays between connection attempts.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(10) };
-/// Most lease updates that may wait.
-const WAITING: usize = 16;
+/// Capacity of the channel for lease updates.
+const LEASE_QUEUE: usize = 16;
 
 /// The keys, and the channels to their users.
 struct Follower {
     cluster: Cluster,
     mirror: Mirror,
     states: watch::Sender<State>,
-    wishes: mpsc::Receiver<Wish>,
+    requests: mpsc::Receiver<ReleaseRequest>,
     /// ID of the cluster that the keys were listed from.
     cluster_id: u64,
     /// When contact was lost.
     lost_since: Option<SystemTime>,
 }
 
-/// The task that asks about leases, and the leases that it was given.
-struct Leases {
+/// The task that polls lease expiry times, and its channels.
+struct LeasePoller {
     task: JoinHandle<()>,
     wanted: mpsc::UnboundedSender<BTreeSet<Lease>>,
-    told: BTreeSet<Lease>,
-    ends: mpsc::Receiver<Ends>,
+    last_sent: BTreeSet<Lease>,
+    expiries: mpsc::Receiver<Expiries>,
 }
 
 /// Follows the keys until the task is aborted.
@@ -59,9 +59,9 @@ pub(super) async fn follow(
     cluster: Cluster,
     mirror: Mirror,
     states: watch::Sender<State>,
-    wishes: mpsc::Receiver<Wish>,
+    requests: mpsc::Receiver<ReleaseRequest>,
 ) {
-    let mut follower = Follower { cluster, mirror, states, wishes, cluster_id: 0, lost_since: None };
+    let mut follower = Follower { cluster, mirror, states, requests, cluster_id: 0, lost_since: None };
     let mut pause = BACKOFF.first;
     let mut must_list = true;
     loop {
@@ -75,7 +75,7 @@ pub(super) async fn follow(
         follower.report(error.to_string());
         // After a while without problems, the pause starts from its minimum again.
         pause = if started.elapsed() > BACKOFF.max { BACKOFF.first } else { BACKOFF.after(pause) };
-        follower.meanwhile(sleep(pause)).await;
+        follower.with_releases(sleep(pause)).await;
     }
 }
 
@@ -97,13 +97,13 @@ impl Follower {
     }
 
     /// Awaits a future, and meanwhile handles releases.
-    async fn meanwhile<T>(&mut self, future: impl Future<Output = T>) -> T {
+    async fn with_releases<T>(&mut self, future: impl Future<Output = T>) -> T {
         let mut future = pin!(future);
         loop {
             tokio::select! {
                 done = &mut future => return done,
-                Some(wish) = self.wishes.recv() => {
-                    if grant(&mut self.mirror, wish) {
+                Some(request) = self.requests.recv() => {
+                    if handle_release(&mut self.mirror, request) {
                         self.states.send_modify(|state| *state = self.mirror.state(state.standing.clone()));
                     }
                 }
@@ -126,12 +126,12 @@ impl Follower {
         let mut all = Vec::new();
         loop {
             let options =
-                GetOptions::new().with_range(self.range_end()).with_limit(PAGE).with_revision(position.revision);
+                GetOptions::new().with_range(self.range_end()).with_limit(PAGE_SIZE).with_revision(position.revision);
             let (key, options) = (&from, &options);
             let get = |client: Client| async move {
-                client.kv_client().max_decoding_message_size(MESSAGE).get(key.clone(), Some(options.clone())).await
+                client.kv_client().max_decoding_message_size(MAX_MESSAGE).get(key.clone(), Some(options.clone())).await
             };
-            let mut page = self.meanwhile(cluster.call(get)).await?;
+            let mut page = self.with_releases(cluster.call(get)).await?;
             if let (0, Some(header)) = (position.revision, page.header()) {
                 position = Position { revision: header.revision(), cluster: header.cluster_id() };
             }
@@ -155,8 +155,8 @@ impl Follower {
     async fn watch(&mut self) -> Result<(), Error> {
         let position = Position { revision: self.mirror.revision, cluster: self.cluster_id };
         let mut updates = self.cluster.watch(self.mirror.range(), self.range_end(), position);
-        let mut next = self.meanwhile(updates.next()).await;
-        let mut leases = Leases::start(&self.cluster);
+        let mut next = self.with_releases(updates.next()).await;
+        let mut leases = LeasePoller::start(&self.cluster);
         // Changes that are waiting are published together.
         let mut unpublished = 0;
         loop {
@@ -180,14 +180,14 @@ impl Follower {
                 }
                 None => {}
             }
-            if unpublished < AT_ONCE {
+            if unpublished < MAX_BATCH {
                 next = updates.next().now_or_never().flatten();
             }
             if matches!(next, Some(Ok(Update::Changes { .. }))) {
                 continue;
             }
             if std::mem::take(&mut unpublished) > 0 {
-                leases.want(&self.mirror);
+                leases.track(&self.mirror);
                 self.states.send_replace(self.mirror.state(Standing::Fresh));
             }
             if next.is_some() {
@@ -195,53 +195,53 @@ impl Follower {
             }
             tokio::select! {
                 update = updates.next() => next = update,
-                Some(ends) = leases.ends.recv() => {
-                    self.mirror.set_leases(ends);
+                Some(expiries) = leases.expiries.recv() => {
+                    self.mirror.set_leases(expiries);
                     unpublished += 1;
                 }
-                Some(wish) = self.wishes.recv() => unpublished += usize::from(grant(&mut self.mirror, wish)),
+                Some(request) = self.requests.recv() => unpublished += usize::from(handle_release(&mut self.mirror, request)),
             }
         }
     }
 }
 
-impl Leases {
+impl LeasePoller {
     fn start(cluster: &Cluster) -> Self {
-        let (wanted, wants) = mpsc::unbounded_channel();
-        let (sender, ends) = mpsc::channel(WAITING);
-        let task = tokio::spawn(leases::keep(wants, cluster.clone(), sender));
-        Self { task, wanted, told: BTreeSet::new(), ends }
+        let (wanted, receiver) = mpsc::unbounded_channel();
+        let (sender, expiries) = mpsc::channel(LEASE_QUEUE);
+        let task = tokio::spawn(leases::poll(receiver, cluster.clone(), sender));
+        Self { task, wanted, last_sent: BTreeSet::new(), expiries }
     }
 
-    /// Passes on which leases matter, if that has changed.
-    fn want(&mut self, mirror: &Mirror) {
-        if self.told.len() == mirror.leases().len() && mirror.leases().eq(self.told.iter().copied()) {
+    /// Sends the set of leases in use to the polling task, if it has changed.
+    fn track(&mut self, mirror: &Mirror) {
+        if self.last_sent.len() == mirror.leases().len() && mirror.leases().eq(self.last_sent.iter().copied()) {
             return;
         }
-        self.told = mirror.leases().collect();
-        // The receiver ends when we do.
-        let _ = self.wanted.send(self.told.clone());
+        self.last_sent = mirror.leases().collect();
+        // The task runs until `self` is dropped.
+        let _ = self.wanted.send(self.last_sent.clone());
     }
 }
 
-impl Drop for Leases {
+impl Drop for LeasePoller {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-/// Releases what is held, and reports the result; true if something was released.
-fn grant(mirror: &mut Mirror, wish: Wish) -> bool {
-    if wish.told.is_closed() {
+/// Handles a request to release held deletions, and replies to it. Returns true if keys were deleted.
+fn handle_release(mirror: &mut Mirror, request: ReleaseRequest) -> bool {
+    if request.reply.is_closed() {
         return false;
     }
-    let released = mirror.release(&wish.word);
+    let released = mirror.release(&request.checksum);
     let has_changed = matches!(released, Released::Keys(_));
     if let Released::Keys(keys) = released {
         tracing::warn!(keys, "the held loss of keys of SkyDNS was released");
     }
-    // If the requester has just gone, the result is in the state.
-    let _ = wish.told.send(released);
+    // The requester may have stopped waiting; the state still shows the result.
+    let _ = request.reply.send(released);
     has_changed
 }
 

@@ -1,4 +1,4 @@
-//! Keeps track of when leases end.
+//! Polls the expiry times of etcd leases.
 //!
 //! The TTL of a key with a lease is limited by the remaining time of the lease. etcd does not report renewals, so each
 //! lease is queried again after a third of its remaining time. In between, the remaining time counts down, which errs
@@ -16,22 +16,22 @@ use mcdns_skydns::Lease;
 use tokio::{sync::mpsc, time::Instant};
 
 /// Shortest interval between two queries about a lease.
-const OFTEN: Duration = Duration::from_secs(5);
+const MIN_INTERVAL: Duration = Duration::from_secs(5);
 /// Longest interval between two queries about a lease.
-const RARELY: Duration = Duration::from_mins(10);
+const MAX_INTERVAL: Duration = Duration::from_mins(10);
 /// Concurrent queries.
 const PARALLEL: usize = 16;
 /// Leases per round, so that not all of them wait for the slowest.
 const BATCH: usize = 256;
 
 /// The end of each lease in Unix time (seconds), if known.
-pub(super) type Ends = Vec<(Lease, Option<u64>)>;
+pub(super) type Expiries = Vec<(Lease, Option<u64>)>;
 
-/// Queries the leases in `wanted` until nobody needs them any more.
-pub(super) async fn keep(
+/// Polls the latest set of leases from `wanted`, until either channel closes.
+pub(super) async fn poll(
     mut wanted: mpsc::UnboundedReceiver<BTreeSet<Lease>>,
     cluster: Cluster,
-    ends: mpsc::Sender<Ends>,
+    expiries: mpsc::Sender<Expiries>,
 ) {
     let mut due: BTreeMap<Lease, Instant> = BTreeMap::new();
     loop {
@@ -54,14 +54,14 @@ pub(super) async fn keep(
                 let now = Instant::now();
                 let batch: Vec<Lease> =
                     due.iter().filter(|(_, due)| **due <= now).map(|(lease, _)| *lease).take(BATCH).collect();
-                let left = ask(&cluster, batch).await;
+                let remaining = query_ttls(&cluster, batch).await;
                 let unix = unix_now();
-                let told = left.iter().map(|(lease, left)| (*lease, left.map(|left| unix + left))).collect();
-                for (lease, left) in left {
-                    let pause = Duration::from_secs(left.unwrap_or_default() / 3).clamp(OFTEN, RARELY);
+                let update = remaining.iter().map(|(lease, remaining)| (*lease, remaining.map(|remaining| unix + remaining))).collect();
+                for (lease, remaining) in remaining {
+                    let pause = Duration::from_secs(remaining.unwrap_or_default() / 3).clamp(MIN_INTERVAL, MAX_INTERVAL);
                     due.insert(lease, Instant::now() + pause);
                 }
-                if ends.send(told).await.is_err() {
+                if expiries.send(update).await.is_err() {
                     return;
                 }
             }
@@ -69,13 +69,17 @@ pub(super) async fn keep(
     }
 }
 
-/// The remaining time of each lease in seconds; `None` if the lease is gone or etcd cannot say.
-async fn ask(cluster: &Cluster, leases: Vec<Lease>) -> Vec<(Lease, Option<u64>)> {
-    let one = |lease| async move {
-        let told = cluster.call(|mut client: Client| async move { client.lease_time_to_live(lease, None).await }).await;
-        (lease, told.ok().and_then(|told| u64::try_from(told.ttl()).ok()).filter(|left| *left > 0))
+/// Returns the remaining seconds of each lease; `None` if it has expired or the request fails.
+async fn query_ttls(cluster: &Cluster, leases: Vec<Lease>) -> Vec<(Lease, Option<u64>)> {
+    let query = |lease| async move {
+        let response =
+            cluster.call(|mut client: Client| async move { client.lease_time_to_live(lease, None).await }).await;
+        (
+            lease,
+            response.ok().and_then(|response| u64::try_from(response.ttl()).ok()).filter(|remaining| *remaining > 0),
+        )
     };
-    stream::iter(leases).map(one).buffer_unordered(PARALLEL).collect().await
+    stream::iter(leases).map(query).buffer_unordered(PARALLEL).collect().await
 }
 
 fn unix_now() -> u64 {

@@ -1,7 +1,7 @@
-//! The known keys, and the effects of changes. No I/O.
+//! The in-memory copy of the SkyDNS keys in etcd. No I/O.
 //!
-//! If all keys of a zone disappear at once, they are *held*: they stay in force, and it is recorded which of them are gone. A
-//! key that returns is no longer gone; once none is left, or a person releases them, nothing is held any more.
+//! If all keys of a zone are deleted at once, the deletions are *held* and the keys are still served. The hold ends
+//! when all of them have been written again, or when an operator releases it.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -16,7 +16,7 @@ use mcdns_skydns::{Fault, Keys, Lease, LeaseLimits, Prefix, Revision, SkyDnsZone
 use super::{OpenError, Released, Standing, State};
 
 /// Most findings of one kind that are reported individually.
-const TOLD: usize = 100;
+const MAX_FINDINGS: usize = 100;
 
 /// One change of one key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,16 +25,16 @@ pub(super) enum Change {
     Delete { key: Vec<u8>, revision: Revision },
 }
 
-/// Everything that is known.
+/// The keys, and the zones that are served from them.
 #[derive(Debug)]
 pub(super) struct Mirror {
     /// Sorted by apex.
-    zones: Vec<Place>,
+    zones: Vec<MirroredZone>,
     keys: Keys,
     faults: BTreeMap<Box<[u8]>, Fault>,
     outside: BTreeSet<Box<[u8]>>,
-    /// Keys that are gone but stay in force.
-    gone: BTreeSet<Box<[u8]>>,
+    /// Keys that were deleted in etcd but are still served.
+    held_deletions: BTreeSet<Box<[u8]>>,
     /// Number of keys with each lease.
     leases: BTreeMap<Lease, usize>,
     pub(super) revision: Revision,
@@ -42,7 +42,7 @@ pub(super) struct Mirror {
 }
 
 #[derive(Debug)]
-struct Place {
+struct MirroredZone {
     /// Key of the apex.
     path: Vec<u8>,
     zone: SkyDnsZone,
@@ -57,19 +57,19 @@ impl Mirror {
         limits: LeaseLimits,
     ) -> Result<Self, OpenError> {
         let zones: BTreeSet<&OwnerName> = zones.iter().collect();
-        let place = |apex: &OwnerName| {
-            let wrong = |source| OpenError::Zone { apex: apex.clone(), source };
-            let zone = SkyDnsZone::unread(apex, serial, limits).map_err(wrong)?;
-            // A label with a slash has no keys, which is the same as having none.
+        let mirrored = |apex: &OwnerName| {
+            let invalid = |source| OpenError::Zone { apex: apex.clone(), source };
+            let zone = SkyDnsZone::unread(apex, serial, limits).map_err(invalid)?;
+            // An apex with a slash in a label cannot have keys; the empty path matches no key.
             let path = prefix.key(apex).unwrap_or_default();
-            Ok(Place { path, zone, changed: false })
+            Ok(MirroredZone { path, zone, changed: false })
         };
         Ok(Self {
-            zones: zones.into_iter().map(place).collect::<Result<_, OpenError>>()?,
+            zones: zones.into_iter().map(mirrored).collect::<Result<_, OpenError>>()?,
             keys: Keys::new(prefix.clone()),
             faults: BTreeMap::new(),
             outside: BTreeSet::new(),
-            gone: BTreeSet::new(),
+            held_deletions: BTreeSet::new(),
             leases: BTreeMap::new(),
             revision: 0,
             read: false,
@@ -88,11 +88,11 @@ impl Mirror {
 
     /// Applies changes in the order in which they happened.
     pub(super) fn apply(&mut self, changes: Vec<Change>) {
-        self.take(changes, true);
+        self.apply_changes(changes, true);
     }
 
-    /// Applies changes; the first list of all keys (`moves` false) changes no serial.
-    fn take(&mut self, changes: Vec<Change>, moves: bool) {
+    /// Applies changes. `bump_serials` is false for the first list.
+    fn apply_changes(&mut self, changes: Vec<Change>, bump_serials: bool) {
         let held = self.to_hold(&changes);
         for change in changes {
             self.revision = self.revision.max(change.revision());
@@ -100,12 +100,12 @@ impl Mirror {
                 self.change(&change);
             }
         }
-        self.gone.extend(held);
-        self.renew(moves);
+        self.held_deletions.extend(held);
+        self.update_zones(bump_serials);
     }
 
-    /// Keys to keep in force although these changes delete them: all keys of a zone, if they are many. Keys of other zones,
-    /// and outside all zones, do not matter.
+    /// Keys to keep in force although these changes delete them: all keys of a zone, if they are many. Keys of other
+    /// zones, and outside all zones, do not matter.
     fn to_hold(&self, changes: &[Change]) -> BTreeSet<Box<[u8]>> {
         let mut lost: BTreeMap<usize, BTreeSet<&[u8]>> = BTreeMap::new();
         let mut added: BTreeSet<(usize, &[u8])> = BTreeSet::new();
@@ -117,7 +117,7 @@ impl Mirror {
                 added.insert((zone, key));
             } else {
                 added.remove(&(zone, key));
-                if self.keys.get(key).is_some() && !self.gone.contains(key) {
+                if self.keys.get(key).is_some() && !self.held_deletions.contains(key) {
                     lost.entry(zone).or_default().insert(key);
                 }
             }
@@ -129,10 +129,10 @@ impl Mirror {
             return BTreeSet::new();
         }
         self.keys.visit(&mut |key, _, _, _| {
-            // One that stays is enough.
+            // A zone that keeps at least one key needs no hold.
             if let Some(zone) = self.zone_of(key)
                 && lost.get(&zone).is_some_and(|lost| !lost.contains(key))
-                && !self.gone.contains(key)
+                && !self.held_deletions.contains(key)
             {
                 lost.remove(&zone);
             }
@@ -142,27 +142,27 @@ impl Mirror {
 
     /// The deepest zone that a key is in.
     fn zone_of(&self, key: &[u8]) -> Option<usize> {
-        let zones = self.zones.iter().enumerate().filter(|(_, place)| is_at_or_below(key, &place.path));
-        zones.max_by_key(|(_, place)| place.path.len()).map(|(index, _)| index)
+        let zones = self.zones.iter().enumerate().filter(|(_, mirrored)| is_at_or_below(key, &mirrored.path));
+        zones.max_by_key(|(_, mirrored)| mirrored.path.len()).map(|(index, _)| index)
     }
 
     /// Replaces all keys by those listed at `revision`.
     pub(super) fn replace(&mut self, listed: Vec<Change>, revision: Revision) {
         let mut changes = Vec::new();
-        let mut there: HashSet<&[u8]> = HashSet::with_capacity(listed.len());
+        let mut listed_keys: HashSet<&[u8]> = HashSet::with_capacity(listed.len());
         for change in &listed {
-            there.insert(change.key());
+            listed_keys.insert(change.key());
         }
         self.keys.visit(&mut |key, _, _, _| {
-            if !there.contains(key) && !self.gone.contains(key) {
+            if !listed_keys.contains(key) && !self.held_deletions.contains(key) {
                 changes.push(Change::Delete { key: key.to_vec(), revision: Revision::MAX });
             }
         });
-        drop(there);
+        drop(listed_keys);
         for change in listed {
             let Change::Put { key, value, revision, lease } = &change else { continue };
             let known = self.keys.get(key);
-            if known != Some((&value[..], *revision, *lease)) || self.gone.contains(&key[..]) {
+            if known != Some((&value[..], *revision, *lease)) || self.held_deletions.contains(&key[..]) {
                 // After a switch to another cluster or a backup, revisions are smaller but still apply.
                 if known.is_some_and(|(_, known, _)| known > *revision) {
                     self.keys.delete(key, Revision::MAX);
@@ -171,18 +171,18 @@ impl Mirror {
             }
         }
         let is_first = !std::mem::replace(&mut self.read, true);
-        self.take(changes, !is_first);
+        self.apply_changes(changes, !is_first);
         self.revision = revision;
     }
 
     /// Records when leases end.
-    pub(super) fn set_leases(&mut self, ends: Vec<(Lease, Option<u64>)>) {
-        for (lease, end) in ends {
+    pub(super) fn set_leases(&mut self, expiries: Vec<(Lease, Option<u64>)>) {
+        for (lease, end) in expiries {
             if self.leases.contains_key(&lease) {
                 self.keys.set_lease(lease, end);
             }
         }
-        self.renew(true);
+        self.update_zones(true);
     }
 
     /// The leases of all keys.
@@ -190,31 +190,31 @@ impl Mirror {
         self.leases.keys().copied()
     }
 
-    /// Releases what is held, if `word` matches it.
-    pub(super) fn release(&mut self, word: &str) -> Released {
+    /// Applies the held deletions, if `checksum` matches.
+    pub(super) fn release(&mut self, checksum: &str) -> Released {
         match self.held() {
             None => return Released::Nothing,
-            Some(held) if held != word => return Released::AnotherWord(held),
+            Some(held) if held != checksum => return Released::AnotherWord(held),
             Some(_) => {}
         }
-        let gone = std::mem::take(&mut self.gone);
-        let released = Released::Keys(gone.len());
-        for key in gone {
+        let held_deletions = std::mem::take(&mut self.held_deletions);
+        let released = Released::Keys(held_deletions.len());
+        for key in held_deletions {
             self.change(&Change::Delete { key: key.into(), revision: Revision::MAX });
         }
-        self.renew(true);
+        self.update_zones(true);
         released
     }
 
-    /// The word that releases what is held; `None` if nothing is.
+    /// Returns the checksum that releases the held deletions; `None` if there are none.
     pub(super) fn held(&self) -> Option<String> {
-        (!self.gone.is_empty()).then(|| skydns_checksum(&self.gone))
+        (!self.held_deletions.is_empty()).then(|| skydns_checksum(&self.held_deletions))
     }
 
     /// The current state for readers.
     pub(super) fn state(&self, standing: Standing) -> State {
         State {
-            zones: self.zones.iter().map(|place| place.zone.clone()).collect(),
+            zones: self.zones.iter().map(|mirrored| mirrored.zone.clone()).collect(),
             findings: self.findings(),
             standing,
             keys: self.keys.len(),
@@ -228,9 +228,9 @@ impl Mirror {
     fn change(&mut self, change: &Change) {
         let key = change.key();
         let mut outside = true;
-        for place in &mut self.zones {
-            if is_at_or_below(key, &place.path) {
-                place.changed = true;
+        for mirrored in &mut self.zones {
+            if is_at_or_below(key, &mirrored.path) {
+                mirrored.changed = true;
                 outside = false;
             }
         }
@@ -246,7 +246,7 @@ impl Mirror {
                         self.faults.remove(&key[..]);
                     }
                 }
-                self.gone.remove(&key[..]);
+                self.held_deletions.remove(&key[..]);
                 if outside {
                     self.outside.insert(key[..].into());
                 }
@@ -256,7 +256,7 @@ impl Mirror {
                 self.keys.delete(key, *revision);
                 self.faults.remove(&key[..]);
                 self.outside.remove(&key[..]);
-                self.gone.remove(&key[..]);
+                self.held_deletions.remove(&key[..]);
                 0
             }
         };
@@ -278,35 +278,35 @@ impl Mirror {
         }
     }
 
-    /// Gives all zones the newest keys, so that none keeps old ones in memory; if `moves`, changed zones get a new
-    /// serial.
-    fn renew(&mut self, moves: bool) {
-        for place in &mut self.zones {
-            let serial = place.zone.soa().serial;
-            let serial = if place.changed && moves { serial.next() } else { serial };
-            place.changed = false;
-            place.zone = place.zone.with_keys(self.keys.clone(), serial);
+    /// Gives all zones the current keys, which frees the old keys. With `bump_serials`, changed zones get a new serial.
+    fn update_zones(&mut self, bump_serials: bool) {
+        for mirrored in &mut self.zones {
+            let serial = mirrored.zone.soa().serial;
+            let serial = if mirrored.changed && bump_serials { serial.next() } else { serial };
+            mirrored.changed = false;
+            mirrored.zone = mirrored.zone.with_keys(self.keys.clone(), serial);
         }
     }
 
     fn findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
-        if let Some(word) = self.held() {
-            let message = format!("all {} keys vanished from etcd at once; they stay in force", self.gone.len());
+        if let Some(checksum) = self.held() {
+            let message =
+                format!("all {} keys vanished from etcd at once; they stay in force", self.held_deletions.len());
             let help = format!(
-                "if that is intended: mcdns release {word}, at each replica (--admin ADDR:PORT, unless that is 127.0.0.1:8080)"
+                "if that is intended: mcdns release {checksum}, at each replica (--admin ADDR:PORT, unless that is 127.0.0.1:8080)"
             );
             findings.push(Finding::new(FindingCode::Held, message).help(help));
         }
         let wanted = |code| self.faults.iter().filter(move |(_, fault)| code_of(fault) == code);
         for code in [FindingCode::SkyDnsValue, FindingCode::SkyDnsName] {
-            tell(&mut findings, code, wanted(code).map(|(key, fault)| (&**key, causes(fault))));
+            push_findings(&mut findings, code, wanted(code).map(|(key, fault)| (&**key, causes(fault))));
         }
         let outside = self
             .outside
             .iter()
             .map(|key| (&**key, "the key is outside all zones that are answered from keys".to_owned()));
-        tell(&mut findings, FindingCode::SkyDnsOutside, outside);
+        push_findings(&mut findings, FindingCode::SkyDnsOutside, outside);
         findings
     }
 }
@@ -318,7 +318,7 @@ impl Change {
         }
     }
 
-    /// The revision of the change; `None` for a key that is merely missing from a list.
+    /// The revision of the change; 0 for a key that is only missing from a list.
     fn revision(&self) -> Revision {
         match self {
             Self::Delete { revision: Revision::MAX, .. } => 0,
@@ -335,10 +335,10 @@ fn code_of(fault: &Fault) -> FindingCode {
 }
 
 /// Appends the first findings of a kind, and one with the number of the others.
-fn tell<'a>(findings: &mut Vec<Finding>, code: FindingCode, all: impl Iterator<Item = (&'a [u8], String)>) {
+fn push_findings<'a>(findings: &mut Vec<Finding>, code: FindingCode, all: impl Iterator<Item = (&'a [u8], String)>) {
     let mut more = 0;
     for (index, (key, message)) in all.enumerate() {
-        if index < TOLD {
+        if index < MAX_FINDINGS {
             findings.push(Finding::new(code, message).about(format!("key {}", String::from_utf8_lossy(key))));
         } else {
             more += 1;
@@ -352,3 +352,6 @@ fn tell<'a>(findings: &mut Vec<Finding>, code: FindingCode, all: impl Iterator<I
 fn is_at_or_below(key: &[u8], path: &[u8]) -> bool {
     !path.is_empty() && key.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest[0] == b'/')
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,4 +1,4 @@
-//! Keys of SkyDNS in etcd, as zones that are answered from them.
+//! A source that serves zones from SkyDNS keys in etcd.
 //!
 //! ```text
 //!   Unread ──list──► Fresh ──watch fails──► Stale ──watch again──► Fresh
@@ -12,9 +12,9 @@
 //! longer has the changes since then (compaction), or is another cluster or a restored backup (with a smaller
 //! revision), are all keys listed and compared again.
 //!
-//! "Cannot be read" is never "empty": before the first list, zones answer SERVFAIL; after it, an outage changes
-//! nothing. If all keys, ten or more, disappear at once, they are held in force until they return or a person releases
-//! them.
+//! An unreadable etcd is never treated as empty: before the first list, zones answer SERVFAIL; after it, an outage
+//! changes nothing. If all keys, ten or more, disappear at once, they are still served until they return or an operator
+//! releases them.
 //!
 //! An invalid key affects only itself, and is reported.
 
@@ -22,9 +22,6 @@ mod client;
 mod follow;
 mod leases;
 mod mirror;
-
-#[cfg(test)]
-mod mirror_tests;
 
 use std::{fmt, path::PathBuf, time::SystemTime};
 
@@ -38,10 +35,10 @@ use tokio::{
     task::JoinHandle,
 };
 
-/// Most releases that may wait.
-const RELEASES: usize = 4;
+/// Capacity of the channel for release requests.
+const RELEASE_QUEUE: usize = 4;
 
-/// Where the keys are, and what is answered from them.
+/// The etcd connection and the zones to serve.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// `http://host:port` or `https://host:port`, one or more of a single etcd cluster.
@@ -102,13 +99,13 @@ pub struct State {
     pub faulty: usize,
     /// Number of keys outside all zones.
     pub outside: usize,
-    /// If keys are held: the word that releases them.
+    /// The checksum that releases the held deletions, if there are any.
     pub held: Option<String>,
     /// Revision of the last known change.
     pub revision: Revision,
 }
 
-/// How current the keys are.
+/// The synchronisation status of the keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Standing {
     /// They have not been read yet.
@@ -118,7 +115,7 @@ pub enum Standing {
     },
     /// Every change is seen as it happens.
     Fresh,
-    /// They are those of an earlier moment.
+    /// The watch has failed, so the keys may be out of date.
     Stale {
         /// When contact was lost.
         since: SystemTime,
@@ -147,7 +144,7 @@ pub enum OpenError {
     Zone {
         /// The apex.
         apex: OwnerName,
-        /// What is too long.
+        /// The length error.
         source: NameError,
     },
     /// There are TLS settings, but the endpoints do not use TLS.
@@ -163,27 +160,26 @@ pub struct Follower {
     task: JoinHandle<()>,
 }
 
-/// Releases what a [`Follower`] holds.
+/// A handle for releasing the deletions that a [`Follower`] holds.
 #[derive(Debug, Clone)]
-pub struct Releases(mpsc::Sender<Wish>);
+pub struct Releases(mpsc::Sender<ReleaseRequest>);
 
-/// The result of a request to release what is held.
+/// The result of a request to release held deletions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Released {
     /// This many held keys were released.
     Keys(usize),
-    /// What is held has another word: this one.
+    /// The checksum does not match. The value is the current checksum.
     AnotherWord(String),
     /// Nothing is held.
     Nothing,
 }
 
-/// A request to release what this word identifies, with a way to return the result. It lapses if the requester stops
-/// waiting.
+/// A request to release the held deletions with this checksum. It is dropped if the requester stops waiting.
 #[derive(Debug)]
-struct Wish {
-    word: String,
-    told: oneshot::Sender<Released>,
+struct ReleaseRequest {
+    checksum: String,
+    reply: oneshot::Sender<Released>,
 }
 
 /// Starts to follow the keys. etcd need not be reachable yet.
@@ -198,8 +194,8 @@ pub fn open(options: Options) -> Result<Follower, OpenError> {
     }
     let mirror = Mirror::new(&options.prefix, &options.zones, options.serial, options.leases)?;
     let (sender, states) = watch::channel(mirror.state(Standing::Unread { reason: None }));
-    let (releases, wishes) = mpsc::channel(RELEASES);
-    let task = tokio::spawn(follow::follow(client::cluster(options), mirror, sender, wishes));
+    let (releases, requests) = mpsc::channel(RELEASE_QUEUE);
+    let task = tokio::spawn(follow::follow(client::cluster(options), mirror, sender, requests));
     Ok(Follower { states, releases: Releases(releases), task })
 }
 
@@ -209,23 +205,23 @@ impl Follower {
         self.states.clone()
     }
 
-    /// A handle that releases what is held, at a person's request.
+    /// Returns a handle for releasing held deletions.
     pub fn releases(&self) -> Releases {
         self.releases.clone()
     }
 }
 
 impl Releases {
-    /// Releases what is held, if `word` matches [`State::held`]; this works once, whether etcd is reachable or not.
-    /// If the caller stops waiting before the request is handled, nothing is released.
-    pub async fn release(&self, word: &str) -> Released {
-        let (told, tells) = oneshot::channel();
-        let wish = Wish { word: word.to_owned(), told };
-        // If nobody follows the keys any more, nothing is held.
-        if self.0.send(wish).await.is_err() {
+    /// Releases the held deletions, if `checksum` matches [`State::held`]; this works once, whether etcd is reachable
+    /// or not. If the caller stops waiting before the request is handled, nothing is released.
+    pub async fn release(&self, checksum: &str) -> Released {
+        let (reply, response) = oneshot::channel();
+        let request = ReleaseRequest { checksum: checksum.to_owned(), reply };
+        // If the follower has stopped, nothing is held.
+        if self.0.send(request).await.is_err() {
             return Released::Nothing;
         }
-        tells.await.unwrap_or(Released::Nothing)
+        response.await.unwrap_or(Released::Nothing)
     }
 }
 

@@ -36,7 +36,7 @@ pub(super) fn check_request(body: &[u8], depth: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// What follows the closing quote.
+/// Skips the rest of a JSON string, including its closing quote.
 fn after_string(mut rest: &[u8]) -> &[u8] {
     loop {
         match rest {
@@ -60,7 +60,7 @@ pub(super) fn check_count(names: &StoredNames, count: usize) -> Result<(), Strin
     Ok(())
 }
 
-/// Checks what would be stored after a change. What is above a limit already may stay so, but may not grow.
+/// Checks the total size after a change. Records that already exceed a limit may remain, but may not grow.
 pub(super) fn check_total(names: &StoredNames, changed: &StoredNames) -> Result<(), String> {
     let unchanged = names.iter().filter(|(owner, _)| !changed.contains_key(*owner));
     let after = || unchanged.clone().chain(changed).map(|(_, rrsets)| rrsets).filter(|rrsets| !rrsets.is_empty());
@@ -73,7 +73,7 @@ pub(super) fn check_total(names: &StoredNames, changed: &StoredNames) -> Result<
 struct Size {
     /// Targets, and names and values of properties.
     values: usize,
-    /// Of all text.
+    /// The total length of all strings.
     octets: usize,
 }
 

@@ -18,7 +18,7 @@
 //! | 403, 415 | a web page could have sent the request; see [`crate::listener`] |
 //! | 413 | the body is larger than [`MAX_BODY`] |
 //! | 500 | storing failed; in Kubernetes some of it may have been stored, and repeating the request does no harm |
-//! | 503 | not here or not now: another replica writes, too much is in transit, or the request would remove everything |
+//! | 503 | retry later: another replica writes, too much is in transit, or the request would remove everything |
 //! | 507 | more than [`MAX_NAMES`] names, or beyond another limit of `limits.rs` |
 //!
 //! Endpoints that cannot be served are left out of the answer to `/adjustendpoints`, with a finding: external-dns then
@@ -62,8 +62,7 @@ pub(crate) use table::{owner_of, spec_endpoints};
 
 /// Largest body, in octets: what external-dns itself allows (`--webhook-provider-max-body-size`).
 pub const MAX_BODY: usize = 33_554_432;
-/// Most names that are stored. Each record of external-dns has an ownership record beside it, so this allows half as
-/// many.
+/// Maximum number of stored names. external-dns adds an ownership record for each record, so this allows half as many.
 pub const MAX_NAMES: usize = 50_000;
 /// With this many names or more, a request that would remove them all is refused, just as any source that is suddenly
 /// empty is held.
@@ -81,7 +80,7 @@ pub(crate) trait RecordStore: Send + Sync + 'static {
     fn write(&self, changed: StoredNames) -> BoxFuture<'_, Result<(), KeepError>>;
 }
 
-/// Why records were not stored, worded for people.
+/// Why records were not stored, with a user-facing message.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeepError {
     /// Another replica writes, or none at the moment; nothing was changed. Retry later.
@@ -101,32 +100,31 @@ pub struct Options {
     pub may_empty: bool,
 }
 
-/// What the server reports about itself; cheap to clone.
+/// The request counts and findings of the server; cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Report {
     counts: Arc<Mutex<Counts>>,
-    wrong: Arc<Mutex<Wrong>>,
+    by_request: Arc<Mutex<RequestFindings>>,
     findings: watch::Sender<Vec<Finding>>,
 }
 
 /// Current findings, by the request that caused them.
 #[derive(Debug, Default)]
-struct Wrong {
+struct RequestFindings {
     /// From the last request to `/adjustendpoints`.
     adjusted: Vec<Diagnostic>,
     /// From the last request that sent changes.
-    left: Vec<Diagnostic>,
-    /// True if external-dns has sent changes since its last `/adjustendpoints`; if it has not, none are left out any
-    /// more.
+    skipped: Vec<Diagnostic>,
+    /// True if external-dns has sent changes since its last `/adjustendpoints`. Otherwise `skipped` is obsolete.
     sent: bool,
 }
 
-/// Number of requests by path and outcome, both from fixed sets of words.
+/// Number of requests by path and outcome, both from fixed sets of labels.
 pub type Counts = BTreeMap<(&'static str, &'static str), u64>;
 
 impl Default for Report {
     fn default() -> Self {
-        Self { counts: Arc::default(), wrong: Arc::default(), findings: watch::channel(Vec::new()).0 }
+        Self { counts: Arc::default(), by_request: Arc::default(), findings: watch::channel(Vec::new()).0 }
     }
 }
 
@@ -143,8 +141,8 @@ impl Report {
 
     /// Returns the current [`Report::findings`] with their reasons.
     pub(crate) fn diagnostics(&self) -> Vec<Diagnostic> {
-        let wrong = self.wrong.lock().unwrap_or_else(PoisonError::into_inner);
-        [&wrong.adjusted[..], &wrong.left].concat()
+        let by_request = self.by_request.lock().unwrap_or_else(PoisonError::into_inner);
+        [&by_request.adjusted[..], &by_request.skipped].concat()
     }
 
     fn count(&self, path: &'static str, outcome: &'static str) {
@@ -152,27 +150,28 @@ impl Report {
     }
 
     /// Records the findings about endpoints; true if they differ from before.
-    fn adjusted(&self, findings: &[Diagnostic]) -> bool {
-        self.note(|wrong| {
-            if !std::mem::take(&mut wrong.sent) {
-                wrong.left.clear();
+    fn set_adjusted(&self, findings: &[Diagnostic]) -> bool {
+        self.update(|by_request| {
+            if !std::mem::take(&mut by_request.sent) {
+                by_request.skipped.clear();
             }
-            std::mem::replace(&mut wrong.adjusted, findings.to_vec()) != findings
+            std::mem::replace(&mut by_request.adjusted, findings.to_vec()) != findings
         })
     }
 
     /// Records the findings about changes; true if they differ from before.
-    fn left(&self, findings: &[Diagnostic]) -> bool {
-        self.note(|wrong| {
-            wrong.sent = true;
-            std::mem::replace(&mut wrong.left, findings.to_vec()) != findings
+    fn set_skipped(&self, findings: &[Diagnostic]) -> bool {
+        self.update(|by_request| {
+            by_request.sent = true;
+            std::mem::replace(&mut by_request.skipped, findings.to_vec()) != findings
         })
     }
 
-    fn note(&self, note: impl FnOnce(&mut Wrong) -> bool) -> bool {
-        let mut wrong = self.wrong.lock().unwrap_or_else(PoisonError::into_inner);
-        let news = note(&mut wrong);
-        let findings: Vec<_> = wrong.adjusted.iter().chain(&wrong.left).map(|one| one.finding.clone()).collect();
+    fn update(&self, update: impl FnOnce(&mut RequestFindings) -> bool) -> bool {
+        let mut by_request = self.by_request.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_new = update(&mut by_request);
+        let findings: Vec<_> =
+            by_request.adjusted.iter().chain(&by_request.skipped).map(|one| one.finding.clone()).collect();
         self.findings.send_if_modified(|known| {
             let changed = *known != findings;
             if changed {
@@ -180,6 +179,6 @@ impl Report {
             }
             changed
         });
-        news
+        is_new
     }
 }

@@ -1,4 +1,4 @@
-//! The HTTP server.
+//! The HTTP handlers of the external-dns webhook protocol.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -28,8 +28,8 @@ use crate::listener;
 
 /// Octets of all requests and responses in transit.
 const MAX_IN_TRANSIT: usize = 2 * MAX_BODY;
-/// Most faults that are listed; nobody reads more.
-const SHOWN: usize = 20;
+/// Maximum number of errors in a response or in the log.
+const MAX_LISTED: usize = 20;
 /// Most findings that are kept per request.
 const MAX_FINDINGS: usize = 100;
 
@@ -37,14 +37,15 @@ struct Server {
     options: Options,
     store: Arc<dyn RecordStore>,
     report: Report,
-    /// Locked while a request is worked on, so that changes do not interleave and only one request is expanded in memory.
-    turn: Arc<Mutex<()>>,
+    /// Locked while a request is worked on, so that changes do not interleave and only one request is expanded in
+    /// memory.
+    request_lock: Arc<Mutex<()>>,
     /// One permit for each octet that may still be in transit.
     transit: Arc<Semaphore>,
 }
 
-/// The outcome to count, the status and the reason.
-struct Refused(&'static str, StatusCode, String);
+/// A rejected request: the outcome label for metrics, the status and the message.
+struct Rejection(&'static str, StatusCode, String);
 
 /// A body that counts as in transit until it is dropped.
 struct Buffer {
@@ -55,7 +56,7 @@ struct Buffer {
 /// Serves `listener` until the task ends.
 pub(crate) async fn run(listener: TcpListener, options: Options, store: Arc<dyn RecordStore>, report: Report) {
     let transit = Arc::new(Semaphore::new(MAX_IN_TRANSIT));
-    let server = Arc::new(Server { options, store, report, turn: Arc::default(), transit });
+    let server = Arc::new(Server { options, store, report, request_lock: Arc::default(), transit });
     let router = Router::new()
         .route("/", get(negotiate))
         .route("/healthz", get(|| async { "ok\n" }))
@@ -83,52 +84,52 @@ enum Action {
     Store(StoredNames),
 }
 
-/// The outcome to count with the action, or a refusal.
-type Answer = Result<(&'static str, Action), Refused>;
+/// The outcome label for metrics and the action, or a rejection.
+type HandlerResult = Result<(&'static str, Action), Rejection>;
 
-/// Receives a request and has `work` answer it. The work goes on if the client disconnects, so that a change is never
+/// Receives a request and has `work` answer it. The work continues if the client disconnects, so that a change is never
 /// stored without being served.
 async fn handle(
     State(server): State<Arc<Server>>,
     request: Request,
     path: &'static str,
-    work: fn(&Server, Buffer) -> Answer,
+    work: fn(&Server, Buffer) -> HandlerResult,
 ) -> Response {
     let body = match server.receive(request).await {
         Ok(body) => body,
         Err(refused) => return server.respond(path, Err(refused)),
     };
-    let turn = server.turn.clone().lock_owned().await;
+    let guard = server.request_lock.clone().lock_owned().await;
     let response = tokio::spawn(async move {
-        let (_turn, shared) = (turn, server.clone());
-        let answer = tokio::task::spawn_blocking(move || work(&shared, body)).await;
-        let answer = answer.unwrap_or_else(|error| Err(KeepError::Failed(error.to_string()).into()));
-        server.respond(path, server.carry_out(answer).await)
+        let (_guard, shared) = (guard, server.clone());
+        let result = tokio::task::spawn_blocking(move || work(&shared, body)).await;
+        let result = result.unwrap_or_else(|error| Err(KeepError::Failed(error.to_string()).into()));
+        server.respond(path, server.execute(result).await)
     });
     response.await.unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
 }
 
-fn records(server: &Server, _: Buffer) -> Answer {
+fn records(server: &Server, _: Buffer) -> HandlerResult {
     let names = server.store.names()?;
     Ok(("ok", server.json(names.values().flat_map(|rrsets| table::endpoints(rrsets)))?))
 }
 
-fn adjust(server: &Server, body: Buffer) -> Answer {
-    limits::check_request(&body.octets, 1).map_err(Refused::full)?;
-    let endpoints = wire::endpoints(&body.octets).map_err(|why| Refused::malformed(&why))?;
-    let (adjusted, wrong) = table::adjust(&server.options.zones, endpoints);
+fn adjust(server: &Server, body: Buffer) -> HandlerResult {
+    limits::check_request(&body.octets, 1).map_err(Rejection::full)?;
+    let endpoints = wire::endpoints(&body.octets).map_err(|why| Rejection::malformed(&why))?;
+    let (adjusted, invalid) = table::adjust(&server.options.zones, endpoints);
     drop(body);
-    let outcome = if wrong.is_empty() { "ok" } else { "partly" };
-    let findings: Vec<Diagnostic> = wrong
+    let outcome = if invalid.is_empty() { "ok" } else { "partly" };
+    let findings: Vec<Diagnostic> = invalid
         .into_iter()
         .take(MAX_FINDINGS)
         .map(|(endpoint, why)| {
             Diagnostic::new(Reason::WebhookEndpointInvalid, why).about(format!("endpoint of external-dns: {endpoint}"))
         })
         .collect();
-    // external-dns asks every minute; unchanged findings are not logged again.
-    if server.report.adjusted(&findings) {
-        for finding in findings.iter().take(SHOWN) {
+    // external-dns calls this every minute; unchanged findings are not logged again.
+    if server.report.set_adjusted(&findings) {
+        for finding in findings.iter().take(MAX_LISTED) {
             let finding = finding.to_string();
             tracing::warn!(finding, "an endpoint of external-dns cannot be served and is left out");
         }
@@ -136,55 +137,55 @@ fn adjust(server: &Server, body: Buffer) -> Answer {
     Ok((outcome, server.json(adjusted)?))
 }
 
-fn apply(server: &Server, body: Buffer) -> Answer {
-    limits::check_request(&body.octets, 2).map_err(Refused::full)?;
-    let changes = Changes::read(&body.octets).map_err(|why| Refused::malformed(&why))?;
+fn apply(server: &Server, body: Buffer) -> HandlerResult {
+    limits::check_request(&body.octets, 2).map_err(Rejection::full)?;
+    let changes = Changes::read(&body.octets).map_err(|why| Rejection::malformed(&why))?;
     drop(body);
     let names = server.store.names()?;
-    let Changed { names: changed, left } = match table::change(&server.options.zones, &names, changes) {
+    let Changed { names: changed, skipped } = match table::change(&server.options.zones, &names, changes) {
         Ok(changed) => changed,
-        Err(Refusal::Wrong(faults)) => {
-            let more = faults.len().saturating_sub(SHOWN);
-            let mut text = faults.into_iter().take(SHOWN).collect::<Vec<_>>().join("\n");
+        Err(Refusal::Invalid(errors)) => {
+            let more = errors.len().saturating_sub(MAX_LISTED);
+            let mut text = errors.into_iter().take(MAX_LISTED).collect::<Vec<_>>().join("\n");
             if more > 0 {
                 text = format!("{text}\nand {more} more");
             }
-            return Err(Refused("refused", StatusCode::BAD_REQUEST, text));
+            return Err(Rejection("refused", StatusCode::BAD_REQUEST, text));
         }
-        Err(Refusal::Full(why)) => return Err(Refused::full(why)),
+        Err(Refusal::Full(why)) => return Err(Rejection::full(why)),
     };
-    let kept = if left.is_empty() { "ok" } else { "partly" };
-    server.leave(left);
-    if names.len() >= GUARDED_FROM && table::left(&names, &changed) == 0 && !server.options.may_empty {
+    let outcome = if skipped.is_empty() { "ok" } else { "partly" };
+    server.report_skipped(skipped);
+    if names.len() >= GUARDED_FROM && table::count_after(&names, &changed) == 0 && !server.options.may_empty {
         let why = format!(
             "all {} names would disappear at once, which is held: a broken source is the likelier cause; \
              `webhook: {{emptying: allow}}` in the settings allows it",
             names.len()
         );
-        return Err(Refused("held", StatusCode::SERVICE_UNAVAILABLE, why));
+        return Err(Rejection("held", StatusCode::SERVICE_UNAVAILABLE, why));
     }
-    Ok((if kept == "ok" && changed.is_empty() { "nothing" } else { kept }, Action::Store(changed)))
+    Ok((if outcome == "ok" && changed.is_empty() { "nothing" } else { outcome }, Action::Store(changed)))
 }
 
 impl Server {
     /// Reports the names that a request leaves unchanged.
-    fn leave(&self, left: BTreeMap<OwnerName, String>) {
+    fn report_skipped(&self, skipped: BTreeMap<OwnerName, String>) {
         let help = "external-dns sends it again at every interval; the existing record may have to be deleted by hand";
         let finding = |(owner, why): (OwnerName, String)| {
             let finding = Diagnostic::new(Reason::WebhookChangeSkipped, format!("it stays unchanged: {why}"));
             finding.about(format!("endpoints of external-dns: {owner}")).help(help)
         };
-        let findings: Vec<Diagnostic> = left.into_iter().take(MAX_FINDINGS).map(finding).collect();
-        if self.report.left(&findings) {
-            for finding in findings.iter().take(SHOWN) {
+        let findings: Vec<Diagnostic> = skipped.into_iter().take(MAX_FINDINGS).map(finding).collect();
+        if self.report.set_skipped(&findings) {
+            for finding in findings.iter().take(MAX_LISTED) {
                 let finding = finding.to_string();
                 tracing::warn!(finding, "a change by external-dns was left out");
             }
         }
     }
 
-    async fn carry_out(&self, answer: Answer) -> Result<(&'static str, Response), Refused> {
-        let (outcome, action) = answer?;
+    async fn execute(&self, result: HandlerResult) -> Result<(&'static str, Response), Rejection> {
+        let (outcome, action) = result?;
         let response = match action {
             Action::Send(json) => ([(header::CONTENT_TYPE, MEDIA_TYPE)], Bytes::from_owner(json)).into_response(),
             Action::Store(changed) => {
@@ -199,8 +200,8 @@ impl Server {
         Ok((outcome, response))
     }
 
-    fn respond(&self, path: &'static str, answer: Result<(&'static str, Response), Refused>) -> Response {
-        let (outcome, response) = answer.unwrap_or_else(|Refused(outcome, status, why)| {
+    fn respond(&self, path: &'static str, result: Result<(&'static str, Response), Rejection>) -> Response {
+        let (outcome, response) = result.unwrap_or_else(|Rejection(outcome, status, why)| {
             tracing::warn!(path, status = status.as_u16(), why, "a request from external-dns was refused");
             (outcome, (status, why + "\n").into_response())
         });
@@ -208,10 +209,11 @@ impl Server {
         response
     }
 
-    /// The whole body. external-dns exits at a status below 500, so a broken connection is reported as 503.
-    async fn receive(&self, request: Request) -> Result<Buffer, Refused> {
-        let too_large =
-            || Refused("malformed", StatusCode::PAYLOAD_TOO_LARGE, format!("the body has more than {MAX_BODY} octets"));
+    /// Reads the request body. external-dns exits at a status below 500, so a broken connection is reported as 503.
+    async fn receive(&self, request: Request) -> Result<Buffer, Rejection> {
+        let too_large = || {
+            Rejection("malformed", StatusCode::PAYLOAD_TOO_LARGE, format!("the body has more than {MAX_BODY} octets"))
+        };
         let length = request.headers().get(header::CONTENT_LENGTH);
         let length = length.and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
         if length.is_some_and(|length| length > MAX_BODY) {
@@ -221,7 +223,7 @@ impl Server {
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| {
                 let why = format!("the connection broke off while the body was being sent: {error}");
-                Refused("malformed", StatusCode::SERVICE_UNAVAILABLE, why)
+                Rejection("malformed", StatusCode::SERVICE_UNAVAILABLE, why)
             })?;
             let data = frame.into_data().unwrap_or_default();
             if buffer.octets.len() + data.len() > MAX_BODY {
@@ -233,22 +235,22 @@ impl Server {
         Ok(buffer)
     }
 
-    fn json(&self, list: impl IntoIterator<Item = impl Serialize>) -> Result<Action, Refused> {
+    fn json(&self, list: impl IntoIterator<Item = impl Serialize>) -> Result<Action, Rejection> {
         let mut octets = Vec::new();
         // Serialising texts and numbers cannot fail.
         let _ = serde_json::Serializer::new(&mut octets).collect_seq(list);
         Ok(Action::Send(Buffer { permit: self.reserve(octets.len().min(MAX_IN_TRANSIT))?, octets }))
     }
 
-    fn reserve(&self, octets: usize) -> Result<OwnedSemaphorePermit, Refused> {
+    fn reserve(&self, octets: usize) -> Result<OwnedSemaphorePermit, Rejection> {
         self.transit.clone().try_acquire_many_owned(u32::try_from(octets).unwrap_or(u32::MAX)).map_err(|_| {
             let why = format!("more than {MAX_IN_TRANSIT} octets of requests and responses are in transit; try again");
-            Refused("full", StatusCode::SERVICE_UNAVAILABLE, why)
+            Rejection("full", StatusCode::SERVICE_UNAVAILABLE, why)
         })
     }
 }
 
-impl Refused {
+impl Rejection {
     fn malformed(why: &str) -> Self {
         Self("malformed", StatusCode::BAD_REQUEST, said(why))
     }
@@ -261,7 +263,7 @@ impl Refused {
 }
 
 /// external-dns tries again after either status.
-impl From<KeepError> for Refused {
+impl From<KeepError> for Rejection {
     fn from(error: KeepError) -> Self {
         match error {
             KeepError::NotHere(why) => Self("not-here", StatusCode::SERVICE_UNAVAILABLE, why),

@@ -17,7 +17,7 @@ use super::{
 /// Prefix of the names of DNSEndpoints in which Kubernetes stores the records.
 const PREFIX: &str = "webhook-";
 /// Length of the legible part of an object's name; the rest of the 253 characters is for prefix and hash.
-const LEGIBLE: usize = 200;
+const MAX_READABLE: usize = 200;
 
 /// What identifies an entry: its name, its type and its set identifier.
 type Key = (OwnerName, String, String);
@@ -25,8 +25,8 @@ type Key = (OwnerName, String, String);
 /// Why a request is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Refusal {
-    /// Endpoints that cannot be served, or contradictory changes; each worded for people.
-    Wrong(Vec<String>),
+    /// A message for each endpoint that cannot be served, and for contradictory changes.
+    Invalid(Vec<String>),
     /// The stored records would exceed this limit.
     Full(String),
 }
@@ -36,8 +36,8 @@ pub(super) enum Refusal {
 pub(super) struct Changed {
     /// New content of the names that change.
     pub(super) names: StoredNames,
-    /// Names that stay unchanged although the request would change them, each with the reason, worded for people.
-    pub(super) left: BTreeMap<OwnerName, String>,
+    /// Names whose changes are skipped, each with the reason.
+    pub(super) skipped: BTreeMap<OwnerName, String>,
 }
 
 /// The form in which endpoints are stored: names and values normalised, one RRset for each name, type and set
@@ -47,13 +47,13 @@ pub(super) fn adjust(
     endpoints: impl Iterator<Item = Result<Endpoint, String>>,
 ) -> (Vec<Endpoint>, Vec<(String, String)>) {
     let mut groups: BTreeMap<Key, (Endpoint, Vec<String>)> = BTreeMap::new();
-    let mut wrong = Vec::new();
+    let mut invalid = Vec::new();
     let name = |endpoint: &Endpoint| shorten(&format!("{} {}", endpoint.dns_name, endpoint.record_type));
     for (index, endpoint) in endpoints.enumerate() {
         let endpoint = match endpoint {
             Ok(endpoint) => endpoint,
             Err(why) => {
-                wrong.push((format!("endpoint {index}"), said(&why)));
+                invalid.push((format!("endpoint {index}"), said(&why)));
                 continue;
             }
         };
@@ -64,9 +64,9 @@ pub(super) fn adjust(
             Ok((btree_map::Entry::Occupied(mut slot), EndpointEntry { rrset, .. })) => {
                 slot.get_mut().1.extend(rrset.targets);
             }
-            // external-dns may have other zones too, and knows ours from the negotiation.
-            Err(_) if is_elsewhere(zones, &endpoint) => {}
-            Err(why) => wrong.push((name(&endpoint), why)),
+            // external-dns may manage other zones too, and knows the served zones from the negotiation.
+            Err(_) if is_outside_zones(zones, &endpoint) => {}
+            Err(why) => invalid.push((name(&endpoint), why)),
         }
     }
     let merge = |(mut first, more): (Endpoint, Vec<String>)| {
@@ -76,12 +76,12 @@ pub(super) fn adjust(
             // Two CNAMEs, for example, would make the request with the changes invalid.
             match canonical(zones, &merged) {
                 Ok((_, entry)) => first.targets = entry.rrset.targets,
-                Err(why) => wrong.push((name(&first), format!("only the first of several endpoints is used: {why}"))),
+                Err(why) => invalid.push((name(&first), format!("only the first of several endpoints is used: {why}"))),
             }
         }
         first
     };
-    (groups.into_values().map(merge).collect(), wrong)
+    (groups.into_values().map(merge).collect(), invalid)
 }
 
 /// Computes the changes of a request. If changes conflict with the stored records of a name, or its ownership record
@@ -92,26 +92,26 @@ pub(super) fn change(zones: &[OwnerName], names: &StoredNames, changes: Changes)
     let written: HashSet<&str> = changes.create.iter().map(|endpoint| &*endpoint.dns_name).collect();
     limits::check_count(names, written.len()).map_err(Refusal::Full)?;
     drop(written);
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     if changes.update_old.len() != changes.update_new.len() {
         let (old, new) = (changes.update_old.len(), changes.update_new.len());
-        faults.push(format!("{old} endpoints in updateOld do not pair with {new} in updateNew"));
+        errors.push(format!("{old} endpoints in updateOld do not pair with {new} in updateNew"));
     }
     let mut draft = Draft { stored: names, touched: StoredNames::new(), entries: BTreeMap::new() };
-    let mut left = Left::default();
+    let mut skipped = SkippedNames::default();
     for endpoint in changes.update_old.into_iter().chain(changes.delete) {
-        // What is gone already, or could never exist, need not be removed.
+        // A record with an invalid name cannot exist, so there is nothing to remove.
         let Some(owner) = parse_name(&endpoint.dns_name) else { continue };
-        left.marks.extend(marked(zones, &endpoint).map(|marked| (owner.clone(), marked)));
+        skipped.ownership.extend(owned_name(zones, &endpoint).map(|owned_name| (owner.clone(), owned_name)));
         draft.entries_with(&owner).remove(&(owner, endpoint.record_type.to_ascii_uppercase(), endpoint.set_identifier));
     }
     let mut seen = BTreeSet::new();
     for (list, new) in [("updateNew", changes.update_new), ("create", changes.create)] {
         for (index, endpoint) in new.into_iter().enumerate() {
-            let (key, entry) = match (canonical(zones, &endpoint), marked(zones, &endpoint)) {
+            let (key, entry) = match (canonical(zones, &endpoint), owned_name(zones, &endpoint)) {
                 (Ok(canonical), None) => canonical,
-                (Ok((key, entry)), Some(marked)) => {
-                    left.marks.push((key.0.clone(), marked));
+                (Ok((key, entry)), Some(owned_name)) => {
+                    skipped.ownership.push((key.0.clone(), owned_name));
                     // The older form of an ownership record is shared by all types of a name and is sent once for each.
                     // They differ at most in the resource, so the first one is kept.
                     if !seen.insert(key.clone()) {
@@ -120,14 +120,14 @@ pub(super) fn change(zones: &[OwnerName], names: &StoredNames, changes: Changes)
                     (key, entry)
                 }
                 // `/adjustendpoints` sees no ownership records, so it cannot leave them out.
-                (Err(why), Some(marked)) => {
+                (Err(why), Some(owned_name)) => {
                     let name = shorten(&endpoint.dns_name);
-                    left.leave(marked, || format!("its ownership record `{name}` cannot be kept: {why}"));
+                    skipped.skip(owned_name, || format!("its ownership record `{name}` cannot be kept: {why}"));
                     continue;
                 }
                 (Err(why), None) => {
                     let name = shorten(&format!("{} {}", endpoint.dns_name, endpoint.record_type));
-                    faults.push(format!("{list}[{index}] {name}: {why}"));
+                    errors.push(format!("{list}[{index}] {name}: {why}"));
                     continue;
                 }
             };
@@ -136,25 +136,25 @@ pub(super) fn change(zones: &[OwnerName], names: &StoredNames, changes: Changes)
                 btree_map::Entry::Occupied(other) if *other.get() == entry => {}
                 // external-dns does not know the latest state, but reads it before its next request.
                 btree_map::Entry::Occupied(other) => {
-                    left.leave(other.key().0.clone(), || format!("another {} already exists there", other.key().1));
+                    skipped.skip(other.key().0.clone(), || format!("another {} already exists there", other.key().1));
                 }
             }
         }
     }
-    if !faults.is_empty() {
-        return Err(Refusal::Wrong(faults));
+    if !errors.is_empty() {
+        return Err(Refusal::Invalid(errors));
     }
     let mut changed = draft.finish();
     changed.retain(|owner, rrsets| names.get(owner).map_or(&[][..], Vec::as_slice) != rrsets.as_slice());
     for (owner, rrsets) in &changed {
         if let Err(why) = check_cname(rrsets).and_then(|()| limits::check_name(rrsets)) {
-            left.leave(owner.clone(), || why);
+            skipped.skip(owner.clone(), || why);
         }
     }
-    left.spread();
-    changed.retain(|owner, _| !left.names.contains_key(owner));
+    skipped.propagate();
+    changed.retain(|owner, _| !skipped.names.contains_key(owner));
     limits::check_total(names, &changed).map_err(Refusal::Full)?;
-    Ok(Changed { names: changed, left: left.names })
+    Ok(Changed { names: changed, skipped: skipped.names })
 }
 
 /// The names that a request touches, while it is applied.
@@ -186,7 +186,7 @@ impl Draft<'_> {
     }
 }
 
-/// An alias stands for addresses, so unlike a real CNAME it can share its name.
+/// Checks that a CNAME is the only type at its name. An alias is exempt, because it is served as addresses.
 fn check_cname(rrsets: &[EndpointEntry]) -> Result<(), String> {
     let is_cname = |EndpointEntry { rrset, routing }: &EndpointEntry| {
         rrset.record_type == "CNAME" && routing.properties.get("alias").is_none_or(|value| value == "false")
@@ -205,31 +205,30 @@ fn check_cname(rrsets: &[EndpointEntry]) -> Result<(), String> {
 
 /// Names that a request leaves unchanged.
 #[derive(Debug, Default)]
-struct Left {
+struct SkippedNames {
     names: BTreeMap<OwnerName, String>,
     /// Ownership records in the request: their own name, and that of the record.
-    marks: Vec<(OwnerName, OwnerName)>,
+    ownership: Vec<(OwnerName, OwnerName)>,
 }
 
-impl Left {
+impl SkippedNames {
     /// Leaves a name unchanged; the first reason is kept.
-    fn leave(&mut self, owner: OwnerName, why: impl FnOnce() -> String) {
+    fn skip(&mut self, owner: OwnerName, why: impl FnOnce() -> String) {
         self.names.entry(owner).or_insert_with(why);
     }
 
-    /// Extends this to ownership records and their records: external-dns would otherwise no longer recognise its own
-    /// records.
-    fn spread(&mut self) {
+    /// Skips a record and its ownership record together. Otherwise external-dns would no longer recognise its records.
+    fn propagate(&mut self) {
         let mut partners: BTreeMap<&OwnerName, Vec<(&OwnerName, bool)>> = BTreeMap::new();
-        for (mark, record) in self.marks.iter().filter(|_| !self.names.is_empty()) {
-            partners.entry(record).or_default().push((mark, true));
-            partners.entry(mark).or_default().push((record, false));
+        for (txt_name, record) in self.ownership.iter().filter(|_| !self.names.is_empty()) {
+            partners.entry(record).or_default().push((txt_name, true));
+            partners.entry(txt_name).or_default().push((record, false));
         }
         let mut pending: Vec<OwnerName> = self.names.keys().cloned().collect();
         while let Some(name) = pending.pop() {
-            for (partner, is_mark) in partners.remove(&name).into_iter().flatten() {
+            for (partner, is_ownership) in partners.remove(&name).into_iter().flatten() {
                 if let btree_map::Entry::Vacant(slot) = self.names.entry(partner.clone()) {
-                    slot.insert(if is_mark {
+                    slot.insert(if is_ownership {
                         format!("it is the ownership record of {name}")
                     } else {
                         format!("its ownership record {name} stays unchanged")
@@ -242,7 +241,7 @@ impl Left {
 }
 
 /// Number of names after a change.
-pub(super) fn left(names: &StoredNames, changed: &StoredNames) -> usize {
+pub(super) fn count_after(names: &StoredNames, changed: &StoredNames) -> usize {
     let gone = changed.iter().filter(|(owner, rrsets)| rrsets.is_empty() && names.contains_key(*owner)).count();
     let new = changed.iter().filter(|(owner, rrsets)| !rrsets.is_empty() && !names.contains_key(*owner)).count();
     names.len() - gone + new
@@ -261,11 +260,11 @@ pub(crate) fn spec_endpoints(rrsets: &[EndpointEntry]) -> Vec<serde_json::Value>
 /// Name of the DNSEndpoint in which Kubernetes stores an owner name: legible and unique.
 pub fn object_name(owner: &OwnerName) -> String {
     let digest = Sha256::digest(owner.as_wire());
-    let legible = owner.to_string();
-    let legible = legible.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '-' });
-    let legible: String = legible.take(LEGIBLE).collect();
+    let readable = owner.to_string();
+    let readable = readable.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '-' });
+    let readable: String = readable.take(MAX_READABLE).collect();
     let hash = digest[..8].iter().fold(String::new(), |text, octet| format!("{text}{octet:02x}"));
-    format!("{PREFIX}{}-{hash}", legible.to_ascii_lowercase())
+    format!("{PREFIX}{}-{hash}", readable.to_ascii_lowercase())
 }
 
 /// The owner name that is stored in an object; `None` if the object was not made by the webhook. `namespace` is where
@@ -294,7 +293,7 @@ fn canonical(zones: &[OwnerName], endpoint: &Endpoint) -> Result<(Key, EndpointE
     let written = entry.rrset;
     let routing = endpoint.routing();
     let (owner, rrset) = written.parse(&routing, |owner| zones.contains(owner)).map_err(|why| said(&why))?;
-    if !zones.iter().any(|apex| owner.is_at_or_below(apex)) && marked(zones, endpoint).is_none() {
+    if !zones.iter().any(|apex| owner.is_at_or_below(apex)) && owned_name(zones, endpoint).is_none() {
         let zones: Vec<String> = zones.iter().map(ToString::to_string).collect();
         return Err(format!("is in none of the zones {}", said(&zones.join(", "))));
     }
@@ -314,16 +313,16 @@ fn parse_name(text: &str) -> Option<OwnerName> {
     OwnerName::parse(&to_ascii(text.strip_suffix('.').unwrap_or(text))).ok()
 }
 
-/// The record in our zones to which this ownership record belongs. Its own name may be outside (`a-example.net` for the
-/// A at the apex): it is stored nevertheless, because external-dns reads it here, but it is never served.
-fn marked(zones: &[OwnerName], endpoint: &Endpoint) -> Option<OwnerName> {
+/// Returns the name in the served zones that an ownership record refers to. The ownership record itself may be outside
+/// them (`a-example.net` for the A at the apex). It is then stored for external-dns to read, but never served.
+fn owned_name(zones: &[OwnerName], endpoint: &Endpoint) -> Option<OwnerName> {
     let owned = endpoint.labels.get("ownedRecord").filter(|_| endpoint.record_type == "TXT")?;
     let owned = parse_name(owned)?;
     zones.iter().any(|apex| owned.is_at_or_below(apex)).then_some(owned)
 }
 
 /// True for a valid name that is in none of the zones.
-fn is_elsewhere(zones: &[OwnerName], endpoint: &Endpoint) -> bool {
+fn is_outside_zones(zones: &[OwnerName], endpoint: &Endpoint) -> bool {
     parse_name(&endpoint.dns_name).is_some_and(|owner| !zones.iter().any(|apex| owner.is_at_or_below(apex)))
 }
 

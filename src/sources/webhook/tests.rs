@@ -1,4 +1,4 @@
-//! Tests of the server with a keeper in memory.
+//! Tests of the webhook server with an in-memory store.
 
 use std::sync::{Arc, Mutex};
 
@@ -24,12 +24,12 @@ use super::{
 #[derive(Default)]
 struct InMemory {
     names: Mutex<Names>,
-    trouble: Mutex<Option<KeepError>>,
+    failure: Mutex<Option<KeepError>>,
 }
 
 impl Keeper for InMemory {
     fn names(&self) -> Result<Names, KeepError> {
-        match self.trouble.lock().expect("a lock").clone() {
+        match self.failure.lock().expect("a lock").clone() {
             Some(unread @ KeepError::NotHere(_)) => Err(unread),
             _ => Ok(self.names.lock().expect("a lock").clone()),
         }
@@ -37,8 +37,8 @@ impl Keeper for InMemory {
 
     fn keep(&self, changed: Names) -> BoxFuture<'_, Result<(), KeepError>> {
         Box::pin(async move {
-            if let Some(trouble) = self.trouble.lock().expect("a lock").clone() {
-                return Err(trouble);
+            if let Some(failure) = self.failure.lock().expect("a lock").clone() {
+                return Err(failure);
             }
             let mut names = self.names.lock().expect("a lock");
             names.extend(changed);
@@ -48,13 +48,13 @@ impl Keeper for InMemory {
     }
 }
 
-struct Stage {
+struct Fixture {
     address: std::net::SocketAddr,
-    keeper: Arc<InMemory>,
+    store: Arc<InMemory>,
     report: Report,
 }
 
-impl Stage {
+impl Fixture {
     async fn new() -> Self {
         Self::with(false).await
     }
@@ -62,14 +62,14 @@ impl Stage {
     async fn with(may_empty: bool) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
-        let (keeper, report) = (Arc::new(InMemory::default()), Report::default());
+        let (store, report) = (Arc::new(InMemory::default()), Report::default());
         let options = Options { zones: vec![name("example.net"), name("example.org")], may_empty };
-        tokio::spawn(serve(listener, options, keeper.clone(), report.clone()));
-        Self { address, keeper, report }
+        tokio::spawn(serve(listener, options, store.clone(), report.clone()));
+        Self { address, store, report }
     }
 
     /// Status, content type and body.
-    async fn ask(&self, method: &str, path: &str, body: &str) -> (u16, String, String) {
+    async fn send(&self, method: &str, path: &str, body: &str) -> (u16, String, String) {
         let length = body.len();
         let request = format!(
             "{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
@@ -90,18 +90,18 @@ impl Stage {
     }
 
     async fn apply(&self, changes: Value) -> (u16, String) {
-        let (status, _, body) = self.ask("POST", "/records", &changes.to_string()).await;
+        let (status, _, body) = self.send("POST", "/records", &changes.to_string()).await;
         (status, body)
     }
 
     async fn records(&self) -> Value {
-        let (status, kind, body) = self.ask("GET", "/records", "").await;
+        let (status, kind, body) = self.send("GET", "/records", "").await;
         assert_eq!((status, kind.as_str()), (200, MEDIA_TYPE));
         serde_json::from_str(&body).expect("JSON")
     }
 
     async fn adjust(&self, endpoints: Value) -> Value {
-        let (status, kind, body) = self.ask("POST", "/adjustendpoints", &endpoints.to_string()).await;
+        let (status, kind, body) = self.send("POST", "/adjustendpoints", &endpoints.to_string()).await;
         assert_eq!((status, kind.as_str()), (200, MEDIA_TYPE), "{body}");
         serde_json::from_str(&body).expect("JSON")
     }
@@ -116,72 +116,82 @@ fn a(owner: &str, address: &str) -> Value {
 }
 
 #[tokio::test]
-async fn the_negotiation_tells_the_zones() {
-    let stage = Stage::new().await;
-    let (status, kind, body) = stage.ask("GET", "/", "").await;
+async fn negotiation_returns_the_zones() {
+    let fixture = Fixture::new().await;
+    let (status, kind, body) = fixture.send("GET", "/", "").await;
     assert_eq!((status, kind.as_str()), (200, MEDIA_TYPE));
     assert_eq!(body, r#"{"include":["example.net","example.org"]}"#);
-    assert_eq!(stage.records().await, json!([]));
-    assert_eq!(stage.ask("GET", "/healthz", "").await.0, 200);
+    assert_eq!(fixture.records().await, json!([]));
+    assert_eq!(fixture.send("GET", "/healthz", "").await.0, 200);
 }
 
 #[tokio::test]
-async fn records_are_made_changed_and_taken_away() {
-    let stage = Stage::new().await;
-    let mark = json!({"dnsName": "a-www.example.net", "recordType": "TXT",
+async fn records_are_created_updated_and_deleted() {
+    let fixture = Fixture::new().await;
+    let ownership = json!({"dnsName": "a-www.example.net", "recordType": "TXT",
         "targets": ["\"heritage=external-dns,external-dns/owner=me\""], "labels": {"ownedRecord": "www.example.net"}});
     let www = a("www.example.net", "192.0.2.1");
-    assert_eq!(stage.apply(json!({"create": [www, mark]})).await, (204, String::new()));
-    let mut kept = mark.clone();
-    kept.as_object_mut().expect("an object").remove("labels");
-    assert_eq!(stage.records().await, json!([kept, www]));
+    assert_eq!(fixture.apply(json!({"create": [www, ownership]})).await, (204, String::new()));
+    let mut stored = ownership.clone();
+    stored.as_object_mut().expect("an object").remove("labels");
+    assert_eq!(fixture.records().await, json!([stored, www]));
     let other = a("www.example.net", "192.0.2.2");
-    assert_eq!(stage.apply(json!({"updateOld": [www], "updateNew": [other]})).await.0, 204);
-    assert_eq!(stage.records().await, json!([kept, other]));
+    assert_eq!(fixture.apply(json!({"updateOld": [www], "updateNew": [other]})).await.0, 204);
+    assert_eq!(fixture.records().await, json!([stored, other]));
     // A change of type comes as a deletion and a creation.
     let alias = json!({"dnsName": "www.example.net", "recordType": "CNAME", "targets": ["x.example.com"]});
-    assert_eq!(stage.apply(json!({"create": [alias], "delete": [other]})).await.0, 204);
-    assert_eq!(stage.records().await, json!([kept, alias]));
-    assert_eq!(stage.apply(json!({"delete": [alias, mark]})).await.0, 204);
-    assert_eq!(stage.records().await, json!([]));
+    assert_eq!(fixture.apply(json!({"create": [alias], "delete": [other]})).await.0, 204);
+    assert_eq!(fixture.records().await, json!([stored, alias]));
+    assert_eq!(fixture.apply(json!({"delete": [alias, ownership]})).await.0, 204);
+    assert_eq!(fixture.records().await, json!([]));
 }
 
 #[tokio::test]
-async fn the_same_call_again_does_no_harm() {
-    let stage = Stage::new().await;
+async fn requests_are_idempotent() {
+    let fixture = Fixture::new().await;
     let call = json!({"create": [a("www.example.net", "192.0.2.1")], "delete": [a("gone.example.net", "192.0.2.9")]});
-    assert_eq!(stage.apply(call.clone()).await.0, 204);
-    assert_eq!(stage.apply(call).await.0, 204);
-    assert_eq!(stage.records().await, json!([a("www.example.net", "192.0.2.1")]));
-    assert_eq!(stage.report.counts().get(&("apply", "nothing")), Some(&1));
+    assert_eq!(fixture.apply(call.clone()).await.0, 204);
+    assert_eq!(fixture.apply(call).await.0, 204);
+    assert_eq!(fixture.records().await, json!([a("www.example.net", "192.0.2.1")]));
+    assert_eq!(fixture.report.counts().get(&("apply", "nothing")), Some(&1));
 }
 
 #[tokio::test]
-async fn one_wrong_endpoint_is_named_and_nothing_is_done() {
-    let stage = Stage::new().await;
+async fn an_invalid_endpoint_is_named_and_nothing_changes() {
+    let fixture = Fixture::new().await;
     let call = json!({"create": [
         a("www.example.net", "192.0.2.1"), a("bad.example.net", "2001:db8::1"), a("www.example.com", "192.0.2.1"),
     ]});
-    let (status, words) = stage.apply(call).await;
+    let (status, message) = fixture.apply(call).await;
     assert_eq!(status, 400);
-    assert!(words.contains("create[1] bad.example.net A: target `2001:db8::1`"), "{words}");
-    assert!(words.contains("create[2] www.example.com A: is in none of the zones example.net, example.org"), "{words}");
-    assert!(!words.contains("create[0]"), "{words}");
-    assert_eq!(stage.records().await, json!([]));
+    assert!(message.contains("create[1] bad.example.net A: target `2001:db8::1`"), "{message}");
+    assert!(
+        message.contains("create[2] www.example.com A: is in none of the zones example.net, example.org"),
+        "{message}"
+    );
+    assert!(!message.contains("create[0]"), "{message}");
+    assert_eq!(fixture.records().await, json!([]));
 }
 
 #[tokio::test]
-async fn the_mark_of_an_apex_is_kept_although_its_name_is_outside() {
-    let stage = Stage::new().await;
-    let mark = |label: &str| {
+async fn an_apex_ownership_record_is_stored_although_outside_the_zone() {
+    let fixture = Fixture::new().await;
+    let ownership = |label: &str| {
         json!({"dnsName": "a-example.net", "recordType": "TXT", "targets": ["\"heritage=external-dns\""],
             "labels": {"ownedRecord": label}})
     };
-    assert_eq!(stage.apply(json!({"create": [mark("example.com")]})).await.0, 400, "it is nobody's here");
-    assert_eq!(stage.apply(json!({"create": [a("example.net", "192.0.2.1"), mark("example.net")]})).await.0, 204);
-    assert_eq!(stage.records().await.as_array().map(Vec::len), Some(2));
-    assert_eq!(stage.apply(json!({"delete": [mark("example.net")]})).await.0, 204);
-    assert_eq!(stage.records().await, json!([a("example.net", "192.0.2.1")]));
+    assert_eq!(
+        fixture.apply(json!({"create": [ownership("example.com")]})).await.0,
+        400,
+        "the owned record is outside the zones"
+    );
+    assert_eq!(
+        fixture.apply(json!({"create": [a("example.net", "192.0.2.1"), ownership("example.net")]})).await.0,
+        204
+    );
+    assert_eq!(fixture.records().await.as_array().map(Vec::len), Some(2));
+    assert_eq!(fixture.apply(json!({"delete": [ownership("example.net")]})).await.0, 204);
+    assert_eq!(fixture.records().await, json!([a("example.net", "192.0.2.1")]));
 }
 
 #[rstest]
@@ -195,12 +205,12 @@ async fn the_mark_of_an_apex_is_kept_although_its_name_is_outside() {
 #[case::no_list(json!({"create": 7}), "create")]
 #[case::no_object(json!([]), "")]
 #[tokio::test]
-async fn what_makes_no_sense_is_refused(#[case] call: Value, #[case] words: &str) {
-    let stage = Stage::new().await;
-    let (status, told) = stage.apply(call).await;
-    assert_eq!(status, 400, "{told}");
-    assert!(told.contains(words), "{told}");
-    assert_eq!(stage.records().await, json!([]));
+async fn invalid_changes_are_rejected(#[case] call: Value, #[case] message: &str) {
+    let fixture = Fixture::new().await;
+    let (status, body) = fixture.apply(call).await;
+    assert_eq!(status, 400, "{body}");
+    assert!(body.contains(message), "{body}");
+    assert_eq!(fixture.records().await, json!([]));
 }
 
 fn alias(owner: &str) -> Value {
@@ -208,98 +218,98 @@ fn alias(owner: &str) -> Value {
 }
 
 /// An ownership record, as sent and as stored.
-fn mark(owner: &str, record: &str) -> [Value; 2] {
-    let kept =
+fn ownership(owner: &str, record: &str) -> [Value; 2] {
+    let stored =
         json!({"dnsName": owner, "recordType": "TXT", "targets": ["\"heritage=external-dns,external-dns/owner=me\""]});
-    let mut sent = kept.clone();
+    let mut sent = stored.clone();
     sent["labels"] = json!({"ownedRecord": record});
-    [sent, kept]
+    [sent, stored]
 }
 
-impl Stage {
+impl Fixture {
     fn findings(&self) -> Vec<String> {
         self.report.findings().borrow().iter().map(ToString::to_string).collect()
     }
 }
 
 #[tokio::test]
-async fn a_change_of_type_without_its_deletion_leaves_the_name_and_does_the_rest() {
-    let stage = Stage::new().await;
+async fn a_type_change_without_a_deletion_skips_only_that_name() {
+    let fixture = Fixture::new().await;
     let www = a("www.example.net", "192.0.2.1");
-    let [sent, kept] = mark("a-www.example.net", "www.example.net");
-    assert_eq!(stage.apply(json!({"create": [www, sent]})).await.0, 204);
+    let [sent, stored] = ownership("a-www.example.net", "www.example.net");
+    assert_eq!(fixture.apply(json!({"create": [www, sent]})).await.0, 204);
     // Policy upsert-only: deletions are removed from the changes.
-    let [new, _] = mark("cname-www.example.net", "www.example.net");
+    let [new, _] = ownership("cname-www.example.net", "www.example.net");
     let call = json!({"create": [alias("www.example.net"), new, a("other.example.net", "192.0.2.2")]});
     for _ in 0..2 {
-        assert_eq!(stage.apply(call.clone()).await, (204, String::new()));
-        assert_eq!(stage.records().await, json!([kept, a("other.example.net", "192.0.2.2"), www]));
-        let findings = stage.findings().join("\n");
+        assert_eq!(fixture.apply(call.clone()).await, (204, String::new()));
+        assert_eq!(fixture.records().await, json!([stored, a("other.example.net", "192.0.2.2"), www]));
+        let findings = fixture.findings().join("\n");
         assert!(findings.contains("endpoints of external-dns: www.example.net"), "{findings}");
         assert!(
             findings.contains("a CNAME must be the only record of its name, and there would be A beside it"),
             "{findings}"
         );
-        stage.adjust(json!([])).await;
-        assert_eq!(stage.findings().join("\n"), findings, "it holds until the next changes were due");
+        fixture.adjust(json!([])).await;
+        assert_eq!(fixture.findings().join("\n"), findings, "the finding lasts for one more interval");
     }
-    stage.adjust(json!([])).await;
-    assert_eq!(stage.findings(), [""; 0], "external-dns wants it no more");
-    assert_eq!(stage.report.counts().get(&("apply", "partly")), Some(&2));
+    fixture.adjust(json!([])).await;
+    assert_eq!(fixture.findings(), [""; 0], "external-dns no longer sends the change");
+    assert_eq!(fixture.report.counts().get(&("apply", "partly")), Some(&2));
 }
 
 #[tokio::test]
-async fn a_name_where_somebody_elses_record_stands_is_left() {
-    let stage = Stage::new().await;
-    let [sent, kept] = mark("www.example.net", "elsewhere.example.net");
-    assert_eq!(stage.apply(json!({"create": [sent]})).await.0, 204);
+async fn a_cname_that_conflicts_with_another_record_is_skipped() {
+    let fixture = Fixture::new().await;
+    let [sent, stored] = ownership("www.example.net", "elsewhere.example.net");
+    assert_eq!(fixture.apply(json!({"create": [sent]})).await.0, 204);
     let call = json!({"create": [alias("www.example.net"), a("other.example.net", "192.0.2.2")]});
-    assert_eq!(stage.apply(call).await.0, 204);
-    assert_eq!(stage.records().await, json!([a("other.example.net", "192.0.2.2"), kept]));
-    assert!(stage.findings().join("\n").contains("there would be TXT beside it"), "{:?}", stage.findings());
+    assert_eq!(fixture.apply(call).await.0, 204);
+    assert_eq!(fixture.records().await, json!([a("other.example.net", "192.0.2.2"), stored]));
+    assert!(fixture.findings().join("\n").contains("there would be TXT beside it"), "{:?}", fixture.findings());
 }
 
 #[tokio::test]
-async fn what_comes_twice_in_a_call_holds_nothing_else_up() {
-    let stage = Stage::new().await;
+async fn duplicate_endpoints_do_not_block_other_changes() {
+    let fixture = Fixture::new().await;
     // One ownership record for both types of a name, as external-dns wrote it before 0.16.
-    let [sent, kept] = mark("x-m.example.net", "m.example.net");
+    let [sent, stored] = ownership("x-m.example.net", "m.example.net");
     let mut other = sent.clone();
     other["targets"] = json!(["\"heritage=external-dns,external-dns/owner=me,external-dns/resource=crd/x/m\""]);
     let m = [a("m.example.net", "192.0.2.1"), a("m.example.net", "192.0.2.1")];
     let c = [a("c.example.net", "192.0.2.1"), a("c.example.net", "192.0.2.2")];
     let call = json!({"create": [m[0], m[1], sent, other, sent, c[0], c[1]]});
-    assert_eq!(stage.apply(call).await, (204, String::new()));
-    assert_eq!(stage.records().await, json!([m[0], kept]), "which address is meant at `c` nobody knows");
-    assert!(stage.findings().join("\n").contains("another A already exists there"), "{:?}", stage.findings());
+    assert_eq!(fixture.apply(call).await, (204, String::new()));
+    assert_eq!(fixture.records().await, json!([m[0], stored]), "the address of `c` is ambiguous");
+    assert!(fixture.findings().join("\n").contains("another A already exists there"), "{:?}", fixture.findings());
 }
 
 #[tokio::test]
-async fn a_record_whose_mark_is_no_name_is_left_with_a_finding() {
-    let stage = Stage::new().await;
+async fn a_record_with_an_invalid_ownership_name_is_skipped() {
+    let fixture = Fixture::new().await;
     let long = format!("{}.example.net", "n".repeat(62));
-    let [sent, _] = mark(&format!("a-{long}"), &long);
+    let [sent, _] = ownership(&format!("a-{long}"), &long);
     let call = json!({"create": [a(&long, "192.0.2.1"), sent, a("other.example.net", "192.0.2.2")]});
-    assert_eq!(stage.apply(call).await.0, 204);
-    assert_eq!(stage.records().await, json!([a("other.example.net", "192.0.2.2")]));
-    assert!(stage.findings().join("\n").contains("its ownership record `a-nnn"), "{:?}", stage.findings());
+    assert_eq!(fixture.apply(call).await.0, 204);
+    assert_eq!(fixture.records().await, json!([a("other.example.net", "192.0.2.2")]));
+    assert!(fixture.findings().join("\n").contains("its ownership record `a-nnn"), "{:?}", fixture.findings());
 }
 
 #[tokio::test]
-async fn who_does_not_know_the_newest_changes_nothing() {
-    let stage = Stage::new().await;
-    stage.apply(json!({"create": [a("www.example.net", "192.0.2.1")]})).await;
+async fn a_create_based_on_stale_state_changes_nothing() {
+    let fixture = Fixture::new().await;
+    fixture.apply(json!({"create": [a("www.example.net", "192.0.2.1")]})).await;
     // external-dns reads the latest state before its next request; 4xx would make it exit, and 5xx would delay the
     // rest.
-    let [sent, _] = mark("a-www.example.net", "www.example.net");
-    assert_eq!(stage.apply(json!({"create": [a("www.example.net", "192.0.2.2"), sent]})).await.0, 204);
-    assert_eq!(stage.records().await, json!([a("www.example.net", "192.0.2.1")]));
-    assert!(stage.findings().join("\n").contains("another A already exists there"), "{:?}", stage.findings());
+    let [sent, _] = ownership("a-www.example.net", "www.example.net");
+    assert_eq!(fixture.apply(json!({"create": [a("www.example.net", "192.0.2.2"), sent]})).await.0, 204);
+    assert_eq!(fixture.records().await, json!([a("www.example.net", "192.0.2.1")]));
+    assert!(fixture.findings().join("\n").contains("another A already exists there"), "{:?}", fixture.findings());
 }
 
 #[tokio::test]
-async fn what_is_adjusted_is_what_records_tell() {
-    let stage = Stage::new().await;
+async fn adjusted_endpoints_equal_the_stored_records() {
+    let fixture = Fixture::new().await;
     let wanted = json!([
         {"dnsName": "WWW.Example.NET.", "recordType": "AAAA", "targets": ["2001:DB8:0::1"], "recordTTL": 60,
          "labels": {"resource": "crd/ns/web"}, "providerSpecific": [{"name": "aws/weight", "value": "10"}]},
@@ -315,26 +325,29 @@ async fn what_is_adjusted_is_what_records_tell() {
         {"dnsName": "worse.example.net", "recordType": "A", "targets": "x"},
         null,
     ]);
-    let adjusted = stage.adjust(wanted).await;
+    let adjusted = fixture.adjust(wanted).await;
     let mut plain = adjusted.clone();
     let list = plain.as_array_mut().expect("a list");
     for one in list.iter_mut() {
         one.as_object_mut().expect("an object").remove("labels");
     }
-    assert_eq!(stage.apply(json!({"create": adjusted})).await, (204, String::new()));
-    let mut kept = stage.records().await;
+    assert_eq!(fixture.apply(json!({"create": adjusted})).await, (204, String::new()));
+    let mut stored = fixture.records().await;
     let by_name = |list: &mut Value| {
         list.as_array_mut().expect("a list").sort_by_key(|one| one["dnsName"].to_string());
     };
-    by_name(&mut kept);
+    by_name(&mut stored);
     by_name(&mut plain);
-    assert_eq!(kept, plain);
-    assert_eq!(stage.adjust(kept.clone()).await.as_array().map(Vec::len), kept.as_array().map(Vec::len));
-    let wrong: Vec<String> = {
-        stage.adjust(json!([{"dnsName": "bad.example.net", "recordType": "A", "targets": ["x"]}])).await;
-        stage.report.findings().borrow().iter().map(ToString::to_string).collect()
+    assert_eq!(stored, plain);
+    assert_eq!(fixture.adjust(stored.clone()).await.as_array().map(Vec::len), stored.as_array().map(Vec::len));
+    let findings: Vec<String> = {
+        fixture.adjust(json!([{"dnsName": "bad.example.net", "recordType": "A", "targets": ["x"]}])).await;
+        fixture.report.findings().borrow().iter().map(ToString::to_string).collect()
     };
-    assert!(matches!(&wrong[..], [one] if one.contains("bad.example.net A") && one.contains("address")), "{wrong:?}");
+    assert!(
+        matches!(&findings[..], [one] if one.contains("bad.example.net A") && one.contains("address")),
+        "{findings:?}"
+    );
 }
 
 fn routed(mut endpoint: Value, set: &str, property: &str, value: &str) -> Value {
@@ -345,104 +358,106 @@ fn routed(mut endpoint: Value, set: &str, property: &str, value: &str) -> Value 
 
 #[tokio::test]
 async fn sets_of_one_name_keep_their_properties_and_change_separately() {
-    let stage = Stage::new().await;
+    let fixture = Fixture::new().await;
     let set = |set, address, weight| routed(a("www.example.net", address), set, "aws/weight", weight);
-    let marks =
-        |set, weight| mark("a-www.example.net", "www.example.net").map(|one| routed(one, set, "aws/weight", weight));
+    let ownership_records = |set, weight| {
+        ownership("a-www.example.net", "www.example.net").map(|one| routed(one, set, "aws/weight", weight))
+    };
     let (blue, green) = (set("blue", "192.0.2.1", "100"), set("green", "192.0.2.2", "0"));
-    let ([blue_sent, blue_kept], [green_sent, green_kept]) = (marks("blue", "100"), marks("green", "0"));
-    assert_eq!(stage.adjust(json!([green, blue])).await, json!([blue, green]));
-    assert_eq!(stage.apply(json!({"create": [green, blue, green_sent, blue_sent]})).await.0, 204);
-    assert_eq!(stage.records().await, json!([blue_kept, green_kept, blue, green]));
+    let ([blue_sent, blue_kept], [green_sent, green_kept]) =
+        (ownership_records("blue", "100"), ownership_records("green", "0"));
+    assert_eq!(fixture.adjust(json!([green, blue])).await, json!([blue, green]));
+    assert_eq!(fixture.apply(json!({"create": [green, blue, green_sent, blue_sent]})).await.0, 204);
+    assert_eq!(fixture.records().await, json!([blue_kept, green_kept, blue, green]));
     let heavier = set("green", "192.0.2.2", "50");
     let call = json!({"updateOld": [green], "updateNew": [heavier], "delete": [blue, blue_sent]});
-    assert_eq!(stage.apply(call).await.0, 204);
-    assert_eq!(stage.records().await, json!([green_kept, heavier]));
-    assert_eq!(stage.findings(), [""; 0]);
+    assert_eq!(fixture.apply(call).await.0, 204);
+    assert_eq!(fixture.records().await, json!([green_kept, heavier]));
+    assert_eq!(fixture.findings(), [""; 0]);
 }
 
 #[tokio::test]
 async fn aliases_keep_their_type_and_may_share_the_apex() {
-    let stage = Stage::new().await;
+    let fixture = Fixture::new().await;
     let apex = routed(alias("example.net"), "one", "alias", "true");
     let mail = json!({"dnsName": "example.net", "recordType": "MX", "targets": ["10 mail.example.net"]});
     let www = routed(a("www.example.net", "lb.example.com"), "one", "alias", "true");
     let all = json!([apex, mail, www]);
-    assert_eq!(stage.adjust(all.clone()).await, all);
-    assert_eq!(stage.apply(json!({"create": all})).await.0, 204);
-    assert_eq!(stage.records().await, all);
+    assert_eq!(fixture.adjust(all.clone()).await, all);
+    assert_eq!(fixture.apply(json!({"create": all})).await.0, 204);
+    assert_eq!(fixture.records().await, all);
 }
 
 #[tokio::test]
 async fn endpoints_are_merged_only_into_a_valid_rrset() {
-    let stage = Stage::new().await;
+    let fixture = Fixture::new().await;
     let mut other = alias("c.example.net");
     other["targets"] = json!(["y.example.com"]);
     let sent = json!([alias("c.example.net"), other, a("m.example.net", "192.0.2.2"), a("m.example.net", "192.0.2.1")]);
-    let adjusted = stage.adjust(sent).await;
+    let adjusted = fixture.adjust(sent).await;
     assert_eq!((&adjusted[0], &adjusted[1]["targets"]), (&alias("c.example.net"), &json!(["192.0.2.1", "192.0.2.2"])));
-    assert!(stage.findings().join("\n").contains("only the first"), "{:?}", stage.findings());
+    assert!(fixture.findings().join("\n").contains("only the first"), "{:?}", fixture.findings());
 }
 
 #[tokio::test]
 async fn a_unicode_name_is_deleted_as_it_was_created() {
-    let stage = Stage::new().await;
+    let fixture = Fixture::new().await;
     let endpoint = a("bücher.example.net", "192.0.2.1");
-    assert_eq!(stage.apply(json!({"create": [endpoint]})).await.0, 204);
-    assert_eq!(stage.records().await, json!([a("xn--bcher-kva.example.net", "192.0.2.1")]));
-    assert_eq!(stage.apply(json!({"delete": [endpoint]})).await.0, 204);
-    assert_eq!(stage.records().await, json!([]));
+    assert_eq!(fixture.apply(json!({"create": [endpoint]})).await.0, 204);
+    assert_eq!(fixture.records().await, json!([a("xn--bcher-kva.example.net", "192.0.2.1")]));
+    assert_eq!(fixture.apply(json!({"delete": [endpoint]})).await.0, 204);
+    assert_eq!(fixture.records().await, json!([]));
 }
 
 #[tokio::test]
 async fn requests_and_names_beyond_a_limit_change_nothing() {
-    let stage = Stage::new().await;
+    let fixture = Fixture::new().await;
     let empty = vec!["{}"; MAX_ENDPOINTS + 1].join(",");
     for (path, body) in [("/adjustendpoints", format!("[{empty}]")), ("/records", format!(r#"{{"create":[{empty}]}}"#))]
     {
-        let (status, _, words) = stage.ask("POST", path, &body).await;
-        assert!(status == 507 && words.contains("more than 100000 endpoints"), "{status} {words}");
+        let (status, _, message) = fixture.send("POST", path, &body).await;
+        assert!(status == 507 && message.contains("more than 100000 endpoints"), "{status} {message}");
     }
     let many: Vec<String> = (0..=MAX_NAMES).map(|number| format!(r#"{{"dnsName":"n{number}.example.net"}}"#)).collect();
-    let (status, _, words) = stage.ask("POST", "/records", &format!(r#"{{"create":[{}]}}"#, many.join(","))).await;
-    assert!(status == 507 && words.contains("no more than 50000 names"), "{status} {words}");
+    let (status, _, message) = fixture.send("POST", "/records", &format!(r#"{{"create":[{}]}}"#, many.join(","))).await;
+    assert!(status == 507 && message.contains("no more than 50000 names"), "{status} {message}");
     let large = routed(a("www.example.net", "192.0.2.1"), "one", "note", &"x".repeat(300_000));
-    assert_eq!(stage.apply(json!({"create": [large]})).await.0, 204);
-    assert!(stage.findings().join("\n").contains("one name can have no more than"), "{:?}", stage.findings());
-    assert_eq!(stage.records().await, json!([]));
+    assert_eq!(fixture.apply(json!({"create": [large]})).await.0, 204);
+    assert!(fixture.findings().join("\n").contains("one name can have no more than"), "{:?}", fixture.findings());
+    assert_eq!(fixture.records().await, json!([]));
 }
 
 #[tokio::test]
 async fn bodies_in_transit_share_one_budget() {
-    let stage = Stage::new().await;
+    let fixture = Fixture::new().await;
     let mut request = format!("POST /records HTTP/1.1\r\nContent-Length: {MAX_BODY}\r\n\r\n").into_bytes();
     request.extend(vec![b' '; MAX_BODY - 1]);
     let mut answers = Vec::new();
     for _ in 0..3 {
-        let (mut reader, mut writer) = TcpStream::connect(stage.address).await.expect("a connection").into_split();
+        let (mut reader, mut writer) = TcpStream::connect(fixture.address).await.expect("a connection").into_split();
         // The refused connection may be closed before all is sent.
         let _ = writer.write_all(&request).await;
         answers.push(Box::pin(async move { (reader.read_u8().await.ok(), writer) }));
     }
     futures::future::select_all(answers).await;
-    assert_eq!(stage.report.counts().get(&("apply", "full")).map(|count| *count > 0), Some(true));
+    assert_eq!(fixture.report.counts().get(&("apply", "full")).map(|count| *count > 0), Some(true));
 }
 
 #[tokio::test]
-async fn turning_empty_at_once_is_held_unless_it_is_allowed() {
+async fn deleting_all_names_is_held_unless_allowed() {
     for may_empty in [false, true] {
-        let stage = Stage::with(may_empty).await;
+        let fixture = Fixture::with(may_empty).await;
         let all: Vec<Value> = (0..12).map(|index| a(&format!("n{index}.example.net"), "192.0.2.1")).collect();
-        assert_eq!(stage.apply(json!({"create": all})).await.0, 204);
-        let (status, words) = stage.apply(json!({"delete": all})).await;
+        assert_eq!(fixture.apply(json!({"create": all})).await.0, 204);
+        let (status, message) = fixture.apply(json!({"delete": all})).await;
         if may_empty {
             assert_eq!(status, 204);
-            assert_eq!(stage.records().await, json!([]));
+            assert_eq!(fixture.records().await, json!([]));
         } else {
             assert_eq!(status, 503);
-            assert!(words.contains("all 12 names would disappear at once"), "{words}");
-            assert_eq!(stage.records().await.as_array().map(Vec::len), Some(12));
-            assert_eq!(stage.apply(json!({"delete": all[1..]})).await.0, 204, "most of them may go");
+            assert!(message.contains("all 12 names would disappear at once"), "{message}");
+            assert_eq!(fixture.records().await.as_array().map(Vec::len), Some(12));
+            assert_eq!(fixture.apply(json!({"delete": all[1..]})).await.0, 204, "a partial deletion is allowed");
         }
     }
 }
@@ -451,32 +466,32 @@ async fn turning_empty_at_once_is_held_unless_it_is_allowed() {
 #[case::not_here(KeepError::NotHere("another replica writes".into()), 503)]
 #[case::failed(KeepError::Failed("the API server is not reached".into()), 500)]
 #[tokio::test]
-async fn what_cannot_be_kept_is_told(#[case] trouble: KeepError, #[case] expected: u16) {
-    let stage = Stage::new().await;
-    *stage.keeper.trouble.lock().expect("a lock") = Some(trouble.clone());
-    let (status, words) = stage.apply(json!({"create": [a("www.example.net", "192.0.2.1")]})).await;
-    assert_eq!((status, words), (expected, format!("{trouble}\n")));
+async fn store_errors_are_returned_to_the_client(#[case] failure: KeepError, #[case] expected: u16) {
+    let fixture = Fixture::new().await;
+    *fixture.store.failure.lock().expect("a lock") = Some(failure.clone());
+    let (status, message) = fixture.apply(json!({"create": [a("www.example.net", "192.0.2.1")]})).await;
+    assert_eq!((status, message), (expected, format!("{failure}\n")));
 }
 
 #[tokio::test]
-async fn bodies_have_a_limit_and_paths_their_methods() {
-    let stage = Stage::new().await;
+async fn invalid_bodies_methods_and_paths_are_rejected() {
+    let fixture = Fixture::new().await;
     let head = "POST /records HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 33554433\r\n\r\n";
-    assert_eq!(stage.raw(head.as_bytes()).await.0, 413);
+    assert_eq!(fixture.raw(head.as_bytes()).await.0, 413);
     let head = "POST /records HTTP/1.1\r\nHost: x\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n";
-    let (status, _, words) = stage.raw(format!("{head}no length\r\n").as_bytes()).await;
+    let (status, _, message) = fixture.raw(format!("{head}no length\r\n").as_bytes()).await;
     assert!(
-        status == 503 && words.contains("the connection broke off while the body was being sent"),
-        "{status} {words}"
+        status == 503 && message.contains("the connection broke off while the body was being sent"),
+        "{status} {message}"
     );
-    assert_eq!(stage.ask("POST", "/records", "no JSON").await.0, 400);
-    assert_eq!(stage.ask("POST", "/adjustendpoints", "{}").await.0, 400);
-    assert_eq!(stage.ask("DELETE", "/records", "").await.0, 405);
-    assert_eq!(stage.ask("GET", "/applychanges", "").await.0, 404);
+    assert_eq!(fixture.send("POST", "/records", "no JSON").await.0, 400);
+    assert_eq!(fixture.send("POST", "/adjustendpoints", "{}").await.0, 400);
+    assert_eq!(fixture.send("DELETE", "/records", "").await.0, 405);
+    assert_eq!(fixture.send("GET", "/applychanges", "").await.0, 404);
 }
 
 #[test]
-fn changes_are_read_in_any_case_and_null_is_nothing() {
+fn change_keys_are_case_insensitive_and_null_is_empty() {
     let text = r#"{"Create":[{"dnsName":"foo"}],"UpdateOld":[{"dnsName":"bar"}],"updateNew":[{"dnsName":"baz"}],"Delete":[{"dnsName":"qux"}]}"#;
     let changes = Changes::read(text.as_bytes()).expect("changes");
     let names = [changes.create, changes.update_old, changes.update_new, changes.delete];
@@ -489,7 +504,7 @@ fn changes_are_read_in_any_case_and_null_is_nothing() {
 }
 
 #[test]
-fn objects_have_names_that_kubernetes_takes_and_that_lead_back() {
+fn object_names_are_valid_and_map_back_to_the_owner() {
     let long = format!("{}.{}.{}.{}.net", "a".repeat(63), "b".repeat(63), "c".repeat(63), "d".repeat(50));
     let mut seen = std::collections::BTreeSet::new();
     for text in
@@ -507,6 +522,6 @@ fn objects_have_names_that_kubernetes_takes_and_that_lead_back() {
         let key = NamespacedName::new("", &format!("{text}@{FAMILY}"));
         assert_eq!(name_of(&key, &[], "system"), Some(owner));
     }
-    let stranger = ForeignRrset { owner: "www.example.net".to_owned(), ..ForeignRrset::default() };
-    assert_eq!(name_of(&NamespacedName::new("system", "webhook-mine"), &[stranger], "system"), None);
+    let foreign = ForeignRrset { owner: "www.example.net".to_owned(), ..ForeignRrset::default() };
+    assert_eq!(name_of(&NamespacedName::new("system", "webhook-mine"), &[foreign], "system"), None);
 }

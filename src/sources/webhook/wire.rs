@@ -26,7 +26,7 @@ pub(super) struct Endpoint {
     pub(super) set_identifier: String,
     #[serde(rename = "recordTTL", deserialize_with = "nullable", skip_serializing_if = "is_unset")]
     pub(super) record_ttl: i64,
-    /// Passed through `/adjustendpoints` but not stored: ownership records contain what matters.
+    /// Passed through `/adjustendpoints` but not stored: ownership records hold the labels that external-dns needs.
     #[serde(deserialize_with = "nullable", skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) labels: BTreeMap<String, String>,
     #[serde(deserialize_with = "nullable", skip_serializing_if = "Vec::is_empty")]
@@ -63,7 +63,7 @@ impl Endpoint {
 
     /// The set identifier and the properties. Of a repeated property, external-dns reads the first.
     ///
-    /// external-dns 0.21 sends a webhook no property of another provider, so `webhook/aws-weight` stands for `aws/weight`.
+    /// external-dns 0.21 sends a webhook no property of another provider, so `webhook/aws-weight` maps to `aws/weight`.
     pub(super) fn routing(&self) -> Routing {
         let name = |name: &str| name.strip_prefix("webhook/aws-").map_or(name.to_owned(), |rest| format!("aws/{rest}"));
         let properties = self.provider_specific.iter().rev().map(|one| (name(&one.name), one.value.clone()));

@@ -1,3 +1,5 @@
+//! Tests of grace periods, and of the findings about the list of services.
+
 use tokio::time::advance;
 
 use super::*;

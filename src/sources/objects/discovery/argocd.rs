@@ -10,13 +10,13 @@ use serde_json::Value;
 
 use crate::objects::{
     Location, ResourceType,
-    facts::{Input, Parsed},
     field::FieldError,
     kinds::discovery_row,
     kubefed,
+    parser::{Input, Parsed},
 };
 
-pub(super) static ROWS: &[ResourceType] = &[ResourceType {
+pub(super) static RESOURCE_TYPES: &[ResourceType] = &[ResourceType {
     location: Location::Host,
     ..discovery_row(ResourceKind::ArgoCluster, "argocd-cluster", "secrets", &["v1"], cluster, selection)
 }];
@@ -46,8 +46,11 @@ fn cluster(input: &mut Input<'_>) -> Parsed {
     let written = input.label(CLUSTER_NAME_LABEL).map(str::to_owned).or_else(|| secret_text(&secret, "name"));
     let written = written.unwrap_or_else(|| input.name.to_owned());
     let name = to_label(&written).ok_or_else(|| {
-        FieldError::about("data.name", format!("`{}` has no letter or digit to name a cluster with", shorten(&written)))
-            .help(format!("name the cluster with the label {CLUSTER_NAME_LABEL}"))
+        FieldError::invalid(
+            "data.name",
+            format!("`{}` has no letter or digit to name a cluster with", shorten(&written)),
+        )
+        .help(format!("name the cluster with the label {CLUSTER_NAME_LABEL}"))
     })?;
     let mut fact = ClusterFact {
         // Argo CD keeps no health. Where members are contacted, the probes of mcdns replace this.

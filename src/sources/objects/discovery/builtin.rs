@@ -1,4 +1,4 @@
-//! The built-in kinds that several sources share.
+//! Parsers for the built-in kinds that several discovery sources share: Service, EndpointSlice, Ingress and Node.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,17 +20,17 @@ use serde_json::value::RawValue;
 
 use crate::objects::{
     Location, ResourceType,
-    facts::{Input, Parsed, load_balancer, shared},
     field::{FieldError, Node},
     kinds::{INGRESS_VERSIONS, SLICE_VERSIONS, discovery_row},
+    parser::{Input, Parsed, load_balancer, optional_text},
     wire::{self, Text},
 };
 
-pub(super) static ROWS: &[ResourceType] = &[
+pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
     discovery_row(ResourceKind::DiscoveredService, "service", "services", &["v1"], service, |options| {
         needs_all_services(options).then(LabelSelector::default)
     }),
-    discovery_row(ResourceKind::DiscoveredService, "service", "services", &["v1"], notable_service, |options| {
+    discovery_row(ResourceKind::DiscoveredService, "service", "services", &["v1"], relevant_service, |options| {
         services(options).filter(|_| !needs_all_services(options))
     }),
     // At most one row for slices is selected. Only `annotations` needs more than their counts.
@@ -109,13 +109,13 @@ impl Metadata<'_> {
     }
 
     /// Returns the value of an annotation that needs no escapes.
-    pub(super) fn word(&self, key: &str) -> Option<&str> {
+    pub(super) fn plain_value(&self, key: &str) -> Option<&str> {
         Some(self.raw(key)?.trim_matches('"'))
     }
 
     /// Reads [`UNREADY_ANNOTATION`].
     pub(super) fn allows_unready(&self, warnings: &mut Vec<FieldError>) -> bool {
-        let value = self.word(UNREADY_ANNOTATION).unwrap_or("false");
+        let value = self.plain_value(UNREADY_ANNOTATION).unwrap_or("false");
         value.parse().unwrap_or_else(|_| {
             let field = format!("metadata.annotations[{UNREADY_ANNOTATION}]");
             let message = format!("`{}` is not a known value, and is ignored", shorten(value));
@@ -177,10 +177,10 @@ fn labelled_or_annotated(options: &DiscoveryOptions) -> Option<LabelSelector> {
     }
 }
 
-/// Parses a Service, and drops it unless it asks for names, works without endpoints, or may be a proxy.
-fn notable_service(input: &mut Input<'_>) -> Parsed {
+/// Parses a Service, and drops it unless it requests DNS names, works without endpoints, or may be a proxy.
+fn relevant_service(input: &mut Input<'_>) -> Parsed {
     let allows_unready = input.meta.allows_unready(ResourceKind::DiscoveredService);
-    let is_notable = |one: &ServiceObject| {
+    let is_relevant = |one: &ServiceObject| {
         one.is_labelled
             || one.annotated.is_some()
             || one.external_name.is_some()
@@ -188,7 +188,7 @@ fn notable_service(input: &mut Input<'_>) -> Parsed {
             || !one.details.cluster_ips.is_empty() && one.details.may_listen_on(&WEB_PORTS)
     };
     Ok(service(input)?
-        .filter(|resource| matches!(resource, Resource::Service(one) if allows_unready || is_notable(one))))
+        .filter(|resource| matches!(resource, Resource::Service(one) if allows_unready || is_relevant(one))))
 }
 
 pub(super) fn service(input: &mut Input<'_>) -> Parsed {
@@ -198,7 +198,7 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
         metadata: Option<Metadata<'a>>,
         spec: Option<Spec>,
         #[serde(borrow)]
-        status: Option<wire::BalancedStatus<'a>>,
+        status: Option<wire::LoadBalancedStatus<'a>>,
     }
     #[derive(Default, Deserialize)]
     #[serde(rename_all = "camelCase")]
@@ -234,7 +234,7 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
         "LoadBalancer" => ServiceType::LoadBalancer,
         "ExternalName" => ServiceType::ExternalName,
         other => {
-            let error = FieldError::about("spec.type", format!("`{}` is not a type of Service", shorten(other)));
+            let error = FieldError::invalid("spec.type", format!("`{}` is not a type of Service", shorten(other)));
             return Err(error.help("write ClusterIP, NodePort, LoadBalancer or ExternalName"));
         }
     };
@@ -270,7 +270,7 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
     Ok(Some(Resource::Service(ServiceObject { fact, details }.into())))
 }
 
-/// Parses an EndpointSlice. One that belongs to no Service, or has the endpoints of another cluster, is ignored.
+/// Parses an EndpointSlice. A slice that belongs to no Service, or has the endpoints of another cluster, is ignored.
 fn slice(input: &mut Input<'_>, needs_details: bool) -> Parsed {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
@@ -315,8 +315,9 @@ fn slice(input: &mut Input<'_>, needs_details: bool) -> Parsed {
     if needs_details && input.label("service.kubernetes.io/headless").is_some() {
         let pod = |endpoint: &Endpoint<'_>| {
             // All addresses of an endpoint are equivalent.
-            let address = shared(endpoint.addresses.as_ref()?.first()?)?;
-            let [hostname, node] = [&endpoint.hostname, &endpoint.node_name].map(|text| text.as_ref().and_then(shared));
+            let address = optional_text(endpoint.addresses.as_ref()?.first()?)?;
+            let [hostname, node] =
+                [&endpoint.hostname, &endpoint.node_name].map(|text| text.as_ref().and_then(optional_text));
             Some(HeadlessPod { address, hostname, node })
         };
         fact.pods = ready().filter_map(pod).collect();
@@ -334,7 +335,7 @@ pub(super) fn ingress(input: &mut Input<'_>) -> Parsed {
         metadata: Option<Metadata<'a>>,
         spec: Option<Spec>,
         #[serde(borrow)]
-        status: Option<wire::BalancedStatus<'a>>,
+        status: Option<wire::LoadBalancedStatus<'a>>,
     }
     #[derive(Default, Deserialize)]
     struct Spec {
@@ -386,8 +387,8 @@ fn backends(
     }
     let mut hosts = crate::objects::ingress::backends(body, warnings)?;
     let allows_unready = metadata.allows_unready(warnings);
-    let is_idle_canary = matches!(metadata.word("nginx.ingress.kubernetes.io/canary"), Some("true" | "True"))
-        && matches!(metadata.word("nginx.ingress.kubernetes.io/canary-weight"), None | Some("0"));
+    let is_idle_canary = matches!(metadata.plain_value("nginx.ingress.kubernetes.io/canary"), Some("true" | "True"))
+        && matches!(metadata.plain_value("nginx.ingress.kubernetes.io/canary-weight"), None | Some("0"));
     for backends in hosts.values_mut() {
         backends.is_idle_canary = is_idle_canary;
         backends.allows_unready |= allows_unready;
@@ -395,7 +396,7 @@ fn backends(
     Ok(hosts)
 }
 
-/// Parses only the backends of an Ingress, as the companion of a template.
+/// Parses only the backends of an Ingress, as the auxiliary object of a template.
 pub(super) fn template_backends(body: Node<'_>, warnings: &mut Vec<FieldError>) -> Parsed {
     #[derive(Deserialize)]
     struct Object<'a> {

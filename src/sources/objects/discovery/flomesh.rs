@@ -1,4 +1,4 @@
-//! The kinds of ErieCanal and FSM, which differ only in their group.
+//! Parses the kinds of ErieCanal and FSM, which differ only in their group.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -11,22 +11,23 @@ use serde::Deserialize;
 
 use crate::objects::{
     Location, ResourceType,
-    companion::{Companion, ParsedCompanion, Reading},
-    facts::{Input, Parsed, shared, time},
+    auxiliary::{Auxiliary, ParsedAuxiliary, ReadFrom},
     field::{FieldError, Node},
     kinds::discovery_row,
-    kubefed, wire,
+    kubefed,
+    parser::{Input, Parsed, optional_text, time},
+    wire,
 };
 
 const VERSIONS: &[&str] = &["multicluster.flomesh.io/v1alpha1", "flomesh.io/v1alpha1"];
 
-pub(super) static ROWS: &[ResourceType] = &[
+pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
     // The gateway is a fact of its own, because it is needed even if a KubeFedCluster replaces the inventory entry.
     ResourceType {
         location: Location::HostClusterScoped,
-        companion: Some(Companion {
+        auxiliary: Some(Auxiliary {
             kind: ResourceKind::FlomeshGateway,
-            reading: Reading::Everywhere,
+            read_from: ReadFrom::Everywhere,
             parser: gateway,
         }),
         ..discovery_row(ResourceKind::FlomeshCluster, "flomesh-cluster", "clusters", VERSIONS, cluster, all)
@@ -78,7 +79,7 @@ fn cluster(input: &mut Input<'_>) -> Parsed {
     let ready = object.condition("Managed").map(|managed| Condition {
         status: if object.is("Managed") { ConditionStatus::True } else { ConditionStatus::False },
         since: time(managed.last_transition_time.as_ref(), "status.conditions[].lastTransitionTime", input.warnings),
-        reason: managed.reason.as_ref().and_then(shared),
+        reason: managed.reason.as_ref().and_then(optional_text),
     });
     let spec = object.spec.unwrap_or_default();
     // ErieCanal creates such an entry for the cluster that it runs in, whether or not that has joined.
@@ -95,7 +96,7 @@ fn cluster(input: &mut Input<'_>) -> Parsed {
     }))))
 }
 
-fn gateway(body: Node<'_>) -> ParsedCompanion {
+fn gateway(body: Node<'_>) -> ParsedAuxiliary {
     let object: Object<'_, ClusterSpec> = body.read("")?;
     let is_managed = object.is("Managed");
     let spec = object.spec.filter(|spec| spec.is_in_cluster != Some(true));
@@ -114,7 +115,7 @@ fn export(input: &mut Input<'_>) -> Parsed {
     }
     let object: Object<'_, Spec> = input.body.read("")?;
     let reason = |kind: &str, state: &str| {
-        let message = object.condition(kind).and_then(|found| found.message.as_ref().and_then(shared));
+        let message = object.condition(kind).and_then(|found| found.message.as_ref().and_then(optional_text));
         let message = message.map(|message| format!(" ({})", shorten(&message))).unwrap_or_default();
         format!("its condition {kind} is {state}{message}")
     };

@@ -1,4 +1,4 @@
-//! The kinds of the Gateway API.
+//! Parses the kinds of the Gateway API.
 
 mod status;
 
@@ -19,10 +19,11 @@ use self::status::{ListenersStatus, RouteStatus};
 use super::builtin::{Metadata, is_acme_solver, labels, mislabelled};
 use crate::objects::{
     Location, ResourceType,
-    facts::{Input, Parsed},
     field::FieldError,
     kinds::discovery_row,
-    kubefed, wire,
+    kubefed,
+    parser::{Input, Parsed},
+    wire,
 };
 
 const GROUP: &str = "gateway.networking.k8s.io";
@@ -31,7 +32,7 @@ const V1_BETA1: &str = "gateway.networking.k8s.io/v1beta1";
 const V1_ALPHA3: &str = "gateway.networking.k8s.io/v1alpha3";
 const V1_ALPHA2: &str = "gateway.networking.k8s.io/v1alpha2";
 
-pub(super) static ROWS: &[ResourceType] = &[
+pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
     discovery_row(ResourceKind::Gateway, "gateway", "gateways", &[V1, V1_BETA1], gateway, all),
     discovery_row(ResourceKind::ListenerSet, "listener-set", "listenersets", &[V1], listener_set, all),
     discovery_row(ResourceKind::HttpRoute, "http-route", "httproutes", &[V1, V1_BETA1], route, selected),
@@ -197,7 +198,8 @@ fn route(input: &mut Input<'_>) -> Parsed {
     // Former parents can stay in the status, so the spec decides which entries count.
     let references = || spec.parent_refs.iter().flatten();
     let parents: Vec<ParentRef> = references().filter_map(|reference| reference.parent(input)).collect();
-    let judged = |one: &ParentRef| Parent { reference: one.clone(), status: status.acceptance(input, one, &parents) };
+    let with_status =
+        |one: &ParentRef| Parent { reference: one.clone(), status: status.acceptance(input, one, &parents) };
     let backends = spec.rules.iter().flatten().flat_map(|rule| rule.backend_refs.iter().flatten());
     let RouteBackends { services, has_others } =
         backends.map(|one| (one.is_service().then(|| one.target(input)), one.weight != Some(0))).collect();
@@ -206,7 +208,7 @@ fn route(input: &mut Input<'_>) -> Parsed {
             hostnames: spec.hostnames.iter().flatten().map(|host| normal_host(host)).collect(),
             backends: services.filter(|_| !is_acme_solver(input)),
         },
-        parents: parents.iter().map(judged).collect(),
+        parents: parents.iter().map(with_status).collect(),
         earlier: Vec::new(),
         annotations: metadata.external_dns(input)?,
     };
@@ -253,7 +255,7 @@ fn listener(index: usize, spec: ListenerSpec<'_>) -> Result<Listener, FieldError
         }
         (Some("Selector"), None) => return Err(FieldError::missing(path("selector"))),
         (Some(other), _) => {
-            let error = FieldError::about(path("from"), format!("`{}` is not a known value", shorten(other)));
+            let error = FieldError::invalid(path("from"), format!("`{}` is not a known value", shorten(other)));
             return Err(error.help("write Same, All or Selector"));
         }
     };

@@ -1,4 +1,4 @@
-//! The kinds of Istio, and the Services of its gateways.
+//! Parses the kinds of Istio, and the Services of its gateways.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,16 +14,16 @@ use serde::{Deserialize, de::IgnoredAny};
 use super::router::{parse, reference};
 use crate::objects::{
     ResourceType,
-    facts::{Input, Parsed, load_balancer},
     kinds::discovery_row,
+    parser::{Input, Parsed, load_balancer},
     wire,
 };
 
 const VERSIONS: &[&str] = &["networking.istio.io/v1", "networking.istio.io/v1beta1", "networking.istio.io/v1alpha3"];
-/// Stands for all sidecars in a list of Gateways.
+/// The reserved Gateway name that means all sidecars.
 const MESH: &str = "mesh";
 
-pub(super) static ROWS: &[ResourceType] = &[
+pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
     discovery_row(
         ResourceKind::VirtualService,
         "virtual-service",
@@ -141,7 +141,7 @@ impl Match {
 }
 
 impl Rule {
-    /// A rule cannot take the requests of another protocol, so it is final only if its route has just one.
+    /// Converts a rule. It cannot match requests of another protocol, so it is final only in a single-protocol route.
     fn convert(&self, input: &Input<'_>, has_one_protocol: bool) -> IstioRule {
         let matches = || self.matches.iter().flatten();
         let lists: Option<Vec<_>> = matches().map(|one| one.gateways.as_ref().filter(|all| !all.is_empty())).collect();
@@ -230,7 +230,7 @@ fn service(input: &mut Input<'_>) -> Parsed {
     struct Service<'a> {
         spec: Option<Spec>,
         #[serde(borrow)]
-        status: Option<wire::BalancedStatus<'a>>,
+        status: Option<wire::LoadBalancedStatus<'a>>,
     }
     #[derive(Deserialize)]
     struct Spec {
@@ -261,7 +261,7 @@ fn one_namespace(input: &Input<'_>, text: &str) -> Option<String> {
     (text != "*").then(|| if text == "." { input.namespace } else { text }.to_owned())
 }
 
-/// Returns the object that a short name, or `NAME.NAMESPACE.svc.CLUSTER-DOMAIN`, stands for.
+/// Resolves a short name, or `NAME.NAMESPACE.svc.CLUSTER-DOMAIN`, to a Service.
 fn local_name(input: &Input<'_>, host: &str) -> Option<NamespacedName> {
     match normal_host(host).splitn(4, '.').collect::<Vec<_>>()[..] {
         [name] => Some(reference(input, None, name)),

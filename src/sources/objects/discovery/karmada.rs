@@ -1,5 +1,5 @@
-//! The kinds of Karmada. The status of a template is never read: it merges all clusters, and before Karmada 1.14 it
-//! had their names in `hostname`.
+//! Parses the kinds of Karmada. The status of a template is never read: it merges all clusters, and before Karmada 1.14
+//! it had their names in `hostname`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,14 +13,15 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::objects::{
-    Location, ResourceType, companion,
-    facts::{Input, Parsed, load_balancer},
+    Location, ResourceType, auxiliary,
     field::{FieldError, Node},
     kinds::{INGRESS_VERSIONS, discovery_row},
-    kubefed, wire,
+    kubefed,
+    parser::{Input, Parsed, load_balancer},
+    wire,
 };
 
-pub(super) static ROWS: &[ResourceType] = &[
+pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
     ResourceType {
         location: Location::HostClusterScoped,
         ..row(ResourceKind::KarmadaCluster, "karmada-cluster", "clusters", &["cluster.karmada.io/v1alpha1"], cluster)
@@ -28,9 +29,9 @@ pub(super) static ROWS: &[ResourceType] = &[
     row(ResourceKind::KarmadaBinding, "karmada-binding", "resourcebindings", &["work.karmada.io/v1alpha2"], binding),
     row(ResourceKind::KarmadaService, "karmada-service", "services", &["v1"], service),
     ResourceType {
-        companion: Some(companion::Companion {
+        auxiliary: Some(auxiliary::Auxiliary {
             parser: |body| super::builtin::template_backends(body, &mut Vec::new()),
-            ..companion::INGRESS_BACKENDS
+            ..auxiliary::INGRESS_BACKENDS
         }),
         ..row(ResourceKind::KarmadaIngress, "karmada-ingress", "ingresses", INGRESS_VERSIONS, ingress)
     },
@@ -71,7 +72,7 @@ fn selection(options: &DiscoveryOptions) -> Option<LabelSelector> {
 impl ResourceType {
     /// Whether it is read from the Karmada API server, which need not be the host.
     pub fn is_in_karmada(&self) -> bool {
-        ROWS.iter().any(|row| row.resource_kind == self.resource_kind)
+        RESOURCE_TYPES.iter().any(|row| row.resource_kind == self.resource_kind)
     }
 }
 
@@ -182,7 +183,7 @@ fn statuses(status: Node<'_>) -> Result<BTreeMap<ClusterName, Option<KarmadaStat
         ready_replicas: Option<usize>,
     }
     let convert = |status: MemberStatus<'_>| KarmadaStatus {
-        addresses: load_balancer(Some(wire::BalancedStatus { load_balancer: status.load_balancer })),
+        addresses: load_balancer(Some(wire::LoadBalancedStatus { load_balancer: status.load_balancer })),
         ready: status.ready_replicas.unwrap_or(0),
         total: status.replicas.unwrap_or(0),
     };
@@ -216,7 +217,7 @@ fn ingress(input: &mut Input<'_>) -> Parsed {
     struct Rule {
         host: Option<String>,
     }
-    // This only reports invalid annotations. The companion has the backends, and reports their errors.
+    // This only reports invalid annotations. The auxiliary object has the backends, and reports their errors.
     drop(super::builtin::template_backends(input.body, input.warnings));
     let rules = input.body.read::<wire::WithSpec<Spec>>("")?.spec.and_then(|spec| spec.rules);
     let hosts: BTreeSet<String> = rules.into_iter().flatten().filter_map(|rule| rule.host).collect();

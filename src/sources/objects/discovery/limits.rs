@@ -48,6 +48,7 @@ pub(in crate::objects) fn check(resource: &Resource) -> Result<(), FieldError> {
         (pairs, MAX_PAIRS, "pairs of a host and a parent or target"),
     ];
     sizes.into_iter().find(|(size, limit, _)| size > limit).map_or(Ok(()), |(size, limit, what)| {
-        Err(FieldError::about("spec", format!("has {size} {what}, and the limit is {limit}")).help("split the object"))
+        Err(FieldError::invalid("spec", format!("has {size} {what}, and the limit is {limit}"))
+            .help("split the object"))
     })
 }

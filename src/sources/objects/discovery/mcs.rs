@@ -1,4 +1,4 @@
-//! The kinds of the MCS API.
+//! Parses the kinds of the MCS API.
 
 use std::net::IpAddr;
 
@@ -13,9 +13,9 @@ use serde::Deserialize;
 
 use crate::objects::{
     ResourceType,
-    facts::{Input, Parsed},
     field::FieldError,
     kinds::{SLICE_VERSIONS, discovery_row},
+    parser::{Input, Parsed},
     wire,
 };
 
@@ -24,7 +24,7 @@ const VERSIONS: &[&str] = &["multicluster.x-k8s.io/v1beta1", "multicluster.x-k8s
 /// The manager of the slices that Submariner's Lighthouse writes.
 const LIGHTHOUSE: &str = "lighthouse-agent.submariner.io";
 
-pub(super) static ROWS: &[ResourceType] = &[
+pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
     discovery_row(ResourceKind::ServiceExport, "service-export", "serviceexports", VERSIONS, export, exports),
     discovery_row(ResourceKind::ServiceImport, "service-import", "serviceimports", VERSIONS, import, imports),
     discovery_row(ResourceKind::ImportedSlice, "imported-slice", "endpointslices", SLICE_VERSIONS, slice, slices),
@@ -91,7 +91,7 @@ fn import(input: &mut Input<'_>) -> Parsed {
             let addresses = addresses.collect::<Result<_, _>>()?;
             return Ok(Some(fact(McsFact::ClusterSetIp { addresses, ports: ports(spec.ports) })));
         }
-        Some(other) => FieldError::about("spec.type", format!("`{}` is not a type of import", shorten(other))),
+        Some(other) => FieldError::invalid("spec.type", format!("`{}` is not a type of import", shorten(other))),
         None => FieldError::missing("spec.type"),
     };
     Err(error.help("write ClusterSetIP or Headless"))
@@ -143,12 +143,12 @@ fn slice(input: &mut Input<'_>) -> Parsed {
 
 fn address(text: &str, field: impl FnOnce() -> String) -> Result<IpAddr, FieldError> {
     text.parse().map_err(|_| {
-        FieldError::about(field(), format!("`{}` is not an IP address", shorten(text)))
+        FieldError::invalid(field(), format!("`{}` is not an IP address", shorten(text)))
             .help("write an IPv4 or IPv6 address")
     })
 }
 
-/// Converts ports. One without a number stands for all ports, which SRV cannot express.
+/// Converts ports. A port without a number means all ports, which SRV cannot express, and is skipped.
 fn ports(written: Option<Vec<Port>>) -> Vec<ImportedPort> {
     let convert = |Port { name, protocol, number }| {
         let protocol = protocol.filter(|protocol| !protocol.is_empty()).unwrap_or_else(|| "TCP".to_owned());

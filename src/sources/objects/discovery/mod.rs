@@ -1,6 +1,6 @@
-//! The resources that discovery reads: one module per system, each with its rows and parsers.
+//! The resources that discovery reads: one module per system, each with its resource types and parsers.
 //!
-//! These rows are independent of [`RESOURCES`](super::RESOURCES). A Service can be read through both, with different
+//! These types are independent of [`RESOURCES`](super::RESOURCES). A Service can be read through both, with different
 //! selectors, so enabling a source changes nothing for the records of KubeFed.
 
 mod argocd;
@@ -20,10 +20,10 @@ use mcdns_model::{LabelSelector, discovery::DiscoveryOptions};
 pub(crate) use self::argocd::secret_text;
 use super::ResourceType;
 
-/// A row that an enabled source needs, and the objects that it reads.
+/// A resource type that an enabled source needs, with its label selector.
 #[derive(Debug, Clone)]
 pub struct DiscoveryResource {
-    /// The row.
+    /// The resource type.
     pub resource: &'static ResourceType,
     /// Selects the objects.
     pub selector: LabelSelector,
@@ -32,15 +32,15 @@ pub struct DiscoveryResource {
 /// Returns the resources that the enabled sources need.
 pub fn discovery_resources(options: &DiscoveryOptions) -> Vec<DiscoveryResource> {
     let rows = [
-        builtin::ROWS,
-        gateway::ROWS,
-        istio::ROWS,
-        openshift::ROWS,
-        traefik::ROWS,
-        mcs::ROWS,
-        karmada::ROWS,
-        flomesh::ROWS,
-        argocd::ROWS,
+        builtin::RESOURCE_TYPES,
+        gateway::RESOURCE_TYPES,
+        istio::RESOURCE_TYPES,
+        openshift::RESOURCE_TYPES,
+        traefik::RESOURCE_TYPES,
+        mcs::RESOURCE_TYPES,
+        karmada::RESOURCE_TYPES,
+        flomesh::RESOURCE_TYPES,
+        argocd::RESOURCE_TYPES,
     ];
     rows.into_iter()
         .flatten()

@@ -1,4 +1,4 @@
-//! The Routes of OpenShift.
+//! Parses the Routes of OpenShift.
 
 use mcdns_model::{
     ResourceKind,
@@ -10,9 +10,9 @@ use super::{
     builtin::is_acme_solver,
     router::{parse, reference},
 };
-use crate::objects::{ResourceType, facts::Input, kinds::discovery_row};
+use crate::objects::{ResourceType, kinds::discovery_row, parser::Input};
 
-pub(super) static ROWS: &[ResourceType] = &[discovery_row(
+pub(super) static RESOURCE_TYPES: &[ResourceType] = &[discovery_row(
     ResourceKind::OpenShiftRoute,
     "openshift-route",
     "routes",

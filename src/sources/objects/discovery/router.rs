@@ -1,4 +1,4 @@
-//! What the parsers of Istio, OpenShift and Traefik share.
+//! Shared parsing code for the routes of Istio, OpenShift and Traefik.
 
 use mcdns_model::{
     NamespacedName, Resource,
@@ -8,8 +8,8 @@ use serde::{Deserialize, de::DeserializeOwned};
 
 use super::builtin::{Metadata, mislabelled};
 use crate::objects::{
-    facts::{Input, Parsed},
     field::FieldError,
+    parser::{Input, Parsed},
 };
 
 /// Parses an object whose contents `convert` makes from its spec and its status.
@@ -29,7 +29,7 @@ pub(super) fn parse<Spec: DeserializeOwned, Status: DeserializeOwned + Default>(
     let metadata = metadata.unwrap_or_default();
     let mut keys = Vec::from_iter(object.fact.is_route().then_some(UNREADY_ANNOTATION));
     if let RouterFact::OpenShiftRoute(route) = &mut object.fact {
-        route.router = metadata.word(ROUTER_ANNOTATION).map(str::to_owned);
+        route.router = metadata.plain_value(ROUTER_ANNOTATION).map(str::to_owned);
         keys.push(ROUTER_ANNOTATION);
     }
     metadata.report_unknown(&keys, input.warnings);

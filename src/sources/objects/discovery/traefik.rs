@@ -1,4 +1,4 @@
-//! The IngressRoute of Traefik.
+//! Parses the IngressRoute of Traefik.
 
 use mcdns_model::{
     ResourceKind,
@@ -7,9 +7,9 @@ use mcdns_model::{
 use serde::{Deserialize, de::IgnoredAny};
 
 use super::router::{parse, reference};
-use crate::objects::{ResourceType, facts::Input, field::FieldError, kinds::discovery_row};
+use crate::objects::{ResourceType, field::FieldError, kinds::discovery_row, parser::Input};
 
-pub(super) static ROWS: &[ResourceType] = &[discovery_row(
+pub(super) static RESOURCE_TYPES: &[ResourceType] = &[discovery_row(
     ResourceKind::IngressRoute,
     "ingress-route",
     "ingressroutes",
@@ -53,7 +53,7 @@ fn route(input: &mut Input<'_>, spec: Spec, _: IgnoredAny) -> RouterObject {
         // Traefik also skips such a rule, and serves the others.
         let Some(rule) = read_hosts(&expression) else {
             let message = "has unbalanced quotes or parentheses, or single quotes, and is ignored";
-            let error = FieldError::about(format!("spec.routes[{index}].match"), message);
+            let error = FieldError::invalid(format!("spec.routes[{index}].match"), message);
             input.warnings.push(error.help("write it like Host(`www.example.com`)"));
             return TraefikRule::default();
         };
@@ -118,7 +118,7 @@ mod tests {
     use super::read_hosts;
 
     #[test]
-    fn only_hosts_that_a_rule_asks_for_are_found() {
+    fn only_hosts_that_are_not_negated_are_found() {
         for (expression, expected) in [
             ("Host(`A.test.`) && PathPrefix(`/b`)", Some("a.test")),
             ("(host (\"a\") ||\n HostHeader(`b`, `c`))", Some("a b c")),

@@ -79,7 +79,7 @@ fn backends(value: &RawValue) -> Result<Option<HostBackends>, FieldError> {
             ("redirect" | "fixed-response", _) => {}
             (_, Some(Forward { groups })) => {
                 if groups.iter().all(|group| group.weight == Some(0)) {
-                    return Err(FieldError::about("", "no target group has a weight"));
+                    return Err(FieldError::invalid("", "no target group has a weight"));
                 }
                 for TargetGroup { service, .. } in groups.into_iter().filter(|group| group.weight != Some(0)) {
                     backends.allows_unready |= service.is_none();
@@ -91,7 +91,7 @@ fn backends(value: &RawValue) -> Result<Option<HostBackends>, FieldError> {
         }
     }
     if backends.services.len() > MAX_TARGET_GROUPS {
-        return Err(FieldError::about("", format!("more than {MAX_TARGET_GROUPS} target groups")));
+        return Err(FieldError::invalid("", format!("more than {MAX_TARGET_GROUPS} target groups")));
     }
     Ok(Some(backends))
 }

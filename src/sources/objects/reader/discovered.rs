@@ -1,4 +1,4 @@
-//! Reads an object of a file through the rows of discovery, and explains why a label gives it no names.
+//! Parses objects in files for the discovery sources, and warns of publish labels that have no effect.
 
 use mcdns_model::{
     ResourceKind,
@@ -17,8 +17,9 @@ use crate::objects::{
 };
 
 impl Reader<'_> {
-    /// Reads an object through each enabled row of its group and kind, or reports why none can. Returns false if
-    /// discovery has nothing to do with it. `recognised` is its meaning to the other rows.
+    /// Parses an object as each enabled discovery resource type of its group and kind, or reports why it cannot.
+    /// Returns false if discovery does not handle it. `recognised` is the result of the lookup in the main resource
+    /// table.
     pub(super) fn discovered(
         &mut self,
         api_version: &str,
@@ -36,36 +37,36 @@ impl Reader<'_> {
         let group = builtin.map_or(api_version, |row| row.api_versions[0]);
         let rows = self.discovery.iter().filter(|one| one.resource.kind_name().eq_ignore_ascii_case(kind));
         let mut rows: Vec<&DiscoveryResource> = rows.filter(|one| is_in_group_of(one.resource, group)).collect();
-        if rows.iter().any(|one| self.belongs(one.resource)) {
-            rows.retain(|one| self.belongs(one.resource));
+        if rows.iter().any(|one| self.is_in_scope(one.resource)) {
+            rows.retain(|one| self.is_in_scope(one.resource));
         } else {
             // The host has Namespaces of its own.
             rows.retain(|one| one.resource.location != Location::MemberClusterScoped);
         }
         if let Some(row) = builtin.filter(|row| {
-            matches!(row.resource_kind, ResourceKind::Service | ResourceKind::Ingress) && self.belongs(row)
+            matches!(row.resource_kind, ResourceKind::Service | ResourceKind::Ingress) && self.is_in_scope(row)
         }) {
             self.check_publish_label(row, !rows.is_empty(), metadata, line);
         }
         if rows.is_empty() || matches!(recognised, Recognised::Misspelt(_)) {
             return false;
         }
-        // If the object is misplaced, the other rows must say so too.
+        // A misplaced object of a built-in kind is left unhandled, so that the caller reports it too.
         let mut is_handled = builtin.is_none();
         for DiscoveryResource { resource, selector } in rows {
-            is_handled |= self.belongs(resource);
+            is_handled |= self.is_in_scope(resource);
             if resource.kind_name() != kind {
-                let meant = format!("did you mean `{}`?", resource.kind_name());
-                self.misspelt(api_version, kind, meant, &readable_meta(metadata), line);
+                let hint = format!("did you mean `{}`?", resource.kind_name());
+                self.misspelt(api_version, kind, hint, &readable_meta(metadata), line);
             } else if resource.api_versions.contains(&api_version) {
                 let shape = match resource.shape {
                     Shape::Any => builtin.map_or(shapes::FOREIGN, |row| row.shape),
                     shape => shape,
                 };
-                self.supported(resource, selector, shape, metadata, body, line);
+                self.read_supported(resource, selector, shape, metadata, body, line);
             } else {
                 let readable = resource.api_versions.join(", ");
-                self.unsupported(resource, selector, api_version, &readable, &readable_meta(metadata), line);
+                self.report_version(resource, selector, api_version, &readable, &readable_meta(metadata), line);
             }
         }
         is_handled

@@ -67,7 +67,7 @@ pub(super) fn health_check(spec: &HealthCheckSpec, warnings: &mut Vec<FieldError
     if spec.tls == Some(true) && protocol != Protocol::Https {
         if !is_grpc {
             // Ignoring it would send in plain text what was meant to be encrypted.
-            let error = FieldError::about(field("tls"), format!("does not apply to {protocol}"));
+            let error = FieldError::invalid(field("tls"), format!("does not apply to {protocol}"));
             return Err(error.help("remove it, or use the protocol HTTPS or GRPC"));
         }
         check.tls = true;
@@ -91,7 +91,7 @@ pub(super) fn retry_interval(spec: &HealthCheckSpec, interval: Duration) -> Resu
     let retry = duration(&field, spec.retry_interval.as_deref(), MIN_RETRY_INTERVAL..=MAX_INTERVAL)?;
     if retry > Some(interval) {
         let message = format!("is longer than the interval of {}", show_duration(interval));
-        return Err(FieldError::about(field, message).help("shorten it, or lengthen the interval"));
+        return Err(FieldError::invalid(field, message).help("shorten it, or lengthen the interval"));
     }
     Ok(retry.filter(|retry| *retry < interval))
 }
@@ -107,7 +107,9 @@ fn set_timing(check: &mut HealthCheck, spec: &HealthCheckSpec) -> Result<(), Fie
     check.timeout = timeout.unwrap_or(check.timeout.min(check.interval));
     if check.timeout > check.interval {
         let message = format!("is longer than the interval of {}", show_duration(check.interval));
-        return Err(FieldError::about(field("timeout"), message).help("shorten the timeout, or lengthen the interval"));
+        return Err(
+            FieldError::invalid(field("timeout"), message).help("shorten the timeout, or lengthen the interval")
+        );
     }
     for (name, written, threshold) in [
         ("failureThreshold", spec.failure_threshold, &mut check.failure_threshold),
@@ -124,7 +126,7 @@ fn check_size(name: &str, text: &str, limit: usize) -> Result<(), FieldError> {
     if text.len() <= limit {
         return Ok(());
     }
-    let error = FieldError::about(field(name), format!("has {} bytes", text.len()));
+    let error = FieldError::invalid(field(name), format!("has {} bytes", text.len()));
     Err(error.help(format!("write at most {limit}")))
 }
 
@@ -132,7 +134,7 @@ fn check_size(name: &str, text: &str, limit: usize) -> Result<(), FieldError> {
 fn check_path(path: &str) -> Result<(), FieldError> {
     check_size("path", path, MAX_TEXT)?;
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-._~!$&'()*+,;=:@/?%[]".contains(letter);
-    let error = |message: String, help: &str| Err(FieldError::about(field("path"), message).help(help));
+    let error = |message: String, help: &str| Err(FieldError::invalid(field("path"), message).help(help));
     if !path.starts_with('/') {
         error("does not start with `/`".to_owned(), "write a path without scheme and host, such as /healthz")
     } else if let Some(letter) = path.chars().find(|letter| !is_allowed(*letter)) {
@@ -147,7 +149,7 @@ fn host_name(host: &str) -> Result<String, FieldError> {
     if DnsName::try_from(host).is_ok() || host.parse::<Ipv4Addr>().is_ok() {
         return Ok(host.trim_end_matches('.').to_ascii_lowercase());
     }
-    let error = FieldError::about(field("host"), format!("{:?} is not a host name", shorten(host)));
+    let error = FieldError::invalid(field("host"), format!("{:?} is not a host name", shorten(host)));
     Err(error.help("write an ASCII name without scheme, port or wildcard, such as www.example.com"))
 }
 
@@ -162,13 +164,13 @@ fn status_ranges(written: &Value) -> Result<Vec<(u16, u16)>, FieldError> {
         let code = |text: &str| text.trim().parse().ok().filter(|code| (200..=599_u16).contains(code));
         let (first, last) = text.split_once('-').unwrap_or((text, text));
         code(first).zip(code(last)).filter(|(first, last)| first <= last).ok_or_else(|| {
-            FieldError::about(&*field, format!("`{}` is not a status code or a range", shorten(text))).help(help)
+            FieldError::invalid(&*field, format!("`{}` is not a status code or a range", shorten(text))).help(help)
         })
     };
     let mut ranges = texts.iter().flat_map(|text| text.split(',')).map(range).collect::<Result<Vec<_>, _>>()?;
     check_length(&field, ranges.len())?;
     if ranges.is_empty() {
-        return Err(FieldError::about(field, "is empty, so every probe would fail").help(help));
+        return Err(FieldError::invalid(field, "is empty, so every probe would fail").help(help));
     }
     ranges.sort_unstable();
     ranges.dedup();
@@ -177,7 +179,7 @@ fn status_ranges(written: &Value) -> Result<Vec<(u16, u16)>, FieldError> {
 
 fn check_ca(ca: &str) -> Result<(), FieldError> {
     check_size("ca", ca, MAX_CA)?;
-    let error = |message: &str, help: &str| Err(FieldError::about(field("ca"), message).help(help));
+    let error = |message: &str, help: &str| Err(FieldError::invalid(field("ca"), message).help(help));
     if ca.contains("PRIVATE KEY-----") {
         return error("contains a private key", "remove the key, and replace it wherever it is used");
     }

@@ -8,9 +8,9 @@ use mcdns_model::{Resource, check::Diagnostic, traffic::Drain};
 
 use super::{duration, each, number, policy::pool_name, read_spec};
 use crate::objects::{
-    facts::{Input, Parsed},
     field::FieldError,
     names::{check_name, check_namespace},
+    parser::{Input, Parsed},
 };
 
 const MAX_OVER: Duration = Duration::from_hours(30 * 24);
@@ -30,7 +30,7 @@ fn convert(spec: &DrainSpec) -> Result<Drain, FieldError> {
     let cluster = pool_name("spec.cluster", &spec.cluster)?;
     let to = spec.to.as_deref().filter(|to| !to.is_empty()).map(|to| pool_name("spec.to", to)).transpose()?;
     if to.as_ref() == Some(&cluster) {
-        let error = FieldError::about("spec.to", format!("{cluster} is the cluster that is drained"));
+        let error = FieldError::invalid("spec.to", format!("{cluster} is the cluster that is drained"));
         return Err(error.help("name another cluster, or remove it"));
     }
     let namespaces = each("spec.namespaces", &spec.namespaces, |field, namespace| {

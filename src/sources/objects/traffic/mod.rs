@@ -17,8 +17,8 @@ use serde_json::Value;
 pub use self::drain::validate_drain;
 pub(super) use self::{drain::drain, policy::policy};
 use super::{
-    facts::Input,
     field::{FieldError, Node, push_segment},
+    parser::Input,
     wire,
 };
 
@@ -40,7 +40,7 @@ fn read_spec<Spec: DeserializeOwned>(input: &mut Input<'_>) -> Result<Spec, Fiel
     let object: wire::WithSpec<Value> = input.body.read("")?;
     let mut spec = object.spec.ok_or_else(|| FieldError::missing("spec"))?;
     if !spec.is_object() {
-        return Err(FieldError::about("spec", "must be a map of fields"));
+        return Err(FieldError::invalid("spec", "must be a map of fields"));
     }
     normalize("spec", &mut spec, input.warnings);
     Node(&spec.to_string()).read("spec")
@@ -81,7 +81,7 @@ fn normalize(path: &str, value: &mut Value, warnings: &mut Vec<FieldError>) {
 fn one_of<T: Copy>(field: &str, text: &str, known: &[(&str, T)]) -> Result<T, FieldError> {
     known.iter().find(|(word, _)| *word == text).map(|(_, meaning)| *meaning).ok_or_else(|| {
         let help = suggestion(&shorten(text), known.iter().map(|(word, _)| *word), "values");
-        FieldError::about(field, format!("`{}` is not a known value", shorten(text))).help(help)
+        FieldError::invalid(field, format!("`{}` is not a known value", shorten(text))).help(help)
     })
 }
 
@@ -91,27 +91,27 @@ where
 {
     T::try_from(value).ok().filter(|value| range.contains(value)).ok_or_else(|| {
         let help = format!("write a number from {} to {}", range.start(), range.end());
-        FieldError::about(field, format!("{value} is out of range")).help(help)
+        FieldError::invalid(field, format!("{value} is out of range")).help(help)
     })
 }
 
 fn duration(field: &str, text: Option<&str>, range: RangeInclusive<Duration>) -> Result<Option<Duration>, FieldError> {
     let Some(text) = text else { return Ok(None) };
     let time =
-        parse::duration(&shorten(text)).map_err(|error| FieldError::about(field, error.message).help(error.help))?;
+        parse::duration(&shorten(text)).map_err(|error| FieldError::invalid(field, error.message).help(error.help))?;
     if range.contains(&time) {
         return Ok(Some(time));
     }
     let [shortest, longest] = [range.start(), range.end()].map(|limit| parse::show_duration(*limit));
     let help = format!("write a duration from {shortest} to {longest}");
-    Err(FieldError::about(field, format!("`{text}` is out of range")).help(help))
+    Err(FieldError::invalid(field, format!("`{text}` is out of range")).help(help))
 }
 
 fn check_length(field: &str, length: usize) -> Result<(), FieldError> {
     if length <= MAX_ENTRIES {
         return Ok(());
     }
-    Err(FieldError::about(field, format!("has {length} entries")).help(format!("write at most {MAX_ENTRIES}")))
+    Err(FieldError::invalid(field, format!("has {length} entries")).help(format!("write at most {MAX_ENTRIES}")))
 }
 
 /// Converts each entry of a list. `convert` also gets the path of the entry.
@@ -129,7 +129,7 @@ fn check_unique<T: Ord>(field: &str, values: impl IntoIterator<Item = T>) -> Res
     let mut seen = std::collections::BTreeMap::new();
     for (index, value) in values.into_iter().enumerate() {
         if let Some(first) = seen.insert(value, index) {
-            let error = FieldError::about(format!("{field}[{index}]"), format!("repeats {field}[{first}]"));
+            let error = FieldError::invalid(format!("{field}[{index}]"), format!("repeats {field}[{first}]"));
             return Err(error.help("keep one of them"));
         }
     }

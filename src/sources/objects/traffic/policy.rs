@@ -24,10 +24,10 @@ use super::{
     check_length, check_unique, duration, each, number, one_of, read_spec,
 };
 use crate::objects::{
-    facts::{Input, Parsed},
     field::{FieldError, Node, push_segment},
     kubefed,
     names::check_name,
+    parser::{Input, Parsed},
     ttl::MAX_TTL,
 };
 
@@ -121,7 +121,7 @@ fn failover(spec: &api::Failover) -> Result<Failover, FieldError> {
 
 fn tier(field: &str, spec: &api::Tier) -> Result<Tier, FieldError> {
     if *spec == api::Tier::default() {
-        return Err(FieldError::about(field, "selects no pool").help("add clusters, regions or a clusterSelector"));
+        return Err(FieldError::invalid(field, "selects no pool").help("add clusters, regions or a clusterSelector"));
     }
     let selector = spec.cluster_selector.as_ref().map(|selector| {
         let (field, text) = (format!("{field}.clusterSelector"), serde_json::json!(selector).to_string());
@@ -141,7 +141,7 @@ fn weights(spec: &api::Weights, external: &[ExternalTarget]) -> Result<Weights, 
         if spec.clusters.is_empty() {
             return Ok(Weights::ReadyEndpoints);
         }
-        let error = FieldError::about(field, "cannot be combined with `from: ReadyEndpoints`");
+        let error = FieldError::invalid(field, "cannot be combined with `from: ReadyEndpoints`");
         return Err(error.help("remove it, or write `from: Static`"));
     }
     check_length(field, spec.clusters.len())?;
@@ -155,7 +155,7 @@ fn weights(spec: &api::Weights, external: &[ExternalTarget]) -> Result<Weights, 
     let unlisted = external.iter().filter(|target| !weights.contains_key(&target.name));
     if weights.values().copied().chain(unlisted.filter_map(|target| target.weight)).all(|weight| weight == 0) {
         let help = "give at least one pool a weight above 0, or remove spec.weights";
-        return Err(FieldError::about(field, "all weights are 0").help(help));
+        return Err(FieldError::invalid(field, "all weights are 0").help(help));
     }
     Ok(Weights::Static(weights))
 }
@@ -169,7 +169,7 @@ fn external_target(field: &str, spec: &api::ExternalTarget) -> Result<ExternalTa
     }
     let addresses = each(&field("addresses"), &spec.addresses, |field, text| {
         let address = parse::address(&shorten(text));
-        Ok(address.map_err(|error| FieldError::about(field, error.message).help(error.help))?.to_canonical())
+        Ok(address.map_err(|error| FieldError::invalid(field, error.message).help(error.help))?.to_canonical())
     })?;
     check_unique(&field("addresses"), &addresses)?;
     if spec.availability_zone.is_some() && spec.region.is_none() {
@@ -197,7 +197,7 @@ pub(super) fn pool_name(field: &str, name: &str) -> Result<ClusterName, FieldErr
 /// Validates a region or an availability zone.
 fn label(field: &str, text: &str) -> Result<Arc<str>, FieldError> {
     level_label(text).map(|_| text.into()).ok_or_else(|| {
-        FieldError::about(field, format!("`{}` is not a DNS label", shorten(text)))
+        FieldError::invalid(field, format!("`{}` is not a DNS label", shorten(text)))
             .help("write at most 63 letters, digits and inner hyphens, such as us-east-2")
     })
 }

@@ -13,12 +13,12 @@ use serde::{Deserialize, de::DeserializeOwned};
 
 use super::{number, one_of, policy::record_id};
 use crate::objects::{
-    companion::ParsedCompanion,
+    auxiliary::ParsedAuxiliary,
     field::{FieldError, Node},
 };
 
 /// Parses the status of a TrafficPolicy.
-pub(in crate::objects) fn policy(body: Node<'_>) -> ParsedCompanion {
+pub(in crate::objects) fn policy(body: Node<'_>) -> ParsedAuxiliary {
     #[derive(Deserialize)]
     struct Object {
         metadata: Metadata,
@@ -41,12 +41,12 @@ pub(in crate::objects) fn policy(body: Node<'_>) -> ParsedCompanion {
 }
 
 /// Parses the status of a Drain.
-pub(in crate::objects) fn drain(body: Node<'_>) -> ParsedCompanion {
+pub(in crate::objects) fn drain(body: Node<'_>) -> ParsedAuxiliary {
     Ok(schedule(&read_status(body)?)?.map(|status| Resource::DrainStatus(status.into())))
 }
 
 /// Parses `status.pools` of a record.
-pub(in crate::objects) fn pools(body: Node<'_>) -> ParsedCompanion {
+pub(in crate::objects) fn pools(body: Node<'_>) -> ParsedAuxiliary {
     let status: api::PoolsStatus = read_status(body)?;
     let pools: Vec<_> = status.pools.into_iter().map(reported_pool).collect();
     Ok((!pools.is_empty()).then_some(Resource::Pools(pools)))
@@ -64,7 +64,7 @@ fn record_health(field: &str, namespace: &str, status: &internal::RecordStatus) 
     let record = &status.health;
     let mut view = HealthView::default();
     for api::AddressHealth { address, verdict } in &record.addresses {
-        let invalid = |_| FieldError::about(field, format!("`{}` is not an IP address", shorten(address)));
+        let invalid = |_| FieldError::invalid(field, format!("`{}` is not an IP address", shorten(address)));
         let verdict = match verdict.as_str() {
             "Passing" => AddressVerdict::Passing,
             "Failing" => AddressVerdict::Failing,
@@ -131,7 +131,7 @@ fn reported_pool(pool: api::RecordPool) -> ReportedPool {
 }
 
 fn time(field: &str, text: &str) -> Result<Timestamp, FieldError> {
-    let invalid = || FieldError::about(field, format!("`{}` is not an RFC 3339 time", shorten(text)));
+    let invalid = || FieldError::invalid(field, format!("`{}` is not an RFC 3339 time", shorten(text)));
     api::parse_time(text).map(Timestamp).ok_or_else(invalid)
 }
 

@@ -1,4 +1,4 @@
-//! Valid and invalid policies and drains, their statuses, and the companions of objects in files.
+//! Valid and invalid policies and drains, their statuses, and auxiliary objects in files.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::objects::{
     Content, RESOURCES, read_listed,
-    tests::{META, complaints, host, member},
+    tests::{META, finding_texts, host, member},
 };
 
 const HEAD: &str = "apiVersion: mcdns.io/v1alpha1\n";
@@ -40,15 +40,15 @@ fn policy(content: &Content) -> Arc<TrafficPolicy> {
 
 fn check(fields: &str) -> HealthCheck {
     let content = read_policy(&format!("healthCheck: {{{fields}}}"));
-    assert_eq!(complaints(&content), [""; 0]);
+    assert_eq!(finding_texts(&content), [""; 0]);
     HealthCheck::clone(policy(&content).health_check.as_ref().expect("a check"))
 }
 
-/// Asserts that the only object is refused for `field`, with `words` in the message or the help.
-fn assert_refused(content: &Content, field: &str, words: &str) {
+/// Asserts that the only object is refused for `field`, with `fragment` in the message or the help.
+fn assert_refused(content: &Content, field: &str, fragment: &str) {
     let [finding] = &content.findings[..] else { panic!("{content:#?}") };
     assert_eq!((finding.severity, finding.field.as_deref()), (Severity::Error, Some(field)), "{finding}");
-    assert!(finding.summary().contains(words), "{finding}");
+    assert!(finding.summary().contains(fragment), "{finding}");
     assert!(content.objects.is_empty() && content.wrong.len() == 1, "{content:#?}");
 }
 
@@ -71,7 +71,7 @@ fn every_section_is_read() {
          externalTargets: [{name: vm-1, addresses: [192.0.2.90, '2001:db8::1'], region: us, availabilityZone: us1, \
          weight: 10}]",
     );
-    assert_eq!(complaints(&content), [""; 0]);
+    assert_eq!(finding_texts(&content), [""; 0]);
     assert_eq!(content.objects[0].0, ExtensionKind::TrafficPolicy.host_key("shop", "web"));
     assert!(content.objects[0].1.origin.is_some());
     let policy = policy(&content);
@@ -112,9 +112,9 @@ fn a_ca_holds_certificates_and_no_key() {
     let (certificate, key) = (made.cert.pem(), made.signing_key.serialize_pem());
     assert_eq!(check(&format!("protocol: HTTPS, ca: {}", json!(certificate))).ca.as_deref(), Some(&*certificate));
     let garbled = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n".to_owned();
-    for (ca, words) in [(certificate + &key, "private key"), (garbled, "invalid certificate")] {
+    for (ca, fragment) in [(certificate + &key, "private key"), (garbled, "invalid certificate")] {
         let content = read_policy(&format!("healthCheck: {{protocol: HTTPS, ca: {}}}", json!(ca)));
-        assert_refused(&content, "spec.healthCheck.ca", words);
+        assert_refused(&content, "spec.healthCheck.ca", fragment);
     }
 }
 
@@ -140,8 +140,8 @@ fn a_ca_holds_certificates_and_no_key() {
 #[case("protocol: HTTP, tls: true", "tls", "use the protocol HTTPS")]
 #[case("protocol: HTTPS, ca: /etc/ca.pem", "ca", "contains no certificate")]
 #[case("protocol: HTTP, intervall: 1s", "intervall", "did you mean `interval`?")]
-fn an_invalid_check_is_refused(#[case] fields: &str, #[case] field: &str, #[case] words: &str) {
-    assert_refused(&read_policy(&format!("healthCheck: {{{fields}}}")), &format!("spec.healthCheck.{field}"), words);
+fn an_invalid_check_is_refused(#[case] fields: &str, #[case] field: &str, #[case] fragment: &str) {
+    assert_refused(&read_policy(&format!("healthCheck: {{{fields}}}")), &format!("spec.healthCheck.{field}"), fragment);
 }
 
 #[rstest]
@@ -185,8 +185,8 @@ fn an_invalid_check_is_refused(#[case] fields: &str, #[case] field: &str, #[case
     "externalTargets[1]",
     "repeats spec.externalTargets[0]"
 )]
-fn an_invalid_policy_is_refused(#[case] fields: &str, #[case] field: &str, #[case] words: &str) {
-    assert_refused(&read_policy(fields), &format!("spec.{field}"), words);
+fn an_invalid_policy_is_refused(#[case] fields: &str, #[case] field: &str, #[case] fragment: &str) {
+    assert_refused(&read_policy(fields), &format!("spec.{field}"), fragment);
 }
 
 #[rstest]
@@ -200,8 +200,8 @@ fn an_invalid_policy_is_refused(#[case] fields: &str, #[case] field: &str, #[cas
 #[case("Drain", "cluster: a, records: [a/b/c]", "records[0]", "cannot be the name of a record")]
 #[case("Drain", "cluster: a, over: '10'", "over", "with units")]
 #[case("Drain", "cluster: a, ttl: 0", "ttl", "from 1 to")]
-fn an_invalid_spec_is_refused(#[case] kind: &str, #[case] spec: &str, #[case] field: &str, #[case] words: &str) {
-    assert_refused(&read(kind, spec), &format!("spec.{field}"), words);
+fn an_invalid_spec_is_refused(#[case] kind: &str, #[case] spec: &str, #[case] field: &str, #[case] fragment: &str) {
+    assert_refused(&read(kind, spec), &format!("spec.{field}"), fragment);
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn the_status_of_a_refused_policy_is_read() {
 }
 
 #[test]
-fn an_invalid_spec_gives_way_to_the_last_valid_one_in_the_status() {
+fn an_invalid_spec_falls_back_to_the_last_valid_spec_in_the_status() {
     let last_valid = json!({"generation": 3, "spec": {"cluster": "a"}});
     let condition = json!({"type": "LastValid", "status": "True", "message": last_valid.to_string()});
     for status in [json!({"lastValid": last_valid}), json!({"conditions": [condition]})] {
@@ -296,7 +296,7 @@ fn a_drain_has_a_status_only_in_the_host_and_once_it_has_started() {
 #[rstest]
 #[case("networking.k8s.io/v1", "defaultBackend", "{service: {name: NAME, port: {number: 80}}}")]
 #[case("extensions/v1beta1", "backend", "{serviceName: NAME, servicePort: 80}")]
-fn an_ingress_gives_its_backends(#[case] version: &str, #[case] default: &str, #[case] backend: &str) {
+fn ingress_backends_are_parsed(#[case] version: &str, #[case] default: &str, #[case] backend: &str) {
     let [rest, web, api] = ["rest", "web", "api"].map(|name| backend.replace("NAME", name));
     let text = format!(
         "apiVersion: {version}\nkind: Ingress\nmetadata: {{name: web, labels: {{kubefed.io/managed: 'true'}}}}\n\
@@ -305,11 +305,11 @@ fn an_ingress_gives_its_backends(#[case] version: &str, #[case] default: &str, #
     );
     let hosts = [(String::new(), vec!["rest".into()]), ("a.example".to_owned(), vec!["api".into(), "web".into()])];
     assert_eq!(extensions(&member(&text)), [Extension::IngressBackends(hosts.into())]);
-    assert_eq!(complaints(&member(&format!("{text}---\n{text}"))).len(), 1, "a duplicate is reported once");
+    assert_eq!(finding_texts(&member(&format!("{text}---\n{text}"))).len(), 1, "a duplicate is reported once");
 }
 
 #[test]
-fn a_node_gives_its_networks() {
+fn node_networks_are_parsed() {
     let node = |rest: &str| extensions(&member(&format!("apiVersion: v1\nkind: Node\nmetadata: {{name: a}}\n{rest}")));
     let found = node(
         "spec: {podCIDR: 10.1.0.0/24, podCIDRs: [10.1.0.0/24, 'fd00::/64']}\n\

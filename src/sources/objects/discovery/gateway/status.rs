@@ -9,7 +9,7 @@ use mcdns_model::{
 use serde::Deserialize;
 
 use super::Reference;
-use crate::objects::facts::Input;
+use crate::objects::parser::Input;
 
 /// `status` of a Gateway or a ListenerSet.
 #[derive(Default, Deserialize)]
@@ -82,8 +82,8 @@ impl ListenersStatus {
         self.programmed("True").is_some()
     }
 
-    /// Envoy Gateway keeps the addresses of dead proxies. Only the message says so: Cilium gives the same reason for
-    /// errors that do not affect traffic.
+    /// Whether Envoy Gateway has no running proxy, in which case it still reports addresses. Only the message shows
+    /// this: Cilium gives the same reason for errors that do not affect traffic.
     pub(super) fn has_no_proxy(&self) -> bool {
         let message = self.programmed("False").and_then(|condition| condition.message.as_ref());
         message.is_some_and(|message| message.ends_with("replicas unavailable"))
@@ -151,7 +151,7 @@ fn acceptance<'c>(
     Acceptance { is_accepted, is_behind: is_behind(input, best.observed_generation), reason }
 }
 
-/// A controller that reports no generation is taken to be current.
+/// Whether the status is for an older generation. A status without a generation is treated as current.
 fn is_behind(input: &Input<'_>, observed: Option<i64>) -> bool {
     observed.zip(input.meta.generation).is_some_and(|(observed, current)| 0 < observed && observed < current)
 }

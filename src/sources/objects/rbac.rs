@@ -1,4 +1,4 @@
-//! The rights that the sources of discovered names need, for `mcdns join` and the chart.
+//! The RBAC permissions that discovery sources need, for `mcdns join` and the chart.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use super::{discovery_resources, kinds::group_of};
 /// The name of the Argo CD inventory among those of the sources.
 const ARGO_CD: &str = "argocd";
 
-/// What some sources read with `get`, `list` and `watch`: the names of resources by API group.
+/// RBAC permissions: the resources, by API group, on which sources need `get`, `list` and `watch`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Rights {

@@ -1,9 +1,9 @@
-//! The effects of changes of keys.
+//! Tests of the mirror: serials, findings, held deletions and leases.
 
 use mcdns_core::{answer::OtherZone as _, check::FindingCode, dns::Serial};
 use mcdns_skydns::{LeaseLimits, Prefix, Revision};
 
-use super::{
+use crate::skydns::{
     Released, Standing,
     mirror::{Change, Mirror},
 };
@@ -35,7 +35,7 @@ fn serials(mirror: &Mirror) -> Vec<u32> {
 }
 
 #[test]
-fn before_the_first_list_nothing_is_known_and_an_empty_list_is() {
+fn unread_keys_differ_from_an_empty_list() {
     let mut mirror = mirror(&["example.org"]);
     assert!(mirror.state(Standing::Fresh).zones[0].keys().is_none());
     mirror.replace(Vec::new(), 7);
@@ -45,7 +45,7 @@ fn before_the_first_list_nothing_is_known_and_an_empty_list_is() {
 }
 
 #[test]
-fn a_change_moves_the_serial_of_the_zones_that_it_is_in() {
+fn a_change_increments_the_serials_of_enclosing_zones() {
     let mut mirror = mirror(&["example.org", "sub.example.org", "example.net"]);
     mirror.replace(keys(3), 1);
     assert_eq!(serials(&mirror), [100, 100, 100]);
@@ -60,7 +60,7 @@ fn a_change_moves_the_serial_of_the_zones_that_it_is_in() {
 }
 
 #[test]
-fn what_is_wrong_is_told_with_its_key_until_it_is_right() {
+fn invalid_keys_are_reported_until_fixed() {
     let mut mirror = mirror(&["example.org"]);
     mirror.replace(keys(1), 1);
     mirror.apply(vec![
@@ -81,7 +81,7 @@ fn what_is_wrong_is_told_with_its_key_until_it_is_right() {
 }
 
 #[test]
-fn many_findings_of_a_kind_are_told_as_a_number() {
+fn findings_beyond_the_limit_are_counted() {
     let mut mirror = mirror(&["example.org"]);
     mirror.replace((0..150).map(|index| put(&format!("/skydns/org/example/{index}"), "x", 1)).collect(), 1);
     let state = mirror.state(Standing::Fresh);
@@ -105,30 +105,30 @@ fn ten_keys_that_vanish_at_once_are_held_and_nine_are_not() {
 }
 
 #[test]
-fn keys_elsewhere_do_not_let_a_loss_pass() {
+fn keys_of_other_zones_do_not_prevent_a_hold() {
     let mut mirror = mirror(&["example.org", "sub.example.org", "example.net"]);
     let elsewhere = ["/skydns/elsewhere/x", "/skydns/net/example/a", "/skydns/org/example/sub/a"];
     mirror.replace(keys(12).into_iter().chain(elsewhere.map(|key| put(key, "{}", 1))).collect(), 1);
     let gone = keys(12).into_iter().map(|key| delete(str::from_utf8(key.key()).expect("text"), 2));
     mirror.apply(gone.chain([put("/skydns/net/example/b", "{}", 2), delete(elsewhere[1], 2)]).collect());
     let state = mirror.state(Standing::Fresh);
-    assert_eq!((state.keys, state.held.is_some()), (12 + 3, true), "the other zones go on");
-    let word = mirror.held().expect("something is held");
-    assert_eq!(mirror.release(&word), Released::Keys(12));
+    assert_eq!((state.keys, state.held.is_some()), (12 + 3, true), "the other zones are still updated");
+    let checksum = mirror.held().expect("something is held");
+    assert_eq!(mirror.release(&checksum), Released::Keys(12));
 }
 
 #[test]
 fn a_list_without_keys_is_held_too() {
     let mut mirror = mirror(&["example.org"]);
     mirror.replace(keys(12), 9);
-    // As after a restore from nothing: revisions start over.
+    // Revisions start over, as in a newly created etcd cluster.
     mirror.replace(Vec::new(), 1);
     let state = mirror.state(Standing::Fresh);
     assert_eq!((state.keys, state.held.is_some(), state.revision), (12, true, 1));
 }
 
 #[test]
-fn what_is_held_ends_when_all_of_it_is_back() {
+fn a_hold_ends_when_all_keys_return() {
     let mut mirror = mirror(&["example.org"]);
     mirror.replace(keys(12), 9);
     mirror.replace(Vec::new(), 1);
@@ -138,27 +138,27 @@ fn what_is_held_ends_when_all_of_it_is_back() {
         assert_eq!(mirror.state(Standing::Fresh).keys, 12);
     }
     assert_eq!(mirror.held(), None);
-    // Now one of them may go.
+    // After the hold, a single deletion applies.
     mirror.apply(vec![delete("/skydns/org/example/n00", 21)]);
     assert_eq!(mirror.state(Standing::Fresh).keys, 11);
 }
 
 #[test]
-fn what_is_held_is_released_by_its_own_word_once() {
+fn a_hold_is_released_once_by_its_checksum() {
     let mut mirror = mirror(&["example.org"]);
     mirror.replace(keys(12), 9);
     mirror.replace(Vec::new(), 10);
     mirror.apply(vec![put("/skydns/org/example/n03", r#"{"host":"192.0.2.2"}"#, 11)]);
-    let word = mirror.held().expect("something is held");
-    assert_eq!(mirror.release("another word"), Released::AnotherWord(word.clone()));
-    assert_eq!(mirror.release(&word), Released::Keys(11));
-    assert_eq!(mirror.release(&word), Released::Nothing);
+    let checksum = mirror.held().expect("something is held");
+    assert_eq!(mirror.release("wrong checksum"), Released::AnotherWord(checksum.clone()));
+    assert_eq!(mirror.release(&checksum), Released::Keys(11));
+    assert_eq!(mirror.release(&checksum), Released::Nothing);
     let state = mirror.state(Standing::Fresh);
     assert_eq!((state.keys, state.held), (1, None));
 }
 
 #[test]
-fn a_list_says_what_is_there_whatever_the_revisions() {
+fn a_list_replaces_keys_even_with_lower_revisions() {
     let mut mirror = mirror(&["example.org"]);
     mirror.replace(keys(12), 900);
     mirror.apply(vec![put("/skydns/org/example/n00", r#"{"host":"192.0.2.7"}"#, 901)]);

@@ -1,4 +1,5 @@
-//! Property test: every object in a directory is used as written, irrelevant by a documented rule, or named in a finding.
+//! Property test: every object in a directory is used as written, irrelevant by a documented rule, or named in a
+//! finding.
 
 use mcdns_core::model::{Fact, ObjectKey, Observation};
 use proptest::{
@@ -8,9 +9,9 @@ use proptest::{
 };
 use serde_json::{Value, json};
 
-use super::{tests::Tree, *};
+use super::*;
 
-/// What can happen to a file on its way from a correct export.
+/// A mutation of a correctly exported file.
 #[derive(Debug, Clone)]
 enum Change {
     None,
@@ -176,8 +177,8 @@ fn nothing_is_dropped_silently() {
         for ((change, path), correct_path) in changes.iter().zip(&paths).zip(&correct_paths) {
             let expected = fact_in(&correct, correct_path).expect("an object in each correct file");
             let is_used = fact_in(&batch, path) == Some(expected);
-            let mut places = batch.findings.iter().filter_map(|finding| finding.place.as_ref());
-            let is_named = places.any(|place| walk::is_at_or_below(path, &place.file));
+            let mut locations = batch.findings.iter().filter_map(|finding| finding.place.as_ref());
+            let is_named = locations.any(|place| walk::is_at_or_below(path, &place.file));
             let is_harmless = matches!(change, Change::None | Change::Saved(_));
             prop_assert!(if is_harmless { is_used && !is_named } else { is_named }, "{path}: {:#?}", batch.findings);
         }

@@ -1,4 +1,4 @@
-//! A single object from an API server: the same facts as from a file, without file and line.
+//! Parses a single object from an API server. Unlike an object from a file, it has no file and line.
 //!
 //! Its kind is known from the request, and the server has already selected by label.
 
@@ -16,10 +16,9 @@ use serde_json::{Value, json, value::RawValue};
 
 use super::{
     Context, FileContent, Format, ResourceType, SyntaxError,
-    companion::Reading,
-    facts,
+    auxiliary::ReadFrom,
     field::{FieldError, Node},
-    is_leaving, is_typo, part, read_file, stamp,
+    is_terminating, is_typo, parser, part, read_file, stamp,
     traffic::status,
     ttl, views, wire,
 };
@@ -28,26 +27,26 @@ use crate::internal::RecoveredObjects;
 /// Ends the help of an invalid TrafficPolicy or Drain that has no valid version in its status.
 const NO_VALID_VERSION: &str = "until then, a server that has read no valid version ignores this object";
 
-/// An object and what was found in it.
+/// A parsed object with its findings.
 #[derive(Debug)]
-pub(crate) struct One {
+pub(crate) struct ParsedObject {
     /// Identifies the object.
     pub(crate) key: ObjectKey,
     /// The trimmed object; `None` if it does not take effect because it is being deleted, has no useful content, or is
     /// invalid. For an invalid TrafficPolicy or Drain, it is the last valid version in its status.
     pub(crate) object: Option<Arc<Object>>,
-    /// Its companion, whether or not the object is valid.
-    pub(crate) companion: Option<Arc<Object>>,
-    /// True if the content of its companion is unknown, because that part is invalid.
-    pub(crate) has_wrong_companion: bool,
-    /// The notice that it comes from a backup; only for objects of the host.
+    /// Its auxiliary object, whether or not the object is valid.
+    pub(crate) auxiliary: Option<Arc<Object>>,
+    /// True if the content of its auxiliary object is unknown, because that part is invalid.
+    pub(crate) has_invalid_auxiliary: bool,
+    /// An observation that the object was restored from a backup; only for objects of the host.
     pub(crate) restored: Option<Observation>,
     /// `metadata.uid`.
     pub(crate) uid: Option<Arc<str>>,
     /// `metadata.resourceVersion`; empty if there is none.
     pub(crate) resource_version: String,
     /// True if its shape is invalid, so that its content is unknown.
-    pub(crate) wrong: bool,
+    pub(crate) is_invalid: bool,
     /// Findings about the object.
     pub(crate) findings: Vec<Diagnostic>,
 }
@@ -58,15 +57,15 @@ struct Parts<'a> {
     metadata: Option<&'a RawValue>,
 }
 
-/// Reads one object of `resource` from JSON. An error means that it is not an object at all, so that not even its name is
-/// known.
-pub(crate) fn read_one(
+/// Reads one object of `resource` from JSON. An error means that it is not an object at all, so that not even its name
+/// is known.
+pub(crate) fn parse_object(
     text: &str,
     resource: &ResourceType,
     scope: &Scope,
     host_only: bool,
     annotation_prefix: Option<&str>,
-) -> Result<One, String> {
+) -> Result<ParsedObject, String> {
     let parts: Parts<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let metadata = part(parts.metadata).ok_or("an object without metadata")?;
     let meta: wire::Meta<'_> =
@@ -76,19 +75,20 @@ pub(crate) fn read_one(
     let namespace = meta.namespace.as_ref().map_or("", wire::Text::as_str);
     let key = resource.key(scope, namespace.into(), name);
     let uid: Option<Arc<str>> = meta.uid.as_ref().map(|uid| uid.as_str().into());
-    let (mut findings, mut minor, mut wrong, mut has_wrong_companion) = (Vec::new(), Vec::new(), false, false);
-    let (mut object, mut companion) = (None, None);
-    if !is_leaving(resource, &meta) {
-        let created = facts::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut minor);
+    let (mut findings, mut warnings, mut is_invalid, mut has_invalid_auxiliary) =
+        (Vec::new(), Vec::new(), false, false);
+    let (mut object, mut auxiliary) = (None, None);
+    if !is_terminating(resource, &meta) {
+        let created = parser::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut warnings);
         let mut object_generation = meta.generation;
-        let fact = resource.parse(&key, &meta, Node(text), annotation_prefix, &mut minor).unwrap_or_else(|error| {
+        let fact = resource.parse(&key, &meta, Node(text), annotation_prefix, &mut warnings).unwrap_or_else(|error| {
             let mut refusal = Diagnostic::from(error).with_subject(&key);
             let last_valid = resource.is_traffic().then(|| last_valid(text, resource, &key, &meta)).flatten();
             if let Some((_, generation)) = &last_valid {
                 object_generation = *generation;
                 refusal.note_retained(Retained::LastValidVersion);
             } else {
-                wrong = true;
+                is_invalid = true;
                 if resource.is_traffic() {
                     let help = refusal.help.iter().map(String::as_str).chain([NO_VALID_VERSION]);
                     refusal.finding.help = Some(help.collect::<Vec<_>>().join("; "));
@@ -105,9 +105,9 @@ pub(crate) fn read_one(
             }
             other => other,
         };
-        minor.extend(misspelt_publish_label(key.kind, &meta));
-        let ttl = ttl::annotated(key.kind, &meta, &mut minor);
-        let views = views::annotated(key.kind, &meta, &mut minor);
+        warnings.extend(misspelt_publish_label(key.kind, &meta));
+        let ttl = ttl::annotated(key.kind, &meta, &mut warnings);
+        let views = views::annotated(key.kind, &meta, &mut warnings);
         let sharing = key.is_shared(&key.namespace).then(|| stamp::annotated(&meta, metadata)).flatten();
         object = fact.map(|resource| {
             Arc::new(Object {
@@ -122,22 +122,32 @@ pub(crate) fn read_one(
                 sharing,
             })
         });
-        let wanted = resource.companion.as_ref().filter(|one| host_only || one.reading != Reading::IfHostOnly);
+        let wanted = resource.auxiliary.as_ref().filter(|one| host_only || one.read_from != ReadFrom::IfHostOnly);
         let parsed = wanted.map_or(Ok(None), |wanted| (wanted.parser)(Node(text))).unwrap_or_else(|error| {
-            minor.push(error);
-            has_wrong_companion = true;
+            warnings.push(error);
+            has_invalid_auxiliary = true;
             None
         });
-        companion = parsed.map(|one| Arc::new(Object { uid: uid.clone(), ..Object::new(one) }));
+        auxiliary = parsed.map(|one| Arc::new(Object { uid: uid.clone(), ..Object::new(one) }));
     }
     let warning = |error: FieldError| Diagnostic::from(error).with_subject(&key).with_severity(Severity::Warning);
-    findings.extend(minor.into_iter().map(warning));
+    findings.extend(warnings.into_iter().map(warning));
     let restore = meta.labels.as_ref().and_then(|labels| labels.value(RESTORE_LABEL)).filter(|_| *scope == Scope::Host);
     let restored = restore.zip(object.as_ref()).map(|(restore, object)| {
         Restored { key: key.clone(), uid: uid.clone(), created: object.created, restore: restore.into() }.into()
     });
     let resource_version = meta.resource_version.map(|version| version.0.into_owned()).unwrap_or_default();
-    Ok(One { key, object, companion, has_wrong_companion, restored, uid, resource_version, wrong, findings })
+    Ok(ParsedObject {
+        key,
+        object,
+        auxiliary,
+        has_invalid_auxiliary,
+        restored,
+        uid,
+        resource_version,
+        is_invalid,
+        findings,
+    })
 }
 
 /// Finds a label that was probably meant to publish a Service or an Ingress.
@@ -182,10 +192,11 @@ pub fn read_objects(
 
 /// Reads one object that the host has listed, as a watch does: with its status, and ignoring unknown fields.
 pub fn read_listed(text: &str, resource: &ResourceType) -> Result<(Vec<Observation>, Vec<Diagnostic>), String> {
-    let One { key, object, companion, restored, findings, .. } = read_one(text, resource, &Scope::Host, false, None)?;
+    let ParsedObject { key, object, auxiliary, restored, findings, .. } =
+        parse_object(text, resource, &Scope::Host, false, None)?;
 
-    let companion = resource.companion.as_ref().map(|one| Observation { key: one.key(&key), object: companion });
-    let observations = std::iter::once(Observation { key, object }).chain(companion).chain(restored);
+    let auxiliary = resource.auxiliary.as_ref().map(|one| Observation { key: one.key(&key), object: auxiliary });
+    let observations = std::iter::once(Observation { key, object }).chain(auxiliary).chain(restored);
     Ok((observations.filter(|one| one.object.is_some()).collect(), findings))
 }
 
@@ -200,8 +211,8 @@ mod tests {
 
     use super::*;
 
-    fn read(text: &str, kind: ResourceKind) -> Result<One, String> {
-        read_one(text, ResourceType::of(kind), &Scope::Member("us".into()), false, None)
+    fn read(text: &str, kind: ResourceKind) -> Result<ParsedObject, String> {
+        parse_object(text, ResourceType::of(kind), &Scope::Member("us".into()), false, None)
     }
 
     #[test]
@@ -221,45 +232,46 @@ mod tests {
     }
 
     #[test]
-    fn of_a_service_only_its_load_balancer_is_kept() {
+    fn only_the_load_balancer_of_a_service_is_kept() {
         let text = r#"{"metadata":{"name":"web","namespace":"shop","resourceVersion":"7","uid":"u1",
             "managedFields":[{"manager":"kubectl"}],"annotations":{"a":"b"}},
             "spec":{"clusterIP":"10.0.0.1"},"status":{"loadBalancer":{"ingress":[{"ip":"192.0.2.1"}]}}}"#;
-        let one = read(text, ResourceKind::Service).expect("an object");
-        assert_eq!(one.key, ObjectKey::member(&"us".into(), ResourceKind::Service, "shop", "web"));
-        assert_eq!(one.resource_version, "7");
-        let object = one.object.expect("it counts");
+        let parsed = read(text, ResourceKind::Service).expect("an object");
+        assert_eq!(parsed.key, ObjectKey::member(&"us".into(), ResourceKind::Service, "shop", "web"));
+        assert_eq!(parsed.resource_version, "7");
+        let object = parsed.object.expect("a valid object");
         let item = LoadBalancerItem { ip: Some("192.0.2.1".into()), hostname: None };
         assert_eq!(object.resource, Resource::LoadBalancer(vec![item]));
         assert_eq!(object.uid.as_deref(), Some("u1"));
     }
 
     #[test]
-    fn an_object_that_is_being_deleted_does_not_exist() {
+    fn a_terminating_object_is_ignored() {
         let text = r#"{"metadata":{"name":"web","deletionTimestamp":"2026-01-01T00:00:00Z"}}"#;
-        let one = read(text, ResourceKind::Service).expect("an object");
-        assert!(one.object.is_none() && one.findings.is_empty());
+        let parsed = read(text, ResourceKind::Service).expect("an object");
+        assert!(parsed.object.is_none() && parsed.findings.is_empty());
     }
 
     #[test]
-    fn a_placement_counts_until_it_is_really_gone() {
+    fn a_terminating_placement_stays_in_effect() {
         let text = r#"{"metadata":{"name":"web","deletionTimestamp":"2026-01-01T00:00:00Z"},"spec":{"placement":{}}}"#;
-        let read = |kind| read_one(text, ResourceType::of(kind), &Scope::Host, false, None).expect("an object").object;
+        let read =
+            |kind| parse_object(text, ResourceType::of(kind), &Scope::Host, false, None).expect("an object").object;
         assert!(read(ResourceKind::ServicePlacement).is_some() && read(ResourceKind::IngressPlacement).is_some());
         assert!(read(ResourceKind::ServiceRecord).is_none());
     }
 
     #[test]
-    fn a_wrong_object_is_left_out_by_name() {
+    fn an_invalid_object_is_skipped_and_named_in_a_finding() {
         let text = r#"{"metadata":{"name":"web","namespace":"shop"},"status":{"loadBalancer":{"ingress":"none"}}}"#;
-        let one = read(text, ResourceKind::Service).expect("an object");
-        assert!(one.object.is_none() && one.wrong);
-        assert_eq!(one.findings[0].field.as_deref(), Some("status.loadBalancer.ingress"));
-        assert_eq!(one.findings[0].object.as_deref(), Some("Service shop/web in us"));
+        let parsed = read(text, ResourceKind::Service).expect("an object");
+        assert!(parsed.object.is_none() && parsed.is_invalid);
+        assert_eq!(parsed.findings[0].field.as_deref(), Some("status.loadBalancer.ingress"));
+        assert_eq!(parsed.findings[0].object.as_deref(), Some("Service shop/web in us"));
     }
 
     #[test]
-    fn what_has_no_name_is_no_object() {
+    fn json_without_a_name_is_rejected() {
         for text in ["{}", r#"{"metadata":{}}"#, r#"{"metadata":{"name":""}}"#, "[]", "{"] {
             assert!(read(text, ResourceKind::Service).is_err(), "{text}");
         }

@@ -1,7 +1,7 @@
-//! Companions: second facts that are read from the same Kubernetes object as the first.
+//! Auxiliary objects: additional resources parsed from a Kubernetes object, such as the backends of an Ingress.
 //!
-//! A companion has a key of its own, so it changes without its object's fact and the other way round. It exists only
-//! while it has content, and it goes with its object.
+//! An auxiliary object has its own key, so it changes independently of the primary object. It exists only while it has
+//! content, and is deleted with the primary object.
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -16,51 +16,51 @@ use super::{
     traffic::status,
 };
 
-/// A companion parser's result; `None` if there is nothing to report.
-pub(crate) type ParsedCompanion = Result<Option<Resource>, FieldError>;
+/// The result of parsing an auxiliary object; `None` if it has no content.
+pub(crate) type ParsedAuxiliary = Result<Option<Resource>, FieldError>;
 
-/// How to read the companion of one kind of object.
+/// How to read the auxiliary object of one Kubernetes kind.
 #[derive(Debug)]
-pub(crate) struct Companion {
+pub(crate) struct Auxiliary {
     pub(crate) kind: ResourceKind,
-    pub(super) reading: Reading,
-    pub(super) parser: fn(Node<'_>) -> ParsedCompanion,
+    pub(super) read_from: ReadFrom,
+    pub(super) parser: fn(Node<'_>) -> ParsedAuxiliary,
 }
 
-/// Where a companion is read.
+/// Where an auxiliary object is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reading {
+pub(super) enum ReadFrom {
     /// From files and API servers.
     Everywhere,
     /// It is a status that the leader writes; a copy in a file is out of date.
-    FromApiServer,
+    ApiServer,
     /// From the API server, by a server that reads no member.
     IfHostOnly,
 }
 
-pub(super) const DOMAIN_RULES: Companion =
-    Companion { kind: ResourceKind::DomainRules, reading: Reading::Everywhere, parser: domain_rules::parse };
-pub(super) const POLICY_STATUS: Companion =
-    Companion { kind: ResourceKind::PolicyStatus, reading: Reading::FromApiServer, parser: status::policy };
-pub(super) const DRAIN_STATUS: Companion =
-    Companion { kind: ResourceKind::DrainStatus, reading: Reading::FromApiServer, parser: status::drain };
-pub(super) const SERVICE_POOLS: Companion =
-    Companion { kind: ResourceKind::ServicePools, reading: Reading::IfHostOnly, parser: status::pools };
-pub(super) const INGRESS_POOLS: Companion = Companion { kind: ResourceKind::IngressPools, ..SERVICE_POOLS };
-pub(super) const INGRESS_BACKENDS: Companion =
-    Companion { kind: ResourceKind::IngressBackends, reading: Reading::Everywhere, parser: ingress_backends };
-pub(super) const NODE_NETWORKS: Companion =
-    Companion { kind: ResourceKind::NodeNetworks, reading: Reading::Everywhere, parser: node_networks };
+pub(super) const DOMAIN_RULES: Auxiliary =
+    Auxiliary { kind: ResourceKind::DomainRules, read_from: ReadFrom::Everywhere, parser: domain_rules::parse };
+pub(super) const POLICY_STATUS: Auxiliary =
+    Auxiliary { kind: ResourceKind::PolicyStatus, read_from: ReadFrom::ApiServer, parser: status::policy };
+pub(super) const DRAIN_STATUS: Auxiliary =
+    Auxiliary { kind: ResourceKind::DrainStatus, read_from: ReadFrom::ApiServer, parser: status::drain };
+pub(super) const SERVICE_POOLS: Auxiliary =
+    Auxiliary { kind: ResourceKind::ServicePools, read_from: ReadFrom::IfHostOnly, parser: status::pools };
+pub(super) const INGRESS_POOLS: Auxiliary = Auxiliary { kind: ResourceKind::IngressPools, ..SERVICE_POOLS };
+pub(super) const INGRESS_BACKENDS: Auxiliary =
+    Auxiliary { kind: ResourceKind::IngressBackends, read_from: ReadFrom::Everywhere, parser: ingress_backends };
+pub(super) const NODE_NETWORKS: Auxiliary =
+    Auxiliary { kind: ResourceKind::NodeNetworks, read_from: ReadFrom::Everywhere, parser: node_networks };
 
-impl Companion {
-    /// Returns the key of the companion of an object.
+impl Auxiliary {
+    /// Returns the auxiliary key for the key of a primary object.
     pub(crate) fn key(&self, object: &ObjectKey) -> ObjectKey {
         ObjectKey { kind: self.kind, ..object.clone() }
     }
 }
 
 /// Parses the Services behind each host of an Ingress.
-fn ingress_backends(body: Node<'_>) -> ParsedCompanion {
+fn ingress_backends(body: Node<'_>) -> ParsedAuxiliary {
     let hosts =
         ingress::backends(body, &mut Vec::new())?.into_iter().filter(|(_, backends)| !backends.services.is_empty());
     let hosts: BTreeMap<_, _> = hosts.map(|(host, backends)| (host, Vec::from_iter(backends.services))).collect();
@@ -68,7 +68,7 @@ fn ingress_backends(body: Node<'_>) -> ParsedCompanion {
 }
 
 /// Parses the addresses and pod networks of a Node.
-fn node_networks(body: Node<'_>) -> ParsedCompanion {
+fn node_networks(body: Node<'_>) -> ParsedAuxiliary {
     #[derive(Deserialize)]
     struct Object {
         spec: Option<Spec>,

@@ -1,4 +1,4 @@
-//! The interface of the parsers that convert Kubernetes objects to facts, and functions that they share.
+//! The input and result types of the object parsers, and their shared helpers.
 
 use std::sync::Arc;
 
@@ -32,24 +32,24 @@ impl<'a> Input<'a> {
 }
 
 /// Parses a time; an invalid one is reported and counts as missing.
-pub(super) fn time(text: Option<&wire::Text<'_>>, field: &str, minor: &mut Vec<FieldError>) -> Option<Timestamp> {
+pub(super) fn time(text: Option<&wire::Text<'_>>, field: &str, warnings: &mut Vec<FieldError>) -> Option<Timestamp> {
     let text = text?.as_str();
     if let Ok(time) = text.parse::<jiff::Timestamp>() {
         return Some(Timestamp(time.as_millisecond()));
     }
-    minor.push(
-        FieldError::about(field, format!("\"{}\" is not a valid time, and counts as missing", shorten(text)))
+    warnings.push(
+        FieldError::invalid(field, format!("\"{}\" is not a valid time, and counts as missing", shorten(text)))
             .help("write it as in RFC 3339, for example 2021-01-25T12:00:00Z"),
     );
     None
 }
 
 /// Converts `status.loadBalancer.ingress`.
-pub(super) fn load_balancer(status: Option<wire::BalancedStatus<'_>>) -> Vec<LoadBalancerItem> {
+pub(super) fn load_balancer(status: Option<wire::LoadBalancedStatus<'_>>) -> Vec<LoadBalancerItem> {
     let items = status.and_then(|status| status.load_balancer).and_then(|balancer| balancer.ingress);
     let item = |item: wire::LoadBalancerItem<'_>| LoadBalancerItem {
-        ip: item.ip.as_ref().and_then(shared),
-        hostname: item.hostname.as_ref().and_then(shared),
+        ip: item.ip.as_ref().and_then(optional_text),
+        hostname: item.hostname.as_ref().and_then(optional_text),
     };
     let mut items: Vec<_> = items.unwrap_or_default().into_iter().map(item).collect();
     items.shrink_to_fit();
@@ -57,6 +57,6 @@ pub(super) fn load_balancer(status: Option<wire::BalancedStatus<'_>>) -> Vec<Loa
 }
 
 /// A text, or `None` if it is empty.
-pub(super) fn shared(text: &wire::Text<'_>) -> Option<Arc<str>> {
+pub(super) fn optional_text(text: &wire::Text<'_>) -> Option<Arc<str>> {
     (!text.as_str().is_empty()).then(|| text.as_str().into())
 }
