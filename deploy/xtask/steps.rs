@@ -158,8 +158,8 @@ impl Step {
                 for binary in &mut binaries {
                     binary
                         .args([
-                            "site::no_server",
-                            "sites::no_destination",
+                            "single_site::no_server",
+                            "linked_sites::published_addresses",
                             "teams::ordinary_work",
                             "keeper::simulation",
                         ])
