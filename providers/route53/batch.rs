@@ -110,7 +110,6 @@ impl NameChange {
         limits: Limits,
     ) -> Result<Self, String> {
         let (before, after) = (change.before(), change.after());
-        let unfolded = |group: Option<&Group>| group.map(unfold).transpose().map(Option::unwrap_or_default);
         let (old_groups, new_groups) = (unfolded(before.map(|before| &before.group))?, unfolded(after)?);
         let step = mark_step(registry, apex, before, &new_groups)?;
         let mut deleted: Vec<(&OwnerName, &RecordSet)> = Vec::new();
@@ -225,7 +224,6 @@ pub(crate) fn changes(parts: &[NameChange]) -> Vec<RawChange> {
 
 /// The tokens of a change without a lease, which is the most that it costs.
 pub(crate) fn cost(registry: &TxtRegistry, apex: &OwnerName, change: &Change) -> Result<usize, String> {
-    let unfolded = |group: Option<&Group>| group.map(unfold).transpose().map(Option::unwrap_or_default);
     let mut before = change.before().cloned();
     let (old, new) = (unfolded(before.as_ref().map(|before| &before.group))?, unfolded(change.after())?);
     // A simulated name has the ownership records that we would have written.
@@ -235,6 +233,11 @@ pub(crate) fn cost(registry: &TxtRegistry, apex: &OwnerName, change: &Change) ->
     let step = mark_step(registry, apex, before.as_ref(), &new)?;
     let sets = if old == new { 0 } else { old.iter().chain(&new).map(|group| group.sets().len()).sum() };
     Ok(sets + step.write.len() + before.map_or(0, |before| before.marks.len()) - step.keep.len())
+}
+
+/// Like [`unfold`], but returns no groups for a name that does not exist.
+fn unfolded(group: Option<&Group>) -> Result<Vec<Group>, String> {
+    group.map(unfold).transpose().map(Option::unwrap_or_default)
 }
 
 /// The change tokens of a request.
